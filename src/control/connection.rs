@@ -1,48 +1,23 @@
 //! One Noise connection: HTTP/2 inside, until either side has enough
 //! (docs/protocol.md, "Early payload" and "HTTP/2").
 
+use super::Shared;
+use super::admission::{HandshakePermit, StrangerPermit};
+use super::http2::{self, Handler};
 use super::noise::NoiseStream;
-use crate::netmap::coalesce;
+use crate::netmap::ClientActivity;
 use crate::tailcfg::{CapVer, MachineKey, PrivateKey};
-use axum::Router;
-use axum::body::Body;
+use axum::response::Response;
 use bytes::Bytes;
-use futures::StreamExt;
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use hyper::body::{Frame, Incoming, SizeHint};
-use hyper::rt::{Sleep, Timer};
-use hyper::server::conn::http2;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use futures::{FutureExt, StreamExt};
 use std::net::IpAddr;
-use std::pin::{Pin, pin};
-use std::sync::LazyLock;
-use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, LazyLock};
+use std::task::Poll;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
+use tokio::sync::OwnedSemaphorePermit;
 use tower::ServiceExt;
-
-/// Requests of one client at a time: its stream, updates, a followup, answers to pings.
-const MAX_REQUESTS: u32 = 250;
-/// What a client may send on one request before it is read: more than a usual one has.
-const STREAM_WINDOW: u32 = 256 * 1024;
-/// And on all of them together.
-const CONNECTION_WINDOW: u32 = 1024 * 1024;
-/// What is kept of a response for a client that reads slowly. A small one, since
-/// what a map stream has not sent yet can still be replaced by something newer.
-const SEND_BUFFER: usize = 128 * 1024;
-/// The longest headers of a request.
-const MAX_HEADERS: u32 = 16 * 1024;
-/// How often a client is asked whether it is there, and how long it has to answer: one that is dead is
-/// noticed in less than the 120 s after which its own watchdog would act. The system finds out sooner,
-/// and for much less, where the client is at the other end of the connection itself; behind a proxy only
-/// this does.
-const PING_INTERVAL: Duration = Duration::from_secs(90);
-const PING_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long requests under way may take when the server stops.
-const DRAIN: Duration = Duration::from_secs(3);
 
 /// Who is at the other end of a connection: an extension of each request on it.
 #[derive(Clone, Copy, Debug)]
@@ -69,147 +44,96 @@ fn early_payload() -> Vec<u8> {
     payload
 }
 
-/// Wakes many connections at a time for their pings.
-#[derive(Clone)]
-struct SharedTimer(TokioTimer);
+/// What a connection holds of the replica's limits.
+pub(super) struct Permits {
+    pub handshake: HandshakePermit,
+    pub stranger: StrangerPermit,
+    pub connection: OwnedSemaphorePermit,
+}
 
-impl Timer for SharedTimer {
-    fn sleep(&self, duration: Duration) -> Pin<Box<dyn Sleep>> {
-        self.sleep_until(self.now() + duration)
+/// Passes the requests of one connection to the router.
+struct MachineHandler {
+    shared: Arc<Shared>,
+    peer: ClientMachine,
+    activity: ClientActivity,
+    /// Held until the client has shown that it has the keys. Boxed, since the handler lives much longer.
+    handshake: Option<Box<HandshakePermit>>,
+    _permit: OwnedSemaphorePermit,
+    _gauge: ConnectionGauge,
+}
+
+impl Handler for MachineHandler {
+    fn begin(&mut self) {
+        self.handshake = None;
     }
 
-    fn sleep_until(&self, deadline: Instant) -> Pin<Box<dyn Sleep>> {
-        self.0.sleep_until(coalesce(deadline, PING_INTERVAL))
+    fn handle(&mut self, mut request: http::Request<Bytes>) -> BoxFuture<'static, Response> {
+        request.extensions_mut().insert(self.peer);
+        request.extensions_mut().insert(self.activity.clone());
+        let response = self.shared.machine.clone().oneshot(request.map(axum::body::Body::from));
+        response.map(|Ok(response)| response).boxed()
     }
 
-    fn now(&self) -> Instant {
-        self.0.now()
-    }
-
-    fn reset(&self, sleep: &mut Pin<Box<dyn Sleep>>, deadline: Instant) {
-        self.0.reset(sleep, coalesce(deadline, PING_INTERVAL));
+    /// A client whose stream alone ended would ask again on the connection that it has. So a server that is going to
+    /// stop closes a connection when the first response on it ends, which is its stream, as a rule.
+    fn keeps_connection(&self) -> bool {
+        !self.shared.cluster.leaving().is_cancelled()
     }
 }
 
 /// What ends a connection that its client would keep.
-pub(super) struct CloseSignals {
-    pub quorum: watch::Receiver<bool>,
-    /// The server is going to stop: what is under way may end by itself.
-    pub leaving: CancellationToken,
-    pub stop: CancellationToken,
-}
-
-/// What ended a connection that its client would keep.
 enum CloseReason {
-    QuorumLost,
-    Asked,
+    /// Requests in progress may finish.
+    Stopping,
+    /// The whole connection goes at once, so that its client asks another replica.
+    Abort(&'static str),
 }
 
-/// The same future, asked only when it is woken, and not each time that something comes on the connection
-/// beside it.
-pub(super) fn polled_when_woken<T>(future: impl Future<Output = T>) -> impl Future<Output = T> {
-    // Boxed and made here: both this set and `select!` have room for a future twice.
-    let mut alone = FuturesUnordered::from_iter([Box::pin(future)]);
-    async move { alone.next().await.expect("it has one future") }
-}
-
-/// Serves requests until the client goes, the quorum is lost, or the server stops.
-/// Without a quorum the whole connection must go: a client whose stream alone ended
-/// would ask again on the connection that it has. For the same reason a server that is
-/// going to stop closes a connection when the first response on it ends, which is its
-/// stream, as a rule.
-pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
-    stream: NoiseStream<S>,
-    peer: ClientMachine,
-    machine: Router,
-    CloseSignals { mut quorum, leaving, stop }: CloseSignals,
-) {
-    let _open = ConnectionGauge::new();
-    let over = CancellationToken::new();
-    let last = over.clone();
-    let activity = stream.activity();
-    let service = service_fn(move |mut request: http::Request<Incoming>| {
-        request.extensions_mut().insert(peer);
-        request.extensions_mut().insert(activity.clone());
-        let end = ResponseEnd { leaving: leaving.clone(), over: over.clone() };
-        let answer = machine.clone().oneshot(request);
-        // Boxed: what is needed for the answer is given back when its body begins, which may last for days.
-        Box::pin(async move { answer.await.map(|response| response.map(|body| GuardedBody { body, _end: end })) })
-    });
-    let http = http2::Builder::new(TokioExecutor::new())
-        .timer(SharedTimer(TokioTimer::new()))
-        .max_concurrent_streams(MAX_REQUESTS)
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(CONNECTION_WINDOW)
-        .max_send_buf_size(SEND_BUFFER)
-        .max_header_list_size(MAX_HEADERS)
-        .keep_alive_interval(PING_INTERVAL)
-        .keep_alive_timeout(PING_TIMEOUT)
-        .serve_connection(TokioIo::new(stream), service);
-    let mut http = pin!(http);
-    let end = polled_when_woken(async move {
-        tokio::select! {
-            _ = quorum.wait_for(|has_quorum| !has_quorum) => CloseReason::QuorumLost,
-            () = last.cancelled() => CloseReason::Asked,
-            () = stop.cancelled() => CloseReason::Asked,
-        }
-    });
+async fn close_reason(shared: Arc<Shared>, stranger: StrangerPermit) -> CloseReason {
+    let mut quorum = shared.quorum.clone();
     tokio::select! {
-        ended = http.as_mut() => {
-            match ended {
-                Ok(()) => tracing::debug!(machine = ?peer.machine_key, "a client closed its connection"),
-                Err(error) => tracing::debug!(machine = ?peer.machine_key, %error, "a client's connection broke"),
+        _ = quorum.wait_for(|has_quorum| !has_quorum) => CloseReason::Abort("there is no quorum"),
+        () = stranger.ends(&shared.cluster) => CloseReason::Abort("it is a stranger's, whose address has too many"),
+        () = shared.stop.cancelled() => CloseReason::Stopping,
+    }
+}
+
+/// Starts a task that serves requests until the client goes, the quorum is lost, or the server stops. `first` goes out
+/// before HTTP/2.
+pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
+    shared: Arc<Shared>,
+    stream: NoiseStream<S>,
+    first: &[u8],
+    peer: ClientMachine,
+    permits: Permits,
+) {
+    // In this set it is polled only when it is woken, and not for everything that happens on the connection.
+    let mut closing = FuturesUnordered::from_iter([close_reason(shared.clone(), permits.stranger).boxed()]);
+    let handler = MachineHandler {
+        shared,
+        peer,
+        activity: stream.activity(),
+        handshake: Some(Box::new(permits.handshake)),
+        _permit: permits.connection,
+        _gauge: ConnectionGauge::new(),
+    };
+    let mut http = http2::Connection::new(stream, handler, first);
+    let machine = peer.machine_key;
+    // Not an async block, which would have room for the connection twice.
+    tokio::spawn(std::future::poll_fn(move |cx| {
+        match closing.poll_next_unpin(cx) {
+            Poll::Ready(Some(CloseReason::Abort(why))) => {
+                tracing::debug!(?machine, "closed a client's connection: {why}");
+                return Poll::Ready(());
             }
-            return;
+            Poll::Ready(Some(CloseReason::Stopping)) => http.close(),
+            Poll::Ready(None) | Poll::Pending => {}
         }
-        end = end => if matches!(end, CloseReason::QuorumLost) {
-            tracing::debug!(machine = ?peer.machine_key, "closed a client's connection, since there is no quorum");
-            return;
-        }
-    }
-    http.as_mut().graceful_shutdown();
-    let _ = tokio::time::timeout(DRAIN, http.as_mut()).await;
-}
-
-/// A response's body that notices its end.
-struct GuardedBody {
-    body: Body,
-    _end: ResponseEnd,
-}
-
-/// Dropped with a response; one that ends while the server is going to stop is the
-/// last of its connection.
-struct ResponseEnd {
-    leaving: CancellationToken,
-    over: CancellationToken,
-}
-
-impl Drop for ResponseEnd {
-    fn drop(&mut self) {
-        if self.leaving.is_cancelled() {
-            self.over.cancel();
-        }
-    }
-}
-
-impl hyper::body::Body for GuardedBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.body).poll_frame(context)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
+        http.poll_unpin(cx).map(|ended| match ended {
+            Ok(()) => tracing::debug!(?machine, "a client's connection ended"),
+            Err(error) => tracing::debug!(?machine, %error, "a client's connection broke"),
+        })
+    }));
 }
 
 /// A connection in the metrics.

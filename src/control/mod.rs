@@ -2,7 +2,7 @@
 //!
 //! A client fetches the server's key (`server_key`, `/key`), dials `/ts2021`
 //! (`upgrade`), proves its machine key there (`noise`), and speaks HTTP/2
-//! inside (`connection`): registrations and maps (`machine`). This edge parses
+//! inside (`connection`, `http2`): registrations and maps (`machine`). This edge parses
 //! and authenticates; what a request changes is a command to [`Cluster`], and what
 //! a client sees of its tailnet comes from [`Hub`].
 
@@ -10,6 +10,7 @@ mod admission;
 mod client_ip;
 mod connection;
 mod cork;
+mod http2;
 mod machine;
 mod noise;
 mod server_key;

@@ -1,9 +1,8 @@
 //! `/ts2021`: from HTTP/1.1 to a Noise connection (docs/protocol.md, "Upgrade").
 
 use super::Shared;
-use super::admission::{HandshakePermit, StrangerPermit};
 use super::client_ip::client_ip;
-use super::connection::{self, ClientMachine};
+use super::connection::{self, ClientMachine, Permits};
 use super::cork::Cork;
 use super::noise::{Accepted, HandshakeError, NoiseStream};
 use crate::cluster::Unavailable;
@@ -18,11 +17,9 @@ use hyper_util::rt::TokioIo;
 use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 use tokio_util::io::{CopyToBytes, SinkWriter, StreamReader};
 
@@ -32,8 +29,7 @@ const PROTOCOL: &str = "tailscale-control-protocol";
 const HANDSHAKE: &str = "X-Tailscale-Handshake";
 /// The longest text of it that is decoded; a real one has 136 characters.
 const MAX_HANDSHAKE: usize = 1024;
-/// From the upgrade to the first bytes of HTTP/2. A client that lost its own race
-/// of dials may never send them.
+/// How long the transport may take for the answer to the upgrade, or to a failed handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest WebSocket message that is read: a Noise frame, or a few of them.
 const MAX_WEBSOCKET_MESSAGE: usize = 64 * 1024;
@@ -94,9 +90,7 @@ struct PendingUpgrade {
     shared: Arc<Shared>,
     result: Result<Accepted, HandshakeError>,
     ip: IpAddr,
-    underway: HandshakePermit,
-    stay: StrangerPermit,
-    _permit: OwnedSemaphorePermit,
+    permits: Permits,
 }
 
 /// Before the upgrade: a client takes the first of its addresses that completes
@@ -130,11 +124,11 @@ async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, U
     let initiation = if web_socket { initiation_in_query(&request)? } else { initiation_in_header(request.headers())? };
     let ip = client_ip(request.extensions());
     let result = shared.admission.respond(&key, &initiation, ip).await;
-    let (underway, stay) = shared.admission.underway(&shared.cluster, ip, &result).await;
+    let (handshake, stranger) = shared.admission.underway(&shared.cluster, ip, &result).await;
     // It may have waited for a while.
     serves(shared)?;
-    let permit = shared.connections.clone().try_acquire_owned().map_err(|_| UpgradeError::Full)?;
-    let admitted = PendingUpgrade { shared: shared.clone(), result, ip, underway, stay, _permit: permit };
+    let connection = shared.connections.clone().try_acquire_owned().map_err(|_| UpgradeError::Full)?;
+    let admitted = PendingUpgrade { shared: shared.clone(), result, ip, permits: Permits { handshake, stranger, connection } };
     if web_socket {
         return upgrade_web_socket(admitted, request).await;
     }
@@ -147,7 +141,7 @@ async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, U
         cork.pull();
         match upgraded {
             // What the client sent after its request is still in there.
-            Ok(Ok(io)) => admitted.serve(TokioIo::new(io), true).await,
+            Ok(Ok(io)) => admitted.serve(TokioIo::new(io), &connection::EARLY_PAYLOAD).await,
             Ok(Err(error)) => tracing::debug!(%error, "upgrade to Noise failed"),
             Err(_) => tracing::debug!("upgrade to Noise took too long"),
         }
@@ -184,7 +178,7 @@ async fn upgrade_web_socket(admitted: PendingUpgrade, request: Request) -> Resul
         return Err(UpgradeError::WebSocket(format!("the WebSocket subprotocol {PROTOCOL} is needed")));
     }
     // Without an early payload, as the Go server does it on this path.
-    Ok(upgrade.on_upgrade(|socket| async move { admitted.serve(byte_stream(socket), false).await }))
+    Ok(upgrade.on_upgrade(|socket| async move { admitted.serve(byte_stream(socket), &[]).await }))
 }
 
 /// The binary messages of a WebSocket as a stream of bytes: where they are cut means nothing.
@@ -201,8 +195,8 @@ fn byte_stream(socket: WebSocket) -> impl AsyncRead + AsyncWrite + Unpin + Send 
 }
 
 impl PendingUpgrade {
-    /// Sends what the handshake came to, and serves the connection to its end.
-    async fn serve(self, mut io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, early_payload: bool) {
+    /// Sends what the handshake came to, and starts to serve the connection. `first` goes out before HTTP/2.
+    async fn serve(self, mut io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, first: &[u8]) {
         let accepted = match self.result {
             Ok(accepted) => accepted,
             Err(error) => {
@@ -216,37 +210,8 @@ impl PendingUpgrade {
                 return;
             }
         };
-        let (mut stream, begun) = NoiseStream::new(io, &accepted.keys, &accepted.response).begun();
-        if early_payload && stream.write_all(&connection::EARLY_PAYLOAD).await.is_err() {
-            return;
-        }
+        let stream = NoiseStream::new(io, &accepted.keys, &accepted.response);
         let peer = ClientMachine { machine_key: accepted.machine_key, version: accepted.version, ip: self.ip };
-        let ends = connection::CloseSignals {
-            quorum: self.shared.quorum.clone(),
-            leaving: self.shared.cluster.leaving(),
-            stop: self.shared.stop.clone(),
-        };
-        let Self { shared, ip, underway, stay, _permit, .. } = self;
-        let late = async {
-            let first = timeout(HANDSHAKE_TIMEOUT, begun).await;
-            drop(underway);
-            // An error: the connection ended before, and is served to its end.
-            if first.is_ok() {
-                std::future::pending().await
-            }
-        };
-        let evicted = connection::polled_when_woken(async {
-            tokio::select! {
-                () = late => "made no request in time",
-                () = stay.ends(&shared.cluster) => "is a stranger's, whose address has too many",
-            }
-        });
-        // HTTP/2 begins at once, so that what this side has to say first goes out with the handshake.
-        // Pinned here: `select!` would keep room for it twice.
-        let served = pin!(connection::serve(stream, peer, shared.machine.clone(), ends));
-        tokio::select! {
-            () = served => {}
-            why = evicted => tracing::debug!(%ip, "closed a Noise connection: it {why}"),
-        }
+        connection::spawn(self.shared, stream, first, peer, self.permits);
     }
 }

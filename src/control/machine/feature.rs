@@ -1,9 +1,8 @@
 //! `POST /machine/feature/query`: the client asks how to enable `tailscale serve` or `tailscale funnel`, and prints the
 //! text of the response (docs/protocol.md, "Certificates").
 
-use super::body;
 use axum::Json;
-use axum::body::Body;
+use bytes::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
@@ -36,11 +35,7 @@ struct FeatureResponse {
 }
 
 /// Returns whether a feature is available. The state is whether nodes can get certificates.
-pub(super) async fn endpoint(State(has_certificates): State<bool>, body: Body) -> Response {
-    let body = match body::read(body).await {
-        Ok(body) => body,
-        Err(response) => return response,
-    };
+pub(super) async fn endpoint(State(has_certificates): State<bool>, body: Bytes) -> Response {
     let request: FeatureRequest = match serde_json::from_slice(&body) {
         Ok(request) => request,
         Err(error) => {

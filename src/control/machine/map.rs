@@ -6,7 +6,7 @@ use super::node_lookup::find;
 use super::register::bad_request;
 use super::report_order::ReportOrder;
 use super::stream_limiter::{StreamLimiter, StreamPermit};
-use super::{ClientMachine, body};
+use super::ClientMachine;
 use crate::cluster::{Cluster, WriteError};
 use crate::netmap::{ClientActivity, Hub, StreamOptions};
 use crate::state::{Endpoint, Node, NodeUpdate, Refused};
@@ -39,12 +39,8 @@ pub(super) async fn endpoint(
     Extension(peer): Extension<ClientMachine>,
     Extension(activity): Extension<ClientActivity>,
     uri: Uri,
-    body: Body,
+    body: Bytes,
 ) -> Response {
-    let body = match body::read(body).await {
-        Ok(body) => body,
-        Err(response) => return response,
-    };
     let request = match MapRequest::parse(&body) {
         Ok(request) => request,
         Err(error) => {

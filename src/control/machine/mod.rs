@@ -5,7 +5,6 @@
 //! belong to it. Requests are not routed by authority: clients use several.
 
 mod auth_key;
-mod body;
 mod feature;
 mod home_relay;
 mod identity;

@@ -8,7 +8,7 @@ use super::login_waiters::LoginWaiters;
 use super::lookup_limiter::LookupLimiter;
 use super::node_lookup::{find, is_expired, is_valid};
 use super::register_error::RegisterError;
-use super::{ClientMachine, body};
+use super::ClientMachine;
 use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use crate::import::first_use;
 use crate::limits::{FailureLimiter, Limits, SourceNetwork};
@@ -18,7 +18,7 @@ use crate::state::{
     PendingLogin, Refused, Registration, State, Tag, Time, login_source,
 };
 use crate::tailcfg::{AuthKeyText, NodeKey, RegisterRequest, RegisterResponse, RequestError};
-use axum::body::Body;
+use bytes::Bytes;
 use axum::extract;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -52,12 +52,8 @@ pub(super) struct Registrar {
 pub(super) async fn endpoint(
     extract::State(registrar): extract::State<Arc<Registrar>>,
     Extension(peer): Extension<ClientMachine>,
-    body: Body,
+    body: Bytes,
 ) -> Response {
-    let body = match body::read(body).await {
-        Ok(body) => body,
-        Err(response) => return response,
-    };
     let request = match RegisterRequest::parse(&body) {
         Ok(request) => request,
         Err(error) => {

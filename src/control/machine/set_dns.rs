@@ -3,13 +3,13 @@
 use super::lookup_limiter::{LookupLimiter, RetryLater};
 use super::node_lookup::{find, is_expired, is_valid};
 use super::publish_command::{PublishError, publish};
-use super::{ClientMachine, body};
+use super::ClientMachine;
 use crate::cluster::{Cluster, WriteError};
 use crate::dns::Certificates;
 use crate::dns::update::UpdateError;
 use crate::state::{AcmeDigest, AcmeDigestError, Command, Refused};
 use crate::tailcfg::NodeKey;
-use axum::body::Body;
+use bytes::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -48,17 +48,13 @@ struct SetDnsRequest {
 pub(super) async fn endpoint(
     State(publisher): State<Arc<Publisher>>,
     Extension(peer): Extension<ClientMachine>,
-    body: Body,
+    body: Bytes,
 ) -> Response {
     if publisher.certificates == Certificates::Nowhere {
         let text =
             "this control server gives nodes no certificates: set dns.authoritative.listen_addr in its configuration\n";
         return (StatusCode::NOT_IMPLEMENTED, text).into_response();
     }
-    let body = match body::read(body).await {
-        Ok(body) => body,
-        Err(response) => return response,
-    };
     let request = match serde_json::from_slice::<SetDnsRequest>(&body) {
         Ok(request) => request,
         Err(error) => {

@@ -8,21 +8,15 @@ use std::ops::Range;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::oneshot;
 
 /// How much is encrypted ahead of what the transport takes: enough that one write
 /// carries many records, and a client that reads slowly holds no more.
 const WRITE_BUFFER: usize = 16 * MAX_FRAME;
-/// What an idle connection keeps of it: room for a small change.
-const IDLE_WRITE_BUFFER: usize = 512;
 
 thread_local! {
     /// Where bytes are received: thousands of idle connections wait for some, and few get any.
     static RECEIVED: RefCell<[u8; MAX_FRAME]> = const { RefCell::new([0; MAX_FRAME]) };
 }
-
-/// Bytes that an HTTP/2 client says first (RFC 9113, section 3.4).
-const HTTP2_PREFACE: usize = 24;
 
 /// Encrypts what is written and decrypts what is read. What is written goes out
 /// when it is flushed, or when [`WRITE_BUFFER`] is full, in records as large as
@@ -32,8 +26,6 @@ pub struct NoiseStream<S> {
     reader: Reader,
     writer: Writer,
     activity: ClientActivity,
-    /// Told when the other side has begun, and how many bytes are missing until then.
-    begins: Option<(usize, oneshot::Sender<()>)>,
     /// Why nothing goes any more.
     broken: Option<RecordError>,
 }
@@ -47,7 +39,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> NoiseStream<S> {
             reader: Reader::new(Cipher::new(&keys.receive)),
             writer: Writer::new(Cipher::new(&keys.send), first),
             activity: ClientActivity::default(),
-            begins: None,
             broken: None,
         }
     }
@@ -55,25 +46,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> NoiseStream<S> {
     /// Counts what comes from the other side.
     pub fn activity(&self) -> ClientActivity {
         self.activity.clone()
-    }
-
-    /// The stream, and what comes to its end when the other side has said as much as an HTTP/2 client
-    /// says first: only who has the keys can. What it said is for HTTP/2 to judge.
-    pub fn begun(mut self) -> (Self, oneshot::Receiver<()>) {
-        let (begins, begun) = oneshot::channel();
-        self.begins = Some((HTTP2_PREFACE, begins));
-        (self, begun)
-    }
-
-    /// So many more bytes came from the other side.
-    fn note_begin(&mut self, bytes: usize) {
-        let Some((missing, begins)) = self.begins.take() else { return };
-        if bytes < missing {
-            self.begins = Some((missing - bytes, begins));
-        } else {
-            // An error: nobody waits for it any more.
-            let _ = begins.send(());
-        }
     }
 
     /// Receives what there is, and says how many bytes; 0: the transport ended.
@@ -111,7 +83,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for NoiseStream<S> {
             }
             let opened = this.reader.open_next();
             if this.noting(opened)? {
-                this.note_begin(this.reader.plain.len());
                 continue;
             }
             if ready!(this.poll_receive(cx))? == 0 {
@@ -254,6 +225,8 @@ impl Writer {
 
     fn push(&mut self, data: &[u8]) -> Result<usize, RecordError> {
         let mut rest = data;
+        let framed = data.len() + data.len().div_ceil(MAX_PLAINTEXT) * (HEADER + TAG);
+        self.buffer.reserve(framed.min(WRITE_BUFFER - self.buffer.len()));
         while !rest.is_empty() {
             let start = match self.open {
                 Some(start) => start,
@@ -293,9 +266,8 @@ impl Writer {
             }
             self.sent += taken;
         }
-        self.buffer.clear();
-        self.buffer.shrink_to(IDLE_WRITE_BUFFER);
-        self.sent = 0;
+        // Idle connections keep no buffer.
+        (self.buffer, self.sent) = (Vec::new(), 0);
         Poll::Ready(Ok(()))
     }
 }

@@ -235,16 +235,3 @@ async fn an_end_inside_a_frame_is_an_error_and_between_frames_is_none() {
         }
     }
 }
-
-#[tokio::test]
-async fn the_other_side_has_begun_when_it_said_as_much_as_an_http2_client_says_first() {
-    let (mut raw, io) = duplex(1 << 16);
-    let (mut stream, mut begun) = NoiseStream::new(io, &ONE_WAY, &[]).begun();
-    let mut said = [0; 24];
-    for (counter, text) in [&b""[..], b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r", b"\n"].into_iter().enumerate() {
-        assert!(begun.try_recv().is_err(), "{counter} records are not enough");
-        raw.write_all(&record(1, counter as u64, text)).await.unwrap();
-        stream.read_exact(&mut said[..text.len()]).await.unwrap();
-    }
-    begun.await.unwrap();
-}

@@ -1,0 +1,141 @@
+//! Header compression (RFC 7541). Requests are decoded completely; responses have few headers, and are not compressed.
+
+use super::error::{ErrorCode, ProtocolError};
+use super::huffman;
+use std::borrow::Cow;
+use std::collections::VecDeque;
+
+/// The size of the dynamic table until a client has read the server's settings, which ask for none.
+const INITIAL_TABLE_SIZE: usize = 4096;
+/// What each field counts beside its name and value.
+pub const FIELD_OVERHEAD: usize = 32;
+/// The start of a block that says that the sender uses no dynamic table.
+pub const NO_TABLE: u8 = 0x20;
+
+const INVALID: ProtocolError = ProtocolError::new(ErrorCode::Compression, "a header block cannot be decoded");
+
+#[rustfmt::skip]
+const STATIC_TABLE: [(&str, &str); 61] = [
+    (":authority", ""), (":method", "GET"), (":method", "POST"), (":path", "/"), (":path", "/index.html"),
+    (":scheme", "http"), (":scheme", "https"), (":status", "200"), (":status", "204"), (":status", "206"),
+    (":status", "304"), (":status", "400"), (":status", "404"), (":status", "500"), ("accept-charset", ""),
+    ("accept-encoding", "gzip, deflate"), ("accept-language", ""), ("accept-ranges", ""), ("accept", ""),
+    ("access-control-allow-origin", ""), ("age", ""), ("allow", ""), ("authorization", ""), ("cache-control", ""),
+    ("content-disposition", ""), ("content-encoding", ""), ("content-language", ""), ("content-length", ""),
+    ("content-location", ""), ("content-range", ""), ("content-type", ""), ("cookie", ""), ("date", ""), ("etag", ""),
+    ("expect", ""), ("expires", ""), ("from", ""), ("host", ""), ("if-match", ""), ("if-modified-since", ""),
+    ("if-none-match", ""), ("if-range", ""), ("if-unmodified-since", ""), ("last-modified", ""), ("link", ""),
+    ("location", ""), ("max-forwards", ""), ("proxy-authenticate", ""), ("proxy-authorization", ""), ("range", ""),
+    ("referer", ""), ("refresh", ""), ("retry-after", ""), ("server", ""), ("set-cookie", ""),
+    ("strict-transport-security", ""), ("transfer-encoding", ""), ("user-agent", ""), ("vary", ""), ("via", ""),
+    ("www-authenticate", ""),
+];
+
+/// A name and its value.
+type Entry = (Box<[u8]>, Box<[u8]>);
+
+/// Decodes the header blocks of one connection, which must all be given to it in order.
+pub struct Decoder {
+    /// The newest first.
+    table: VecDeque<Entry>,
+    size: usize,
+    max_size: usize,
+}
+
+impl Default for Decoder {
+    fn default() -> Self {
+        Self { table: VecDeque::new(), size: 0, max_size: INITIAL_TABLE_SIZE }
+    }
+}
+
+impl Decoder {
+    /// Calls `field` with each name and value. Indexed fields are not copied, so a small block cannot cause much work.
+    pub fn decode(&mut self, mut block: &[u8], mut field: impl FnMut(&[u8], &[u8])) -> Result<(), ProtocolError> {
+        let block = &mut block;
+        while block.first().is_some_and(|first| first & 0xe0 == NO_TABLE) {
+            self.max_size = integer(block, 5).filter(|size| *size <= INITIAL_TABLE_SIZE).ok_or(INVALID)?;
+            self.evict();
+            self.table.shrink_to_fit();
+        }
+        while !block.is_empty() {
+            self.decode_field(block, &mut field).ok_or(INVALID)?;
+        }
+        Ok(())
+    }
+
+    fn decode_field(&mut self, block: &mut &[u8], field: &mut impl FnMut(&[u8], &[u8])) -> Option<()> {
+        let (is_added, bits) = match block.first()? {
+            0x80.. => return self.entry(integer(block, 7)?).map(|(name, value)| field(name, value)),
+            0x40.. => (true, 6),
+            0x20.. => return None,
+            _ => (false, 4),
+        };
+        let name = match integer(block, bits)? {
+            0 => string(block)?,
+            index => self.entry(index)?.0.into(),
+        };
+        let value = string(block)?;
+        field(&name, &value);
+        if is_added {
+            let entry: Entry = (name.into(), value.into());
+            self.size += entry.0.len() + entry.1.len() + FIELD_OVERHEAD;
+            self.table.push_front(entry);
+            self.evict();
+        }
+        Some(())
+    }
+
+    fn entry(&self, index: usize) -> Option<(&[u8], &[u8])> {
+        let index = index.checked_sub(1)?;
+        match STATIC_TABLE.get(index) {
+            Some((name, value)) => Some((name.as_bytes(), value.as_bytes())),
+            None => self.table.get(index - STATIC_TABLE.len()).map(|(name, value)| (&**name, &**value)),
+        }
+    }
+
+    fn evict(&mut self) {
+        while self.size > self.max_size
+            && let Some((name, value)) = self.table.pop_back()
+        {
+            self.size -= name.len() + value.len() + FIELD_OVERHEAD;
+        }
+    }
+}
+
+/// Reads a number that starts in the low `bits` of the first byte. More than four further bytes are refused.
+fn integer(block: &mut &[u8], bits: u32) -> Option<usize> {
+    let mask = (1 << bits) - 1;
+    let mut number = usize::from(*block.split_off_first()?) & mask;
+    if number < mask {
+        return Some(number);
+    }
+    for shift in [0, 7, 14, 21] {
+        let byte = usize::from(*block.split_off_first()?);
+        number += (byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Some(number);
+        }
+    }
+    None
+}
+
+fn string<'b>(block: &mut &'b [u8]) -> Option<Cow<'b, [u8]>> {
+    let is_coded = block.first()? & 0x80 != 0;
+    let length = integer(block, 7)?;
+    let bytes = block.split_off(..length)?;
+    if is_coded { huffman::decode(bytes).map(Cow::Owned) } else { Some(bytes.into()) }
+}
+
+/// Appends a field that uses no table.
+pub fn encode(block: &mut Vec<u8>, name: &str, value: &[u8]) {
+    block.push(0);
+    for text in [name.as_bytes(), value] {
+        block.push(text.len().min(0x7f) as u8);
+        let mut rest = text.len().checked_sub(0x7f);
+        while let Some(number) = rest {
+            rest = Some(number >> 7).filter(|more| *more > 0);
+            block.push(number as u8 & 0x7f | u8::from(rest.is_some()) << 7);
+        }
+        block.extend_from_slice(text);
+    }
+}

@@ -1,0 +1,349 @@
+//! The state of one connection, without I/O: frames come in, requests go to the handler, and frames come out.
+
+use super::Handler;
+use super::error::{ErrorCode, ProtocolError};
+use super::frame::{self, Frame, MAX_PAYLOAD};
+use super::head::{self, BadHead, MAX_HEADERS};
+use super::hpack::Decoder;
+use super::stream::{PartialRequest, Phase, Stream};
+use http::StatusCode;
+use std::task::Context;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// What a client sends first.
+pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+
+/// Requests of one client at a time: its stream, updates, a followup, answers to pings.
+pub const MAX_REQUESTS: usize = 250;
+/// The longest body, as Headscale has it; real ones have about 2 KiB.
+pub const MAX_BODY: usize = 1024 * 1024;
+/// The limit for all incomplete bodies of a connection together.
+pub const MAX_PARTIAL_BODIES: usize = 4 * MAX_BODY;
+/// How long a client may take to send a body.
+pub const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The limit for the frames of one header block, their own headers included.
+const MAX_BLOCK: usize = 4 * MAX_HEADERS;
+/// How many more streams may be reset than are completed. A reset frees a stream at once, while its work may go on.
+pub const MAX_RESETS: u32 = 1000;
+
+/// The window of streams and connections that settings and updates start from, and the largest one.
+const DEFAULT_WINDOW: u32 = 65_535;
+const MAX_WINDOW: i64 = i32::MAX as i64;
+/// The window that a client gets. It is larger than any body, so only that of the connection needs updates. Memory is
+/// bounded by the limits above, not by flow control.
+const RECEIVE_WINDOW: u32 = 2 * MAX_BODY as u32;
+
+const WINDOW_OVERFLOW: ProtocolError = ProtocolError::new(ErrorCode::FlowControl, "a window is too large");
+
+pub struct Protocol<H> {
+    handler: H,
+    expected: Expected,
+    decoder: Decoder,
+    /// By id, ascending.
+    streams: Vec<Stream>,
+    /// The highest id that the client has used.
+    last_stream: u32,
+    resets: u32,
+    /// How many bytes the client allows on all streams together, and on a new one.
+    window: i64,
+    stream_window: i64,
+    /// Bytes of data since the last update of the client's window.
+    received: u32,
+    /// Whether the client was told that there are no further streams.
+    is_closing: bool,
+    /// What the transport has not taken yet.
+    pub output: Vec<u8>,
+}
+
+/// What has to come next.
+enum Expected {
+    Preface,
+    Settings,
+    Continuation(Box<HeaderBlock>),
+    AnyFrame,
+}
+
+struct HeaderBlock {
+    stream: u32,
+    ends_stream: bool,
+    bytes: Vec<u8>,
+    frames: usize,
+}
+
+impl<H: Handler> Protocol<H> {
+    /// `first` is sent before the server's settings.
+    pub fn new(handler: H, first: &[u8]) -> Self {
+        let settings = [
+            (frame::HEADER_TABLE_SIZE, 0),
+            (frame::MAX_CONCURRENT_STREAMS, MAX_REQUESTS as u32),
+            (frame::INITIAL_WINDOW_SIZE, RECEIVE_WINDOW),
+            (frame::MAX_HEADER_LIST_SIZE, MAX_HEADERS as u32),
+        ];
+        let settings = settings.into_iter().flat_map(|(id, value)| id.to_be_bytes().into_iter().chain(value.to_be_bytes()));
+        let mut output = first.to_vec();
+        frame::write(&mut output, frame::SETTINGS, 0, 0, &settings.collect::<Vec<_>>());
+        frame::write(&mut output, frame::WINDOW_UPDATE, 0, 0, &(RECEIVE_WINDOW - DEFAULT_WINDOW).to_be_bytes());
+        Self {
+            handler,
+            expected: Expected::Preface,
+            decoder: Decoder::default(),
+            streams: Vec::new(),
+            last_stream: 0,
+            resets: 0,
+            window: DEFAULT_WINDOW.into(),
+            stream_window: DEFAULT_WINDOW.into(),
+            received: 0,
+            is_closing: false,
+            output,
+        }
+    }
+
+    /// Returns whether the client has sent its preface.
+    pub fn has_begun(&self) -> bool {
+        !matches!(self.expected, Expected::Preface)
+    }
+
+    pub fn is_closing(&self) -> bool {
+        self.is_closing
+    }
+
+    pub fn has_streams(&self) -> bool {
+        !self.streams.is_empty()
+    }
+
+    /// Tells the client that no further streams are served, and why.
+    pub fn go_away(&mut self, code: ErrorCode, reason: &str) {
+        if !std::mem::replace(&mut self.is_closing, true) {
+            let payload = [&self.last_stream.to_be_bytes(), &(code as u32).to_be_bytes(), reason.as_bytes()].concat();
+            frame::write(&mut self.output, frame::GOAWAY, 0, 0, &payload);
+        }
+    }
+
+    pub fn ping(&mut self) {
+        frame::write(&mut self.output, frame::PING, 0, 0, &[0; 8]);
+    }
+
+    /// Returns when the first incomplete request times out.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.streams.iter().find_map(Stream::partial_request).map(|request| request.deadline)
+    }
+
+    /// Refuses the requests that have timed out.
+    pub fn expire(&mut self, now: Instant) {
+        for stream in &mut self.streams {
+            if stream.partial_request().is_some_and(|request| request.deadline <= now) {
+                stream.phase = Phase::refusal(StatusCode::REQUEST_TIMEOUT, "the body did not arrive in time".into());
+            }
+        }
+    }
+
+    /// Polls all handlers and responses. The newest come first, so that a large map does not delay small responses.
+    pub fn poll_streams(&mut self, cx: &mut Context<'_>) {
+        for at in (0..self.streams.len()).rev() {
+            if self.streams[at].poll_send(cx, &mut self.output, &mut self.window).is_ready() {
+                self.resets = self.resets.saturating_sub(1);
+                self.remove(at);
+            }
+        }
+    }
+
+    /// Processes the complete frames at the start of `input`, and leaves the rest there.
+    pub fn receive(&mut self, input: &mut &[u8]) -> Result<(), ProtocolError> {
+        if !self.has_begun() {
+            let Some(preface) = input.split_off(..PREFACE.len()) else { return Ok(()) };
+            if preface != PREFACE {
+                return Err(ProtocolError::general("the connection does not start with the preface of HTTP/2"));
+            }
+            self.expected = Expected::Settings;
+            self.handler.begin();
+        }
+        while let Some(frame) = Frame::take(input)? {
+            match std::mem::replace(&mut self.expected, Expected::AnyFrame) {
+                Expected::Continuation(block) if frame.kind == frame::CONTINUATION && frame.stream == block.stream => {
+                    self.continue_block(block, frame)?;
+                }
+                Expected::Settings if frame.kind == frame::SETTINGS => self.settings(frame)?,
+                Expected::AnyFrame => self.frame(frame)?,
+                _ => return Err(ProtocolError::general("settings or the rest of a header block were expected")),
+            }
+        }
+        Ok(())
+    }
+
+    fn frame(&mut self, frame: Frame) -> Result<(), ProtocolError> {
+        let is_unused = frame.stream > self.last_stream || frame.stream != 0 && frame.stream.is_multiple_of(2);
+        match frame.kind {
+            frame::DATA | frame::RST_STREAM | frame::WINDOW_UPDATE if is_unused => {
+                return Err(ProtocolError::general("a frame is for a stream that was never opened"));
+            }
+            frame::DATA => self.data(frame)?,
+            frame::HEADERS if frame.has(frame::END_HEADERS) => {
+                self.headers(frame.stream, frame.payload, frame.has(frame::END_STREAM))?;
+            }
+            frame::HEADERS => {
+                let ends_stream = frame.has(frame::END_STREAM);
+                let block = HeaderBlock { stream: frame.stream, ends_stream, bytes: Vec::new(), frames: 0 };
+                self.continue_block(Box::new(block), frame)?;
+            }
+            frame::RST_STREAM => self.cancel(frame.stream)?,
+            frame::SETTINGS => self.settings(frame)?,
+            frame::PING if !frame.has(frame::ACK) => {
+                frame::write(&mut self.output, frame::PING, frame::ACK, 0, frame.payload);
+            }
+            frame::WINDOW_UPDATE => self.update_window(frame.stream, frame::u31(frame.payload).into())?,
+            frame::PUSH_PROMISE | frame::CONTINUATION => return Err(ProtocolError::general("a frame is out of place")),
+            // Priorities and extensions are ignored. A client that sends GOAWAY closes the connection itself.
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn continue_block(&mut self, mut block: Box<HeaderBlock>, frame: Frame) -> Result<(), ProtocolError> {
+        block.bytes.extend_from_slice(frame.payload);
+        block.frames += 1;
+        if block.bytes.len() + block.frames * frame::HEADER > MAX_BLOCK {
+            return Err(ProtocolError::new(ErrorCode::EnhanceYourCalm, "a header block is too long"));
+        }
+        if frame.has(frame::END_HEADERS) {
+            return self.headers(block.stream, &block.bytes, block.ends_stream);
+        }
+        self.expected = Expected::Continuation(block);
+        Ok(())
+    }
+
+    fn headers(&mut self, id: u32, block: &[u8], ends_stream: bool) -> Result<(), ProtocolError> {
+        if id.is_multiple_of(2) {
+            return Err(ProtocolError::general("a client's streams have odd ids"));
+        }
+        // Also if the request is not served: later blocks depend on this one.
+        let head = head::decode(&mut self.decoder, block)?;
+        if id <= self.last_stream {
+            // Trailers, which no handler reads.
+            return if ends_stream { self.body(id, &[], true) } else { self.reset(id, ErrorCode::Protocol) };
+        }
+        self.last_stream = id;
+        if self.is_closing || self.streams.len() >= MAX_REQUESTS {
+            return self.reset(id, ErrorCode::RefusedStream);
+        }
+        let phase = match head {
+            Ok(head) => {
+                let deadline = Instant::now() + BODY_TIMEOUT;
+                Phase::Request(Box::new(PartialRequest { head, body: Vec::new(), deadline }))
+            }
+            Err(BadHead::TooLarge) => Phase::refusal(
+                StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
+                format!("the headers are too large: at most {MAX_HEADERS} bytes are read"),
+            ),
+            Err(BadHead::Malformed) => return self.reset(id, ErrorCode::Protocol),
+        };
+        self.streams.reserve_exact(1);
+        self.streams.push(Stream { id, window: self.stream_window, is_receiving: true, phase });
+        self.body(id, &[], ends_stream)
+    }
+
+    fn data(&mut self, frame: Frame) -> Result<(), ProtocolError> {
+        self.received += frame.length as u32;
+        if self.received >= RECEIVE_WINDOW / 2 {
+            let increment = std::mem::take(&mut self.received);
+            frame::write(&mut self.output, frame::WINDOW_UPDATE, 0, 0, &increment.to_be_bytes());
+        }
+        self.body(frame.stream, frame.payload, frame.has(frame::END_STREAM))
+    }
+
+    /// Adds to a request's body, and starts the handler when it is complete.
+    fn body(&mut self, id: u32, bytes: &[u8], is_end: bool) -> Result<(), ProtocolError> {
+        // The client may not know yet that a stream has ended.
+        let Some(at) = self.position(id) else { return Ok(()) };
+        let partial: usize = self.streams.iter().filter_map(Stream::partial_request).map(|r| r.body.len()).sum();
+        let stream = &mut self.streams[at];
+        if !std::mem::replace(&mut stream.is_receiving, !is_end) {
+            return self.reset(id, ErrorCode::StreamClosed);
+        }
+        let Phase::Request(request) = &mut stream.phase else { return Ok(()) };
+        request.body.extend_from_slice(bytes);
+        if request.body.len() > MAX_BODY {
+            let text = format!("the body is too large: at most {MAX_BODY} bytes are read");
+            stream.phase = Phase::refusal(StatusCode::PAYLOAD_TOO_LARGE, text);
+        } else if partial + bytes.len() > MAX_PARTIAL_BODIES {
+            return self.reset(id, ErrorCode::RefusedStream);
+        } else if is_end {
+            if !head::has_declared_length(&request.head, request.body.len()) {
+                return self.reset(id, ErrorCode::Protocol);
+            }
+            let (head, body) = (std::mem::take(&mut request.head), std::mem::take(&mut request.body));
+            stream.phase = Phase::Handler(self.handler.handle(head.map(|()| body.into())));
+        }
+        Ok(())
+    }
+
+    fn settings(&mut self, frame: Frame) -> Result<(), ProtocolError> {
+        if frame.has(frame::ACK) {
+            return Ok(());
+        }
+        let before = self.stream_window;
+        for &[high, low, ref value @ ..] in frame.payload.as_chunks::<6>().0 {
+            match (u16::from_be_bytes([high, low]), i64::from(u32::from_be_bytes(*value))) {
+                (frame::INITIAL_WINDOW_SIZE, size) if size > MAX_WINDOW => return Err(WINDOW_OVERFLOW),
+                (frame::INITIAL_WINDOW_SIZE, size) => self.stream_window = size,
+                (frame::MAX_FRAME_SIZE, size) if !(MAX_PAYLOAD as i64..1 << 24).contains(&size) => {
+                    return Err(ProtocolError::general("the setting for the size of frames is out of range"));
+                }
+                (frame::ENABLE_PUSH, 2..) => return Err(ProtocolError::general("the setting for push is out of range")),
+                _ => {}
+            }
+        }
+        for stream in &mut self.streams {
+            stream.window += self.stream_window - before;
+            if stream.window > MAX_WINDOW {
+                return Err(WINDOW_OVERFLOW);
+            }
+        }
+        frame::write(&mut self.output, frame::SETTINGS, frame::ACK, 0, &[]);
+        Ok(())
+    }
+
+    fn update_window(&mut self, id: u32, increment: i64) -> Result<(), ProtocolError> {
+        let window = match self.position(id) {
+            Some(at) => &mut self.streams[at].window,
+            None if id == 0 => &mut self.window,
+            None => return Ok(()),
+        };
+        *window += increment;
+        let error = match increment {
+            0 => ProtocolError::general("a window is updated by nothing"),
+            _ if *window > MAX_WINDOW => WINDOW_OVERFLOW,
+            _ => return Ok(()),
+        };
+        if id == 0 { Err(error) } else { self.reset(id, error.code) }
+    }
+
+    /// Ends a stream for a fault of the client, and tells it.
+    fn reset(&mut self, id: u32, code: ErrorCode) -> Result<(), ProtocolError> {
+        frame::write_reset(&mut self.output, id, code);
+        self.cancel(id)
+    }
+
+    /// Drops a stream with its handler or its response, if it is still there.
+    fn cancel(&mut self, id: u32) -> Result<(), ProtocolError> {
+        let Some(at) = self.position(id) else { return Ok(()) };
+        self.resets += 1;
+        if self.resets > MAX_RESETS {
+            return Err(ProtocolError::new(ErrorCode::EnhanceYourCalm, "too many streams were reset"));
+        }
+        self.remove(at);
+        Ok(())
+    }
+
+    fn remove(&mut self, at: usize) {
+        self.streams.remove(at);
+        self.streams.shrink_to(2);
+        if !self.handler.keeps_connection() {
+            self.go_away(ErrorCode::NoError, "");
+        }
+    }
+
+    fn position(&self, id: u32) -> Option<usize> {
+        self.streams.binary_search_by_key(&id, |stream| stream.id).ok()
+    }
+}
