@@ -3,7 +3,7 @@
 
 use super::Shared;
 use super::admission::{HandshakePermit, StrangerPermit};
-use super::http2::{self, Handler};
+use super::http2::{self, Handler, Timeouts};
 use super::noise::NoiseStream;
 use crate::netmap::ClientActivity;
 use crate::tailcfg::{CapVer, MachineKey, PrivateKey};
@@ -15,9 +15,22 @@ use futures::{FutureExt, StreamExt};
 use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 use std::task::Poll;
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::OwnedSemaphorePermit;
 use tower::ServiceExt;
+
+static TIMEOUTS: Timeouts = Timeouts {
+    // A client that lost its own race of dials may never begin.
+    preface: Duration::from_secs(10),
+    body: Duration::from_secs(30),
+    // A dead client is noticed in less than the 120 s after which its own watchdog would act. The system finds out
+    // sooner, and for much less, where the client is at the other end of the connection itself; behind a proxy only
+    // pings do.
+    ping_interval: Duration::from_secs(90),
+    ping: Duration::from_secs(20),
+    drain: Duration::from_secs(3),
+};
 
 /// Who is at the other end of a connection: an extension of each request on it.
 #[derive(Clone, Copy, Debug)]
@@ -117,7 +130,7 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         _permit: permits.connection,
         _gauge: ConnectionGauge::new(),
     };
-    let mut http = http2::Connection::new(stream, handler, first);
+    let mut http = http2::Connection::new(stream, handler, first, &TIMEOUTS);
     let machine = peer.machine_key;
     // Not an async block, which would have room for the connection twice.
     tokio::spawn(std::future::poll_fn(move |cx| {

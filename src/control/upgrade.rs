@@ -128,7 +128,8 @@ async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, U
     // It may have waited for a while.
     serves(shared)?;
     let connection = shared.connections.clone().try_acquire_owned().map_err(|_| UpgradeError::Full)?;
-    let admitted = PendingUpgrade { shared: shared.clone(), result, ip, permits: Permits { handshake, stranger, connection } };
+    let admitted =
+        PendingUpgrade { shared: shared.clone(), result, ip, permits: Permits { handshake, stranger, connection } };
     if web_socket {
         return upgrade_web_socket(admitted, request).await;
     }

@@ -13,15 +13,18 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// Until the first bytes of HTTP/2. A client that lost its own race of dials may never send them.
-pub const PREFACE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a client may be silent before it is pinged, and how long it has to answer: a dead one is noticed in less
-/// than the 120 s after which its own watchdog would act. The system finds out sooner, and for much less, where the
-/// client is at the other end of the connection itself; behind a proxy only this does.
-pub const PING_INTERVAL: Duration = Duration::from_secs(90);
-pub const PING_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long requests may still take when the connection closes.
-pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a connection waits for its client.
+pub struct Timeouts {
+    /// For the first bytes of HTTP/2.
+    pub preface: Duration,
+    /// For the rest of a request after its head.
+    pub body: Duration,
+    /// How long the client may be silent before it is pinged.
+    pub ping_interval: Duration,
+    pub ping: Duration,
+    /// For the responses in progress when the connection closes.
+    pub drain: Duration,
+}
 
 /// Nothing is read while so many bytes wait for the transport, since frames that are read cause more.
 const MAX_OUTPUT: usize = 2 * SEND_BUFFER;
@@ -37,6 +40,7 @@ pub struct Connection<T, H> {
     /// The start of an incomplete frame.
     input: Vec<u8>,
     needs_flush: bool,
+    timeouts: &'static Timeouts,
     /// What the connection waits for, and until when.
     awaited: (Awaited, Instant),
     /// Is not moved when a deadline becomes later, but set again when it fires.
@@ -53,13 +57,14 @@ enum Awaited {
 
 impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
     /// `first` is sent before HTTP/2.
-    pub fn new(transport: T, handler: H, first: &[u8]) -> Self {
-        let deadline = Instant::now() + PREFACE_TIMEOUT;
+    pub fn new(transport: T, handler: H, first: &[u8], timeouts: &'static Timeouts) -> Self {
+        let deadline = Instant::now() + timeouts.preface;
         Self {
             transport,
-            protocol: Protocol::new(handler, first),
+            protocol: Protocol::new(handler, first, timeouts.body),
             input: Vec::new(),
             needs_flush: false,
+            timeouts,
             awaited: (Awaited::Preface, deadline),
             timer: Box::pin(sleep_until(deadline)),
         }
@@ -115,8 +120,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
                 left => drop(self.input.drain(..self.input.len() - left)),
             }
             if self.protocol.has_begun() && self.awaited.0 != Awaited::LastResponse {
-                let due = (Instant::now() + PING_INTERVAL).into_std();
-                self.awaited = (Awaited::AnyFrame, coalesce(due, PING_INTERVAL).into());
+                let due = (Instant::now() + self.timeouts.ping_interval).into_std();
+                self.awaited = (Awaited::AnyFrame, coalesce(due, self.timeouts.ping_interval).into());
             }
         }
         Poll::Ready(Ok(true))
@@ -143,7 +148,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
     /// Is ready if the timer has fired, after doing what was due.
     fn poll_timer(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
         if self.protocol.is_closing() && self.awaited.0 != Awaited::LastResponse {
-            self.awaited = (Awaited::LastResponse, Instant::now() + DRAIN_TIMEOUT);
+            self.awaited = (Awaited::LastResponse, Instant::now() + self.timeouts.drain);
         }
         let (awaited, until) = self.awaited;
         let deadline = self.protocol.deadline().map_or(until, |request| request.min(until));
@@ -157,7 +162,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
             _ if now < until => return Poll::Ready(Ok(())),
             Awaited::AnyFrame => {
                 self.protocol.ping();
-                self.awaited = (Awaited::PingAnswer, until + PING_TIMEOUT);
+                self.awaited = (Awaited::PingAnswer, now + self.timeouts.ping);
                 return Poll::Ready(Ok(()));
             }
             Awaited::Preface => "the start of HTTP/2",

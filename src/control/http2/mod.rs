@@ -17,7 +17,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
-pub use connection::Connection;
+pub use connection::{Connection, Timeouts};
 
 use axum::response::Response;
 use bytes::Bytes;

@@ -20,8 +20,6 @@ pub const MAX_REQUESTS: usize = 250;
 pub const MAX_BODY: usize = 1024 * 1024;
 /// The limit for all incomplete bodies of a connection together.
 pub const MAX_PARTIAL_BODIES: usize = 4 * MAX_BODY;
-/// How long a client may take to send a body.
-pub const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The limit for the frames of one header block, their own headers included.
 const MAX_BLOCK: usize = 4 * MAX_HEADERS;
 /// How many more streams may be reset than are completed. A reset frees a stream at once, while its work may go on.
@@ -38,6 +36,7 @@ const WINDOW_OVERFLOW: ProtocolError = ProtocolError::new(ErrorCode::FlowControl
 
 pub struct Protocol<H> {
     handler: H,
+    body_timeout: Duration,
     expected: Expected,
     decoder: Decoder,
     /// By id, ascending.
@@ -73,19 +72,21 @@ struct HeaderBlock {
 
 impl<H: Handler> Protocol<H> {
     /// `first` is sent before the server's settings.
-    pub fn new(handler: H, first: &[u8]) -> Self {
+    pub fn new(handler: H, first: &[u8], body_timeout: Duration) -> Self {
         let settings = [
             (frame::HEADER_TABLE_SIZE, 0),
             (frame::MAX_CONCURRENT_STREAMS, MAX_REQUESTS as u32),
             (frame::INITIAL_WINDOW_SIZE, RECEIVE_WINDOW),
             (frame::MAX_HEADER_LIST_SIZE, MAX_HEADERS as u32),
         ];
-        let settings = settings.into_iter().flat_map(|(id, value)| id.to_be_bytes().into_iter().chain(value.to_be_bytes()));
+        let settings =
+            settings.into_iter().flat_map(|(id, value)| id.to_be_bytes().into_iter().chain(value.to_be_bytes()));
         let mut output = first.to_vec();
         frame::write(&mut output, frame::SETTINGS, 0, 0, &settings.collect::<Vec<_>>());
         frame::write(&mut output, frame::WINDOW_UPDATE, 0, 0, &(RECEIVE_WINDOW - DEFAULT_WINDOW).to_be_bytes());
         Self {
             handler,
+            body_timeout,
             expected: Expected::Preface,
             decoder: Decoder::default(),
             streams: Vec::new(),
@@ -228,7 +229,7 @@ impl<H: Handler> Protocol<H> {
         }
         let phase = match head {
             Ok(head) => {
-                let deadline = Instant::now() + BODY_TIMEOUT;
+                let deadline = Instant::now() + self.body_timeout;
                 Phase::Request(Box::new(PartialRequest { head, body: Vec::new(), deadline }))
             }
             Err(BadHead::TooLarge) => Phase::refusal(
@@ -289,7 +290,9 @@ impl<H: Handler> Protocol<H> {
                 (frame::MAX_FRAME_SIZE, size) if !(MAX_PAYLOAD as i64..1 << 24).contains(&size) => {
                     return Err(ProtocolError::general("the setting for the size of frames is out of range"));
                 }
-                (frame::ENABLE_PUSH, 2..) => return Err(ProtocolError::general("the setting for push is out of range")),
+                (frame::ENABLE_PUSH, 2..) => {
+                    return Err(ProtocolError::general("the setting for push is out of range"));
+                }
                 _ => {}
             }
         }

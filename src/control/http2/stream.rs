@@ -31,7 +31,10 @@ pub enum Phase {
     Request(Box<PartialRequest>),
     Handler(BoxFuture<'static, Response>),
     /// The response's head is sent. `chunk` is what is taken from the body and not sent yet.
-    Response { body: Body, chunk: Bytes },
+    Response {
+        body: Body,
+        chunk: Bytes,
+    },
 }
 
 pub struct PartialRequest {
@@ -65,7 +68,12 @@ impl Stream {
         Poll::Ready(())
     }
 
-    fn poll_response(&mut self, cx: &mut Context<'_>, output: &mut Vec<u8>, shared_window: &mut i64) -> Poll<ErrorCode> {
+    fn poll_response(
+        &mut self,
+        cx: &mut Context<'_>,
+        output: &mut Vec<u8>,
+        shared_window: &mut i64,
+    ) -> Poll<ErrorCode> {
         if let Phase::Handler(handler) = &mut self.phase {
             let (head, body) = ready!(handler.as_mut().poll(cx)).into_parts();
             let (block, is_end) = (head::encode(&head), body.is_end_stream());

@@ -2,9 +2,9 @@
 //! text of the response (docs/protocol.md, "Certificates").
 
 use axum::Json;
-use bytes::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
 

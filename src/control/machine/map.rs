@@ -1,12 +1,12 @@
 //! `POST /machine/map`: what a node says about itself, and what it sees of its
 //! tailnet (docs/protocol.md, "Map request").
 
+use super::ClientMachine;
 use super::lookup_limiter::{LookupLimiter, RetryLater};
 use super::node_lookup::find;
 use super::register::bad_request;
 use super::report_order::ReportOrder;
 use super::stream_limiter::{StreamLimiter, StreamPermit};
-use super::ClientMachine;
 use crate::cluster::{Cluster, WriteError};
 use crate::netmap::{ClientActivity, Hub, StreamOptions};
 use crate::state::{Endpoint, Node, NodeUpdate, Refused};

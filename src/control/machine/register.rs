@@ -1,6 +1,7 @@
 //! `POST /machine/register`: a node joins, comes back, logs in anew or logs out
 //! (docs/protocol.md, "Registration" and "Order of decisions").
 
+use super::ClientMachine;
 use super::auth_key::AuthKey;
 use super::home_relay;
 use super::identity::answer_for;
@@ -8,7 +9,6 @@ use super::login_waiters::LoginWaiters;
 use super::lookup_limiter::LookupLimiter;
 use super::node_lookup::{find, is_expired, is_valid};
 use super::register_error::RegisterError;
-use super::ClientMachine;
 use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use crate::import::first_use;
 use crate::limits::{FailureLimiter, Limits, SourceNetwork};
@@ -18,10 +18,10 @@ use crate::state::{
     PendingLogin, Refused, Registration, State, Tag, Time, login_source,
 };
 use crate::tailcfg::{AuthKeyText, NodeKey, RegisterRequest, RegisterResponse, RequestError};
-use bytes::Bytes;
 use axum::extract;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use bytes::Bytes;
 use http::StatusCode;
 use ipnet::Ipv4Net;
 use std::net::IpAddr;

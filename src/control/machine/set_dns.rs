@@ -1,18 +1,18 @@
 //! `POST /machine/set-dns`: a node publishes its response to an ACME DNS challenge (docs/protocol.md, "Certificates").
 
+use super::ClientMachine;
 use super::lookup_limiter::{LookupLimiter, RetryLater};
 use super::node_lookup::{find, is_expired, is_valid};
 use super::publish_command::{PublishError, publish};
-use super::ClientMachine;
 use crate::cluster::{Cluster, WriteError};
 use crate::dns::Certificates;
 use crate::dns::update::UpdateError;
 use crate::state::{AcmeDigest, AcmeDigestError, Command, Refused};
 use crate::tailcfg::NodeKey;
-use bytes::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use bytes::Bytes;
 use http::{StatusCode, header};
 use serde::Deserialize;
 use std::sync::Arc;
