@@ -9,7 +9,6 @@ use super::store::RecordCheck;
 use super::wire::{self, digest_response};
 use super::{Unavailable, Verification, VerifiedReplica};
 use crate::state::{Command, ReplicaId, Row, State};
-use blake2::{Blake2s256, Digest as _};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -127,23 +126,23 @@ impl wire::DigestResponse {
 
 /// Returns the number and the hash of the records of each kind.
 fn kinds(state: &State) -> Vec<digest_response::Kind> {
-    let mut kinds: Vec<(&'static str, u64, Blake2s256)> = Vec::new();
+    let mut kinds: Vec<(&'static str, u64, blake2s_simd::State)> = Vec::new();
     for row in state.rows() {
         let name = Row::kind(&row.key);
         if kinds.last().is_none_or(|(last, ..)| *last != name) {
-            kinds.push((name, 0, Blake2s256::new()));
+            kinds.push((name, 0, blake2s_simd::State::new()));
         }
         let Some((_, records, hash)) = kinds.last_mut() else { continue };
         *records += 1;
         for part in [row.key, row.value.unwrap_or_default()] {
-            hash.update((part.len() as u64).to_be_bytes());
-            hash.update(part);
+            hash.update(&(part.len() as u64).to_be_bytes());
+            hash.update(part.as_ref());
         }
     }
-    let kind = |(name, records, hash): (&str, u64, Blake2s256)| digest_response::Kind {
+    let kind = |(name, records, hash): (&str, u64, blake2s_simd::State)| digest_response::Kind {
         name: name.into(),
         records,
-        hash: hash.finalize().to_vec(),
+        hash: hash.finalize().as_bytes().to_vec(),
     };
     kinds.into_iter().map(kind).collect()
 }
@@ -188,10 +187,10 @@ pub fn summarize(index: u64, answers: BTreeMap<ReplicaId, DigestAnswer>) -> Veri
 }
 
 fn whole(kinds: &[digest_response::Kind]) -> String {
-    let mut hash = Blake2s256::new();
+    let mut hash = blake2s_simd::State::new();
     for kind in kinds {
-        hash.update((kind.name.len() as u64).to_be_bytes());
-        hash.update(&kind.name);
+        hash.update(&(kind.name.len() as u64).to_be_bytes());
+        hash.update(kind.name.as_bytes());
         hash.update(&kind.hash);
     }
     hex::encode(hash.finalize())

@@ -130,8 +130,7 @@ pub struct SecretHash(pub [u8; 32]);
 impl SecretHash {
     /// The hash of a secret's text.
     pub fn of(secret: &str) -> Self {
-        use blake2::Digest;
-        Self(blake2::Blake2s256::digest(secret.as_bytes()).into())
+        Self(*blake2s_simd::blake2s(secret.as_bytes()).as_array())
     }
 }
 

@@ -2,7 +2,6 @@
 //! replicas that have the same, at the cost of hashing what a command wrote.
 
 use super::table;
-use blake2::{Blake2s256, Digest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -88,12 +87,12 @@ fn number(key: &[u8]) -> u8 {
 }
 
 fn hash(key: &[u8], value: &[u8]) -> [u64; 4] {
-    let mut hash = Blake2s256::new();
+    let mut hash = blake2s_simd::State::new();
     for part in [key, value] {
-        hash.update((part.len() as u64).to_be_bytes());
+        hash.update(&(part.len() as u64).to_be_bytes());
         hash.update(part);
     }
-    words(&hash.finalize().into())
+    words(hash.finalize().as_array())
 }
 
 fn words(bytes: &[u8; 32]) -> [u64; 4] {

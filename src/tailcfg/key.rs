@@ -18,6 +18,18 @@ fn parse(prefix: &'static str, text: &str) -> Result<[u8; 32], KeyParseError> {
     Ok(bytes)
 }
 
+/// The longest text form.
+const MAX_TEXT: usize = DiscoKey::PREFIX.len() + 64;
+
+/// Writes the text form without allocating: each node has three keys, and is encoded on every replica for each change.
+fn text<'b>(prefix: &str, key: &[u8; 32], buffer: &'b mut [u8; MAX_TEXT]) -> &'b str {
+    let text = &mut buffer[..prefix.len() + 64];
+    let (start, digits) = text.split_at_mut(prefix.len());
+    start.copy_from_slice(prefix.as_bytes());
+    hex::encode_to_slice(key, digits).expect("there are two digits for each byte");
+    str::from_utf8(text).expect("a prefix and digits are text")
+}
+
 macro_rules! public_key {
     ($(#[$doc:meta])* $name:ident, $prefix:literal) => {
         $(#[$doc])*
@@ -43,7 +55,7 @@ macro_rules! public_key {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "{}{}", $prefix, hex::encode(self.0))
+                f.write_str(text($prefix, &self.0, &mut [0; MAX_TEXT]))
             }
         }
 
@@ -62,7 +74,7 @@ macro_rules! public_key {
 
         impl serde::Serialize for $name {
             fn serialize<S: serde::Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
-                s.collect_str(self)
+                s.serialize_str(text($prefix, &self.0, &mut [0; MAX_TEXT]))
             }
         }
 

@@ -7,7 +7,6 @@ use super::Kind;
 use crate::cluster::wire;
 use crate::sensitive::Sensitive;
 use crate::state::{Row, State};
-use blake2::{Blake2s256, Digest};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read, Write};
@@ -155,29 +154,29 @@ fn next(input: &mut impl Read) -> Result<Option<Vec<u8>>, ArchiveError> {
 #[derive(Default)]
 struct Sums {
     records: u64,
-    hash: Blake2s256,
-    kinds: Vec<(&'static str, u64, Blake2s256)>,
+    hash: blake2s_simd::State,
+    kinds: Vec<(&'static str, u64, blake2s_simd::State)>,
 }
 
 impl Sums {
     fn add(&mut self, key: &[u8], value: &[u8]) {
         let name = Row::kind(key);
         if self.kinds.last().is_none_or(|(last, ..)| *last != name) {
-            self.kinds.push((name, 0, Blake2s256::new()));
+            self.kinds.push((name, 0, blake2s_simd::State::new()));
         }
         self.records += 1;
         let Some((_, records, hash)) = self.kinds.last_mut() else { return };
         *records += 1;
         for part in [key, value] {
             for hash in [&mut self.hash, &mut *hash] {
-                hash.update((part.len() as u64).to_be_bytes());
+                hash.update(&(part.len() as u64).to_be_bytes());
                 hash.update(part);
             }
         }
     }
 
     fn totals(self) -> Totals {
-        let kind = |(name, records, hash): (&str, u64, Blake2s256)| Kind {
+        let kind = |(name, records, hash): (&str, u64, blake2s_simd::State)| Kind {
             name: name.into(),
             records,
             hash: hex::encode(hash.finalize()),

@@ -1,7 +1,6 @@
 //! Records the events of a run in order, with a hash over them. Two runs of the same seed have the
 //! same hash.
 
-use blake2::{Blake2s256, Digest};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -13,7 +12,7 @@ const SHOWN: usize = 60;
 pub struct Trace(Arc<Mutex<Inner>>);
 
 struct Inner {
-    hash: Blake2s256,
+    hash: blake2s_simd::State,
     events: u64,
     last: VecDeque<String>,
     print: bool,
@@ -22,7 +21,7 @@ struct Inner {
 impl Trace {
     /// Creates a trace. With `print`, each event is printed when it happens.
     pub fn new(print: bool) -> Self {
-        Self(Arc::new(Mutex::new(Inner { hash: Blake2s256::new(), events: 0, last: VecDeque::new(), print })))
+        Self(Arc::new(Mutex::new(Inner { hash: blake2s_simd::State::new(), events: 0, last: VecDeque::new(), print })))
     }
 
     /// Adds an event. The time is in nanoseconds.
@@ -43,7 +42,7 @@ impl Trace {
     /// Returns the hash and the number of all events so far.
     pub fn hash(&self) -> (String, u64) {
         let inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        (hex::encode(&inner.hash.clone().finalize()[..8]), inner.events)
+        (hex::encode(&inner.hash.finalize().as_bytes()[..8]), inner.events)
     }
 
     /// Returns the last events.

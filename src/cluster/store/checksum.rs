@@ -6,7 +6,6 @@
 //! releases without checksums ignore. Records of such releases have no checksum, and are accepted
 //! without one.
 
-use blake2::{Blake2s256, Digest};
 use std::io;
 
 /// The tag of field 2047, fixed64. Its first byte never occurs in JSON, with which log entries end.
@@ -37,8 +36,8 @@ pub fn open<'a>(what: &str, sealed: &'a [u8]) -> io::Result<&'a [u8]> {
 }
 
 fn checksum(record: &[u8]) -> [u8; 8] {
-    let hash = Blake2s256::digest(record);
-    hash[..8].try_into().expect("a hash has 32 bytes")
+    let hash = blake2s_simd::blake2s(record);
+    hash.as_bytes()[..8].try_into().expect("a hash has 32 bytes")
 }
 
 #[cfg(test)]

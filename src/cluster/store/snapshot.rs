@@ -9,7 +9,6 @@
 use super::state_machine::AppliedPosition;
 use crate::cluster::wire;
 use crate::state::State;
-use blake2::{Blake2s256, Digest};
 use prost::Message;
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read, Write};
@@ -236,12 +235,12 @@ impl Drop for IncomingSnapshot {
 /// Writes frames and hashes them.
 struct Writer<W> {
     out: W,
-    hash: Blake2s256,
+    hash: blake2s_simd::State,
 }
 
 impl<W: Write> Writer<W> {
     fn new(out: W) -> Self {
-        Self { out, hash: Blake2s256::new() }
+        Self { out, hash: blake2s_simd::State::new() }
     }
 
     fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -261,7 +260,7 @@ impl<W: Write> Writer<W> {
         self.put(&0u32.to_le_bytes())?;
         self.put(&rows.to_le_bytes())?;
         let hash = self.hash.finalize();
-        self.out.write_all(&hash)?;
+        self.out.write_all(hash.as_bytes())?;
         Ok(self.out)
     }
 }
@@ -269,7 +268,7 @@ impl<W: Write> Writer<W> {
 /// Reads frames and hashes them.
 struct Frames<'a> {
     input: zstd::Decoder<'a, BufReader<Positioned<'a>>>,
-    hash: Blake2s256,
+    hash: blake2s_simd::State,
 }
 
 /// Reads a shared file from its start, independently of its other readers.
@@ -295,7 +294,7 @@ impl<'a> Frames<'a> {
         if magic != *MAGIC {
             return Err(io::Error::other("it is not a snapshot of a release that this one knows"));
         }
-        let mut frames = Self { input: zstd::Decoder::new(positioned)?, hash: Blake2s256::new() };
+        let mut frames = Self { input: zstd::Decoder::new(positioned)?, hash: blake2s_simd::State::new() };
         let header = frames.next()?.ok_or_else(|| io::Error::other("its header is missing"))?;
         let header = wire::SnapshotHeader::decode(header.as_slice()).map_err(wire::WireError::from)?;
         if header.format > FORMAT {
@@ -334,7 +333,7 @@ impl<'a> Frames<'a> {
         let expected = self.hash.finalize();
         let mut hash = [0; 32];
         self.input.read_exact(&mut hash)?;
-        if hash[..] != expected[..] {
+        if expected != hash[..] {
             return Err(io::Error::other("its hash is wrong: it is damaged"));
         }
         // Reading further also checks the end of the compressed stream.

@@ -6,7 +6,6 @@
 //! file itself is only synced when the database is opened. So after a power failure it may have a
 //! lower number than was synced, but never a higher one.
 
-use blake2::{Blake2s256, Digest};
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -60,8 +59,8 @@ fn decode(bytes: &[u8; 8 + CHECKSUM]) -> Option<u64> {
 }
 
 fn checksum(sequence: u64) -> [u8; CHECKSUM] {
-    let hash = Blake2s256::digest(sequence.to_be_bytes());
-    hash[..CHECKSUM].try_into().expect("a hash has 32 bytes")
+    let hash = blake2s_simd::blake2s(&sequence.to_be_bytes());
+    hash.as_bytes()[..CHECKSUM].try_into().expect("a hash has 32 bytes")
 }
 
 #[cfg(test)]

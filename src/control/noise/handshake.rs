@@ -1,7 +1,7 @@
 //! The responder's side of the Noise IK handshake.
 
-use super::curve;
 use super::record::DirectionKeys;
+use super::resolver::resolver;
 use crate::tailcfg::{CapVer, MachineKey, PrivateKey};
 
 /// The pattern that clients speak.
@@ -70,7 +70,7 @@ pub struct Accepted {
 pub fn respond(key: &PrivateKey, initiation: &[u8]) -> Result<Accepted, HandshakeError> {
     let (version, message) = parse(initiation)?;
     let prologue = format!("{PROLOGUE}{version}");
-    let mut handshake = snow::Builder::with_resolver(PATTERN.parse()?, curve::resolver())
+    let mut handshake = snow::Builder::with_resolver(PATTERN.parse()?, resolver())
         .local_private_key(&key.0)?
         .prologue(prologue.as_bytes())?
         .build_responder()?;

@@ -1,9 +1,9 @@
 //! The client's side of the handshake: for the load driver, and for tests.
 
 use super::NoiseStream;
-use super::curve;
 use super::handshake::{INITIATION_BODY, INITIATION_HEADER, PATTERN, PROLOGUE, RESPONSE};
 use super::record::DirectionKeys;
+use super::resolver::resolver;
 use crate::tailcfg::PrivateKey;
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
@@ -42,7 +42,7 @@ impl Initiator {
     pub fn new(machine: &PrivateKey, server: &[u8; 32], version: u16) -> Self {
         let prologue = format!("{PROLOGUE}{version}");
         let pattern = PATTERN.parse().expect("the pattern is a Noise pattern");
-        let mut handshake = snow::Builder::with_resolver(pattern, curve::resolver())
+        let mut handshake = snow::Builder::with_resolver(pattern, resolver())
             .local_private_key(&machine.0)
             .and_then(|builder| builder.remote_public_key(server))
             .and_then(|builder| builder.prologue(prologue.as_bytes()))

@@ -1,11 +1,11 @@
 //! The Noise transport that clients speak inside `/ts2021` (docs/protocol.md, "Noise").
 
 mod aead;
-mod curve;
 mod handshake;
 mod initiate;
 mod processor;
 mod record;
+mod resolver;
 mod stream;
 
 pub(crate) use handshake::respond;

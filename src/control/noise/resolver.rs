@@ -1,4 +1,4 @@
-//! X25519 for handshakes: nearly all that one costs.
+//! X25519 and BLAKE2s for handshakes: nearly all that one costs.
 
 use super::processor::IS_FAST;
 use graviola::key_agreement::x25519::{PublicKey, StaticPrivateKey};
@@ -9,13 +9,13 @@ use zeroize::Zeroizing;
 
 /// What a handshake is made of.
 pub(super) fn resolver() -> BoxedCryptoResolver {
-    if *IS_FAST { Box::new(FastCurveResolver) } else { Box::new(DefaultResolver) }
+    if *IS_FAST { Box::new(FastResolver) } else { Box::new(DefaultResolver) }
 }
 
-/// The default but for the curve.
-struct FastCurveResolver;
+/// The default but for the curve and the hash.
+struct FastResolver;
 
-impl CryptoResolver for FastCurveResolver {
+impl CryptoResolver for FastResolver {
     fn resolve_rng(&self) -> Option<Box<dyn Random>> {
         DefaultResolver.resolve_rng()
     }
@@ -28,11 +28,43 @@ impl CryptoResolver for FastCurveResolver {
     }
 
     fn resolve_hash(&self, choice: &HashChoice) -> Option<Box<dyn Hash>> {
-        DefaultResolver.resolve_hash(choice)
+        match choice {
+            HashChoice::Blake2s => Some(Box::<Blake2s>::default()),
+            _ => None,
+        }
     }
 
     fn resolve_cipher(&self, choice: &CipherChoice) -> Option<Box<dyn Cipher>> {
         DefaultResolver.resolve_cipher(choice)
+    }
+}
+
+#[derive(Default)]
+struct Blake2s(blake2s_simd::State);
+
+impl Hash for Blake2s {
+    fn name(&self) -> &'static str {
+        "BLAKE2s"
+    }
+
+    fn block_len(&self) -> usize {
+        blake2s_simd::BLOCKBYTES
+    }
+
+    fn hash_len(&self) -> usize {
+        blake2s_simd::OUTBYTES
+    }
+
+    fn reset(&mut self) {
+        *self = Self::default();
+    }
+
+    fn input(&mut self, data: &[u8]) {
+        self.0.update(data);
+    }
+
+    fn result(&mut self, out: &mut [u8]) {
+        out[..blake2s_simd::OUTBYTES].copy_from_slice(self.0.finalize().as_bytes());
     }
 }
 
@@ -91,6 +123,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_fast_hash_derives_the_keys_of_the_portable_one() {
+        let derive = |resolver: &dyn CryptoResolver| {
+            let [mut one, mut other] = [[0; 32]; 2];
+            let mut hash = resolver.resolve_hash(&HashChoice::Blake2s).unwrap();
+            hash.hkdf(&[1; 32], &[2; 100], 2, &mut one, &mut other, &mut []);
+            (one, other)
+        };
+        assert_eq!(derive(&FastResolver), derive(&DefaultResolver));
+    }
+
+    #[test]
     fn the_fast_curve_is_the_portable_one() {
         if !*IS_FAST {
             eprintln!("skipped: this processor runs portable code only");
@@ -103,7 +146,7 @@ mod tests {
         };
         for _ in 0..200 {
             let (ours, theirs): ([u8; 32], [u8; 32]) = (rand::random(), rand::random());
-            let (fast, portable) = (pair(&FastCurveResolver, &ours), pair(&DefaultResolver, &ours));
+            let (fast, portable) = (pair(&FastResolver, &ours), pair(&DefaultResolver, &ours));
             assert_eq!(fast.pubkey(), portable.pubkey());
             let (mut one, mut other) = ([0; 56], [0; 56]);
             // Not only points that a client would send.
@@ -111,6 +154,6 @@ mod tests {
             portable.dh(&theirs, &mut other).unwrap();
             assert_eq!(one, other);
         }
-        assert!(pair(&FastCurveResolver, &[7; 32]).dh(&[0; 32], &mut [0; 32]).is_err());
+        assert!(pair(&FastResolver, &[7; 32]).dh(&[0; 32], &mut [0; 32]).is_err());
     }
 }
