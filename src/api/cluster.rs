@@ -133,8 +133,8 @@ async fn status(
         has_tls: options.has_tls,
         certificate_end: end.map(|end| end.to_string()),
         nodes: view.node_count(),
-        nodes_online: view.nodes().filter(|node| view.is_shown_online(node)).count(),
-        pending: logins.count() + checks.count() + view.nodes().filter(|node| node.awaits_approval).count(),
+        nodes_online: view.online_count(),
+        pending: logins.count() + checks.count() + view.nodes_awaiting_approval().count(),
         urls: view.replicas().filter_map(|replica| own_url(&url, replica)).collect(),
     })
 }

@@ -185,7 +185,7 @@ async fn list(
 }
 
 async fn list_unapproved(ReadState(view): ReadState) -> Json<NodesAnswer> {
-    let waiting = view.nodes().filter(|node| node.awaits_approval);
+    let waiting = view.nodes_awaiting_approval();
     Json(NodesAnswer { nodes: waiting.map(|node| render::node(&view, node).into()).collect() })
 }
 

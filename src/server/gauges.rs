@@ -19,12 +19,13 @@ pub async fn keep(cluster: Cluster, stop: CancellationToken) {
     loop {
         gauge!("quorumscale_cluster_quorum").set(flag(*cluster.quorum().borrow()));
         gauge!("quorumscale_cluster_leads").set(flag(leads(&cluster)));
-        // This iterates over all nodes, so it only runs when the state has changed.
+        // This iterates over all sessions, so it only runs when the state has changed.
         let view = cluster.view();
         if counted.replace(view.index()) != Some(view.index()) {
             tailnet(&view);
         }
         process();
+
         members(&cluster.status().await);
         tokio::select! {
             () = tokio::time::sleep(EVERY) => {}
@@ -68,17 +69,12 @@ fn describe() {
 }
 
 fn tailnet(view: &State) {
-    let (mut online, mut expired, mut ephemeral) = (0_u32, 0_u32, 0_u32);
-    for node in view.nodes() {
-        online += u32::from(view.is_shown_online(node));
-        expired += u32::from(node.expired);
-        ephemeral += u32::from(node.ephemeral);
-    }
+    let (online, expired, ephemeral) = (view.online_count(), view.expired_count(), view.ephemeral_count());
     let all = number(view.node_count());
     gauge!("headscale_nodestore_nodes").set(all);
     gauge!("quorumscale_nodes", "state" => "all").set(all);
     for (state, count) in [("online", online), ("expired", expired), ("ephemeral", ephemeral)] {
-        gauge!("quorumscale_nodes", "state" => state).set(count);
+        gauge!("quorumscale_nodes", "state" => state).set(number(count));
     }
     gauge!("quorumscale_users").set(number(view.users().count()));
     let waiting = view.logins().filter(|login| login.verdict == LoginDecision::Waiting).count();

@@ -48,8 +48,9 @@ pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>, stop: Cancel
     }
 }
 
+/// Returns all nodes that announce routes.
 fn all(view: &State) -> Vec<NodeId> {
-    view.nodes().map(|node| node.id).collect()
+    view.nodes().filter(|node| !node.hostinfo.routable_ips.is_empty()).map(|node| node.id).collect()
 }
 
 /// Returns the nodes for which the policy may approve other routes now.

@@ -34,6 +34,10 @@ pub(super) struct Indexes {
     pub app_connector: OrdSet<NodeId>,
     pub cname_target: OrdSet<String>,
 
+    pub expired_node: OrdSet<NodeId>,
+    pub node_awaiting_approval: OrdSet<NodeId>,
+    pub ephemeral_nodes: usize,
+
     /// Keys that will expire.
     pub expiry: OrdSet<(Time, NodeId)>,
     /// Ephemeral nodes without a session, and since when.
@@ -94,13 +98,11 @@ pub(super) fn api_keys(ix: &mut Indexes, id: &ApiKeyId, old: Option<&ApiKey>, ne
 }
 
 pub(super) fn nodes(ix: &mut Indexes, &id: &NodeId, old: Option<&Node>, new: Option<&Node>) {
-    let name = |node: &Node| node.given_name.clone();
-    if let Some(old) = old
-        && new.is_none_or(|new| new.given_name != old.given_name)
-    {
-        ix.names.release(&old.given_name);
+    let (old_name, new_name) = (old.map(|n| &n.given_name), new.map(|n| &n.given_name));
+    if old_name != new_name {
+        old_name.into_iter().for_each(|name| ix.names.release(name));
+        move_unique(&mut ix.node_by_name, id, old_name.cloned(), new_name.cloned());
     }
-    move_unique(&mut ix.node_by_name, id, old.map(name), new.map(name));
     move_unique(&mut ix.node_by_key, id, old.map(|n| n.node_key), new.map(|n| n.node_key));
     move_unique(&mut ix.node_by_v4, id, old.and_then(|n| n.ipv4), new.and_then(|n| n.ipv4));
     move_unique(&mut ix.node_by_v6, id, old.and_then(|n| n.ipv6), new.and_then(|n| n.ipv6));
@@ -116,6 +118,13 @@ pub(super) fn nodes(ix: &mut Indexes, &id: &NodeId, old: Option<&Node>, new: Opt
     move_member(&mut ix.node_of_auth_key, old.and_then(auth_key), new.and_then(auth_key));
     let connector = |node: &Node| node.offers_app_connector().then_some(id);
     move_member(&mut ix.app_connector, old.and_then(connector), new.and_then(connector));
+
+    let expired = |node: &Node| node.expired.then_some(id);
+    move_member(&mut ix.expired_node, old.and_then(expired), new.and_then(expired));
+    let awaiting = |node: &Node| node.awaits_approval.then_some(id);
+    move_member(&mut ix.node_awaiting_approval, old.and_then(awaiting), new.and_then(awaiting));
+    let ephemeral = |node: Option<&Node>| usize::from(node.is_some_and(|node| node.ephemeral));
+    ix.ephemeral_nodes = ix.ephemeral_nodes + ephemeral(new) - ephemeral(old);
 
     let expiry = |node: &Node| node.expiry.filter(|_| !node.expired).map(|time| (time, id));
     move_member(&mut ix.expiry, old.and_then(expiry), new.and_then(expiry));

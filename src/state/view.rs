@@ -82,16 +82,15 @@ impl State {
 
     /// BLAKE2s-256 over all records in order: equal on replicas at one index.
     pub fn hash(&self) -> [u8; 32] {
-        use blake2::Digest;
-        let mut hash = blake2::Blake2s256::new();
+        let mut hash = blake2s_simd::State::new();
         for row in self.rows() {
             let value = row.value.unwrap_or_default();
             for part in [row.key, value] {
-                hash.update((part.len() as u64).to_be_bytes());
-                hash.update(part);
+                hash.update(&(part.len() as u64).to_be_bytes());
+                hash.update(&part);
             }
         }
-        hash.finalize().into()
+        *hash.finalize().as_array()
     }
 
     /// Changes one byte of the first user's name, as bad memory might.
@@ -236,6 +235,26 @@ impl State {
 
     pub fn node_count(&self) -> usize {
         self.tables.nodes.len()
+    }
+
+    /// Returns how many nodes are [shown online](Self::is_shown_online). This reads the sessions, but no node.
+    pub fn online_count(&self) -> usize {
+        let mut previous = None;
+        let nodes = self.sessions().map(|session| session.node).filter(|node| previous.replace(*node) != Some(*node));
+        nodes.filter(|node| !self.indexes.expired_node.contains(node)).count()
+    }
+
+    pub fn expired_count(&self) -> usize {
+        self.indexes.expired_node.len()
+    }
+
+    pub fn ephemeral_count(&self) -> usize {
+        self.indexes.ephemeral_nodes
+    }
+
+    /// By id, ascending.
+    pub fn nodes_awaiting_approval(&self) -> impl Iterator<Item = &Arc<Node>> + '_ {
+        self.indexes.node_awaiting_approval.iter().filter_map(|id| self.node(*id))
     }
 
     pub fn node(&self, id: NodeId) -> Option<&Arc<Node>> {

@@ -155,7 +155,7 @@ pub(super) fn create(
         idle_since: terms.ephemeral.then(|| first_poll_due(step)),
         approved_routes: BTreeSet::new(),
         silent_in: None,
-        version: 0,
+        version: step.index(),
         wireguard: None,
     };
     step.put::<Nodes>(id, node);

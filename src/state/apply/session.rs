@@ -9,7 +9,7 @@ use crate::tailcfg::Hostinfo;
 pub(super) fn report(step: &mut Transaction, reports: &[ClientReport]) -> Vec<Result<(), Refused>> {
     let one = |report: &ClientReport| match report {
         ClientReport::Open { session, update: news } => open(step, *session, news),
-        ClientReport::Update(news) => update(step, news),
+        ClientReport::Update(news) => update(step, news, |_| {}),
         ClientReport::Close { session } => {
             close(step, *session);
             Ok(())
@@ -64,8 +64,7 @@ fn open(step: &mut Transaction, session: SessionId, news: &NodeUpdate) -> Result
     if session.node != news.node {
         return Err(Refused::NodeNotFound);
     }
-    update(step, news)?;
-    step.edit_node(session.node, |node| node.idle_since = None)?;
+    update(step, news, |node| node.idle_since = None)?;
     if !step.tables.sessions.contains_key(&session) {
         let now = step.now();
         step.put::<Sessions>(session, now);
@@ -90,7 +89,7 @@ fn close(step: &mut Transaction, session: SessionId) {
 
 /// Stores what is new, and never overwrites something with nothing: a stream and
 /// a lite update come in any order (docs/protocol.md, "Map request").
-fn update(step: &mut Transaction, news: &NodeUpdate) -> Result<(), Refused> {
+fn update(step: &mut Transaction, news: &NodeUpdate, also: impl FnOnce(&mut Node)) -> Result<(), Refused> {
     let node = step.node(news.node).ok_or(Refused::NodeNotFound)?;
     if node.node_key != news.node_key {
         return Err(Refused::NodeKeyUnknown);
@@ -99,6 +98,7 @@ fn update(step: &mut Transaction, news: &NodeUpdate) -> Result<(), Refused> {
         merge_hostinfo(step, news.node, hostinfo)?;
     }
     step.edit_node(news.node, |node| {
+        also(node);
         node.cap_ver = news.cap_ver;
         node.disco_key = news.disco_key.filter(|key| !key.is_zero()).or(node.disco_key);
         if let Some(endpoints) = news.endpoints.as_ref().filter(|endpoints| !endpoints.is_empty()) {

@@ -227,7 +227,9 @@ impl<'a> Transaction<'a> {
     }
 
     fn stamp(&mut self, node: &Node) {
-        self.put::<Nodes>(node.id, Node { version: self.index, ..node.clone() });
+        if node.version != self.index {
+            self.put::<Nodes>(node.id, Node { version: self.index, ..node.clone() });
+        }
     }
 
     fn difference(&self, old: &Node, new: &Node) -> NodeChange {

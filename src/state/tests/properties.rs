@@ -210,6 +210,11 @@ fn ssh_check(world: &World, source: NodeId, destination: NodeId, n: u8) -> SshCh
 
 fn check(world: &World, gone: &HashSet<NodeId>) {
     let state = &world.state;
+    let count = |is: &dyn Fn(&Node) -> bool| state.nodes().filter(|node| is(node)).count();
+    assert_eq!(state.online_count(), count(&|node| state.is_shown_online(node)));
+    assert_eq!(state.expired_count(), count(&|node| node.expired));
+    assert_eq!(state.ephemeral_count(), count(&|node| node.ephemeral));
+    assert_eq!(state.nodes_awaiting_approval().count(), count(&|node| node.awaits_approval));
     let (mut keys, mut names, mut ips) = (HashSet::new(), HashSet::new(), HashSet::new());
     for node in state.nodes() {
         assert!(!gone.contains(&node.id), "node id {} was used before", node.id);
