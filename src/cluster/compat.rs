@@ -43,8 +43,9 @@ impl Replica {
             return None;
         }
         let view = self.feed.view();
-        let others = members(self.metrics().membership_config.membership()).into_keys().filter(|id| *id != self.id);
-        others.filter_map(|id| view.replica(id)).find(|replica| replica.command_format < needed).cloned()
+        // The membership is looked at last: this runs several times for each write, and as a rule no replica is old.
+        let mut old = view.replicas().filter(|replica| replica.command_format < needed && replica.id != self.id);
+        old.find(|replica| members(self.metrics().membership_config.membership()).contains_key(&replica.id)).cloned()
     }
 
     /// Checks that a replica that is to be added can apply the whole log.

@@ -15,6 +15,7 @@ use openraft::raft::WriteResult;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 /// How many writes one replica has in progress at a time; further ones wait. This limits how many
@@ -75,7 +76,9 @@ impl Replica {
         if self.stopping.is_cancelled() {
             return Err(Unavailable::Stopping.into());
         }
-        self.handle.spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
+        // On the caller's runtime, so that Raft's threads are woken once for a batch, and not for each write.
+        let runtime = Handle::try_current().unwrap_or_else(|_| self.handle.clone());
+        runtime.spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 
     async fn write_now(&self, asked: RequestContext, command: Command) -> Result<Done, WriteError> {

@@ -211,8 +211,8 @@ impl Replica {
 
     /// Returns the address at which peers connect to a member.
     pub fn address(&self, id: ReplicaId) -> Option<String> {
-        let metrics = self.raft.server_metrics().borrow_watched().clone();
-        metrics.membership_config.membership().get_node(&id.0).map(|node| node.addr.clone())
+        let membership = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        membership.membership().get_node(&id.0).map(|node| node.addr.clone())
     }
 
     fn addresses(&self) -> HashMap<ReplicaId, String> {
