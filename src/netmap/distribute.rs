@@ -22,8 +22,8 @@ pub(super) async fn follow(inner: Arc<Inner>, mut batches: broadcast::Receiver<A
         match batches.recv().await {
             Ok(first) => match collect(&inner, first, &mut batches).await {
                 Some(collected) => {
-                    for together in collected.chunk_by(|a, b| can_be_merged(a) && can_be_merged(b)) {
-                        policy = distribute(&inner, together, policy).await;
+                    for changes in collected {
+                        policy = distribute(&inner, changes, policy).await;
                     }
                 }
                 None => policy = resend_everything(&inner).await,
@@ -34,21 +34,26 @@ pub(super) async fn follow(inner: Arc<Inner>, mut batches: broadcast::Receiver<A
     }
 }
 
-/// A batch and, in a reconnect storm, those that follow it soon. `None`: some were lost.
+/// A batch and, in a reconnect storm, those that follow it until the next round. `None`: some were lost.
 async fn collect(
     inner: &Inner,
     first: Arc<Batch>,
     batches: &mut broadcast::Receiver<Arc<Batch>>,
-) -> Option<Vec<Arc<Batch>>> {
-    let mut collected = vec![first];
-    if inner.updates.collect().await {
+) -> Option<Vec<ChangeSet>> {
+    let mut collected = vec![ChangeSet::new(inner, first)];
+    while inner.updates.collect().await {
         loop {
-            match batches.try_recv() {
-                Ok(next) => collected.push(next),
-                Err(TryRecvError::Lagged(_)) => return None,
+            match (batches.try_recv(), collected.last_mut()) {
+                (Ok(next), Some(last)) if can_be_merged(&last.batch) && can_be_merged(&next) => last.add(inner, next),
+                (Ok(next), _) => collected.push(ChangeSet::new(inner, next)),
+                (Err(TryRecvError::Lagged(_)), _) => return None,
                 // If it is closed, the next call of `recv` says so.
-                Err(TryRecvError::Empty | TryRecvError::Closed) => break,
+                (Err(TryRecvError::Empty | TryRecvError::Closed), _) => break,
             }
+        }
+        // Other changes do not wait: the older a state is, the more it costs to apply the policy to it.
+        if !inner.updates.is_pausing() || !collected.iter().all(|changes| can_be_merged(&changes.batch)) {
+            break;
         }
     }
     Some(collected)
@@ -73,11 +78,8 @@ async fn resend_everything(inner: &Arc<Inner>) -> Arc<PolicyView> {
 }
 
 /// Adds successive batches to the mailboxes. `before` is the policy before them; gives the one after them.
-async fn distribute(inner: &Arc<Inner>, together: &[Arc<Batch>], before: Arc<PolicyView>) -> Arc<PolicyView> {
-    let Some(batch) = together.last() else { return before };
-    let timer = PropagationTimer::start();
-    let mut changes = ChangeSet::default();
-    together.iter().for_each(|batch| changes.add_batch(inner, batch));
+async fn distribute(inner: &Arc<Inner>, changes: ChangeSet, before: Arc<PolicyView>) -> Arc<PolicyView> {
+    let (batch, timer) = (&changes.batch, PropagationTimer::start());
     let policy = inner.policies.in_force(&batch.view);
     let unchanged = Arc::ptr_eq(&before, &policy);
     if changes.concerns_clients() || !unchanged {
@@ -90,6 +92,13 @@ async fn distribute(inner: &Arc<Inner>, together: &[Arc<Batch>], before: Arc<Pol
         };
         let audience = if changes.concerns_everyone() { None } else { diff.audience(inner.registry.count()) };
         match audience {
+            None if diff.is_other_policy() => {
+                // Every stream has to check whether something changed for it. Most find nothing, and come second.
+                let streams = existing_streams(inner, &batch.view).into_iter();
+                let (urgent, rest) = streams.partition(|(stream, _)| diff.plan(stream.node).is_urgent);
+                add_to_each(inner, urgent, add).await;
+                add_to_each(inner, rest, add).await;
+            }
             None => add_to_all(inner, &batch.view, add).await,
             Some(viewers) => add_to_each(inner, inner.registry.streams_of(viewers), add).await,
         }
@@ -108,9 +117,15 @@ async fn distribute(inner: &Arc<Inner>, together: &[Arc<Batch>], before: Arc<Pol
 
 /// Calls `add` for every stream whose node exists.
 async fn add_to_all(inner: &Inner, view: &State, add: impl Fn(NodeId, &Arc<Mailbox>)) {
+    add_to_each(inner, existing_streams(inner, view), add).await;
+}
+
+/// Returns the streams whose nodes exist, by node: lookups in that order find most of their paths in the cache.
+fn existing_streams(inner: &Inner, view: &State) -> Vec<(StreamId, Arc<Mailbox>)> {
     let mut streams = inner.registry.all();
+    streams.sort_unstable_by_key(|(stream, _)| stream.node);
     streams.retain(|(stream, _)| view.node(stream.node).is_some());
-    add_to_each(inner, streams, add).await;
+    streams
 }
 
 async fn add_to_each(inner: &Inner, streams: Vec<(StreamId, Arc<Mailbox>)>, add: impl Fn(NodeId, &Arc<Mailbox>)) {
@@ -124,8 +139,9 @@ async fn add_to_each(inner: &Inner, streams: Vec<(StreamId, Arc<Mailbox>)>, add:
 }
 
 /// The changes of some batches, by what they mean to streams.
-#[derive(Default)]
 struct ChangeSet {
+    /// The last of them.
+    batch: Arc<Batch>,
     /// With the log index of the last change of each.
     nodes: BTreeMap<NodeId, (NodeChange, u64)>,
     users: Vec<UserId>,
@@ -138,7 +154,23 @@ struct ChangeSet {
 }
 
 impl ChangeSet {
-    fn add_batch(&mut self, inner: &Inner, batch: &Batch) {
+    fn new(inner: &Inner, batch: Arc<Batch>) -> Self {
+        let (nodes, users, removed, closed) = Default::default();
+        let mut changes = Self {
+            batch: batch.clone(),
+            nodes,
+            users,
+            replicas: false,
+            dns: false,
+            everything: false,
+            removed,
+            closed,
+        };
+        changes.add(inner, batch);
+        changes
+    }
+
+    fn add(&mut self, inner: &Inner, batch: Arc<Batch>) {
         METERS.changes.increment(batch.changes.len() as u64);
         for change in &batch.changes {
             match change {
@@ -163,6 +195,7 @@ impl ChangeSet {
                 Change::LoginDecided(_) => {}
             }
         }
+        self.batch = batch;
     }
 
     fn add_node(&mut self, node: NodeId, change: NodeChange, index: u64) {

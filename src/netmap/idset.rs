@@ -28,7 +28,9 @@ impl IdSet {
     pub fn insert(&mut self, id: u64) -> bool {
         match (&mut *self, u32::try_from(id)) {
             (Self::List(list), Ok(id)) if list.len() < MAX_LISTED => {
-                list.binary_search(&id).map_err(|at| list.insert(at, id)).is_err()
+                // A full map inserts its peers in ascending order.
+                let found = if list.last() < Some(&id) { Err(list.len()) } else { list.binary_search(&id) };
+                found.map_err(|at| list.insert(at, id)).is_err()
             }
             _ => self.edit_runs(|runs| runs.insert(id)),
         }

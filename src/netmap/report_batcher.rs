@@ -13,8 +13,8 @@ use tokio::runtime::Handle;
 const COMMANDS: BatchLimits = BatchLimits {
     in_flight: 1,
     items: 1024,
-    delay_per_item: Duration::from_micros(2500),
-    max_delay: Duration::from_millis(20),
+    delay_per_item: Duration::from_millis(1),
+    max_delay: Duration::from_millis(10),
 };
 
 /// Takes reports.

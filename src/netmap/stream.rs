@@ -22,8 +22,7 @@ pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(50);
 /// What is added to it at most, as a share: clients that connected at the same time get their keep-alives spread over 9
 /// s.
 const KEEP_ALIVE_JITTER: f64 = 0.18;
-/// Small parts of a message are joined up to this size: HTTP/2 keeps room for as many parts as ever waited to be sent
-/// at a time, for as long as the connection lives.
+/// Small parts of a message are joined up to this size, so that each does not become a frame of HTTP/2.
 const PART: usize = 64 * 1024;
 
 /// A stream between two messages. A message is only rendered when the client's connection asks for more, so a client
@@ -150,6 +149,7 @@ impl Stream {
         if let Some(part) = self.next_part() {
             return Some(part);
         }
+        self.parts = VecDeque::new();
         // The connection asks for more, so it has taken all of the last message.
         self.transfer = None;
         self.timer.take().into_iter().for_each(|timer| timer.sent());

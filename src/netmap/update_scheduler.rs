@@ -70,6 +70,11 @@ impl UpdateScheduler {
         is_storm
     }
 
+    /// Returns whether a round could not begin now because of a storm.
+    pub fn is_pausing(&self) -> bool {
+        lock(&self.last_round).next_begin(self.storm.is_storm()) > self.started.elapsed()
+    }
+
     /// A mailbox that was empty has a change. Its stream is woken in the next round.
     pub fn add(&self, mailbox: Arc<Mailbox>) {
         lock(&self.pending).push(mailbox);
@@ -113,13 +118,16 @@ impl UpdateScheduler {
 impl Round {
     /// Begins the next one, or says when it may begin.
     fn begin_next(&mut self, now: Duration, is_storm: bool) -> Result<(), Duration> {
-        let pause = if is_storm { (PAUSE_FACTOR * self.took()).clamp(MIN_PAUSE, MAX_PAUSE) } else { Duration::ZERO };
-        let earliest = self.ended + pause;
+        let earliest = self.next_begin(is_storm);
         if earliest > now {
             return Err(earliest);
         }
         *self = Self { begun: now, ended: now };
         Ok(())
+    }
+
+    fn next_begin(&self, is_storm: bool) -> Duration {
+        self.ended + if is_storm { (PAUSE_FACTOR * self.took()).clamp(MIN_PAUSE, MAX_PAUSE) } else { Duration::ZERO }
     }
 
     fn took(&self) -> Duration {

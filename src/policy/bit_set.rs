@@ -18,6 +18,12 @@ impl BitSet {
         self.0.get(number / 64).is_some_and(|word| word >> (number % 64) & 1 == 1)
     }
 
+    /// Returns the lowest number that is not in the set.
+    pub fn first_missing(&self) -> usize {
+        let full = self.0.iter().take_while(|word| **word == u64::MAX).count();
+        full * 64 + self.0.get(full).map_or(0, |word| word.trailing_ones() as usize)
+    }
+
     /// Whether they have a number in common.
     pub fn meets(&self, other: &Self) -> bool {
         self.0.iter().zip(&other.0).any(|(a, b)| a & b != 0)

@@ -4,6 +4,8 @@
 //! that joins a class which is there adds its addresses to the lists of the sources
 //! that the class is one of, and nothing is compiled.
 
+mod reclassify;
+
 use super::Policy;
 use super::attrs::Attributes;
 use super::bit_set::BitSet;
@@ -297,7 +299,7 @@ impl Classes {
 
     fn place(&mut self, id: NodeId, device: Option<Device>, dirty: &mut StaleClasses) {
         let old = self.nodes.get(&id).cloned();
-        let new = device.map(|device| Arc::new(ClassifiedDevice { class: self.class_for(&device), device }));
+        let new = device.map(|device| Arc::new(ClassifiedDevice { class: self.class_for(&device, None), device }));
         match (&old, &new) {
             (None, None) => return,
             (Some(old), Some(new)) if old.class == new.class && old.device == new.device => return,
@@ -367,10 +369,16 @@ impl Classes {
         }
     }
 
-    fn class_for(&mut self, device: &Device) -> ClassId {
+    /// The selectors that hold for a device.
+    fn bits_of(&self, device: &Device) -> BitSet {
         let mut bits = device.user().and_then(|user| self.user_bits.get(&user)).cloned().unwrap_or_default();
         self.program.selectors.of_device(device, &mut bits);
-        let (id, shape) = self.program.class(bits, device.user());
+        bits
+    }
+
+    /// A new class gets the `preferred` number if that is free.
+    fn class_for(&mut self, device: &Device, preferred: Option<ClassId>) -> ClassId {
+        let (id, shape) = self.program.class(self.bits_of(device), device.user(), preferred);
         if !self.classes.contains_key(&id) {
             self.register_class(id, &shape);
             self.empty += 1;

@@ -44,8 +44,11 @@ impl CompiledPolicies {
             return before.at(state);
         }
         let policy = read(state, kept.as_ref().map(|kept| &kept.view.policy));
-        let tailnet = Tailnet::of(state, &policy);
-        let view = Arc::new(PolicyView::new(policy, tailnet));
+        let view =
+            Arc::new(match kept.as_ref().filter(|kept| kept.view.policy.asks_postures() == policy.asks_postures()) {
+                Some(kept) => kept.with_policy(state, policy),
+                None => PolicyView::new(policy.clone(), Tailnet::of(state, &policy)),
+            });
         let before = kept
             .as_deref()
             .map(|kept| Arc::new(CompiledPolicy { state: kept.state.clone(), view: kept.view.clone(), before: None }));
@@ -68,6 +71,15 @@ impl CompiledPolicies {
 }
 
 impl CompiledPolicy {
+    /// Another policy, applied to `state` without reading all nodes again.
+    fn with_policy(&self, state: &State, policy: Arc<Policy>) -> PolicyView {
+        let view = self.at(state).with_policy(policy);
+        // The policy says which of these are connectors.
+        let offering = state.app_connectors().filter(|node| state.is_authorized(node));
+        let devices = offering.map(|node| (node.id, Some(Device::of(state, node, &view.policy))));
+        view.updated(std::iter::empty(), devices).unwrap_or(view)
+    }
+
     /// Where users and nodes became others. The work follows what changed between the
     /// two states, whichever of them is newer.
     fn at(&self, state: &State) -> Arc<PolicyView> {

@@ -45,21 +45,17 @@ pub struct ClassDiff {
     pub flipped: Vec<NodeId>,
     /// Whether their packet filter, SSH rules or attributes may read differently.
     pub rules: bool,
+    /// Whether another policy probably changes something for them. This only decides who is served first.
+    pub is_urgent: bool,
 }
 
 impl ViewDiff {
     /// From `old` to `new`; `changed` are nodes of whom something else changed.
     pub fn new(old: Arc<PolicyView>, new: Arc<PolicyView>, changed: impl Iterator<Item = NodeId>) -> Self {
         let alike = old.classes.is_like(&new.classes);
-        let mut moved: HashMap<NodeId, ClassMove> = HashMap::new();
-        if alike {
-            moved.extend(old.classes.moved(&new.classes).map(|(id, before, after)| (id, (before, after))));
-        } else {
-            moved.extend(old.classes.nodes().map(|(id, class)| (id, (Some(class), None))));
-            for (id, class) in new.classes.nodes() {
-                moved.entry(id).or_default().1 = Some(class);
-            }
-        }
+        // A node that is not among these has the same class number in both, also if the rules differ.
+        let mut moved: HashMap<NodeId, ClassMove> =
+            old.classes.moved(&new.classes).map(|(id, before, after)| (id, (before, after))).collect();
         let changed: BTreeSet<NodeId> = changed.collect();
         for &id in &changed {
             moved.entry(id).or_insert_with(|| (old.class_of(id), new.class_of(id)));
@@ -103,8 +99,8 @@ impl ViewDiff {
 
     /// What one viewer is to be told: made once for all of its class.
     pub fn plan(&self, viewer: NodeId) -> Arc<ClassDiff> {
-        let here = || (self.old.class_of(viewer), self.new.class_of(viewer));
-        let classes = self.moved.get(&viewer).copied().unwrap_or_else(here);
+        let unmoved = || self.new.class_of(viewer).map_or((None, None), |class| (Some(class), Some(class)));
+        let classes = self.moved.get(&viewer).copied().unwrap_or_else(unmoved);
         let mut plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);
         plans.entry(classes).or_insert_with(|| Arc::new(self.make_plan(classes))).clone()
     }
@@ -128,15 +124,28 @@ impl ViewDiff {
             let new = after.iter().flat_map(|class| of(1, class)).filter(|group| !sees(&before, group.classes.0));
             before.iter().flat_map(|class| of(0, class)).chain(new).for_each(add);
         }
-        if self.alike && viewer.0 != viewer.1 {
-            // Everybody else stayed what they were, and is another to this viewer.
-            for (class, members) in self.new.classes.classes() {
-                if before.has(class) != after.has(class) {
-                    plan.flipped.extend(members.nodes.iter().filter(|node| !self.moved.contains_key(node)));
-                }
-            }
+        if !self.alike || viewer.0 != viewer.1 {
+            // Nodes that stayed in their classes may come into sight, or leave it, too.
+            let flipped = before.iter().chain(after.iter()).filter(|class| before.has(*class) != after.has(*class));
+            let flipped: BitSet = flipped.filter(|class| self.new.classes.has_class(*class)).collect();
+            plan.flipped.extend(self.new.classes.nodes_of(&flipped).filter(|node| !self.moved.contains_key(node)));
         }
+        plan.is_urgent = !self.alike && !(plan.flipped.is_empty() && self.has_similar_filter(viewer));
         plan
+    }
+
+    /// Returns whether the viewer's packet rules have the same classes as sources, and the same ports, in both policies.
+    fn has_similar_filter(&self, viewer: ClassMove) -> bool {
+        let (Some(before), Some(after)) = viewer else { return false };
+        let [old, new] = [(&self.old.classes, before), (&self.new.classes, after)].map(|(classes, class)| {
+            let shape = &classes.class(class).shape;
+            shape.lines.iter().chain(&shape.own_lines).map(move |line| {
+                let line = &classes.program.lines[*line];
+                let from = line.source().map(|n| (&classes.source(n).from, &classes.program.sources[n].ranges));
+                (from, &line.gives, line.targets.iter().map(|target| (&target.to, &target.ports)).collect::<Vec<_>>())
+            })
+        });
+        old.eq(new)
     }
 
     fn rules_changed(&self, viewer: ClassMove) -> bool {

@@ -28,8 +28,14 @@ pub(super) struct Program {
     /// Those that ask come first, as in the document otherwise.
     pub ssh: Vec<CompiledSshRule>,
     index: SelectorIndex,
-    /// The classes that were seen so far: they keep their numbers.
-    known: Mutex<BTreeMap<DeviceKey, (usize, Arc<ClassTraits>)>>,
+    known: Mutex<KnownClasses>,
+}
+
+/// The classes that were seen so far: they keep their numbers.
+#[derive(Debug, Default)]
+struct KnownClasses {
+    by_key: BTreeMap<DeviceKey, (usize, Arc<ClassTraits>)>,
+    numbers: BitSet,
 }
 
 /// What the policy knows of a device.
@@ -111,7 +117,7 @@ pub(super) enum SourceMatch {
     Own(Option<BitSet>, Vec<Arc<Posture>>),
 }
 
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 pub(super) enum RuleEffect {
     /// `None`: TCP, UDP and ICMP.
     Packets(Option<u8>),
@@ -152,7 +158,7 @@ impl Destination {
     }
 }
 
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub(super) enum DestinationMatch {
     Everything,
     /// The devices themselves.
@@ -200,8 +206,8 @@ impl Program {
         program
     }
 
-    /// The class of devices for which these selectors hold.
-    pub fn class(&self, bits: BitSet, user: Option<UserId>) -> (usize, Arc<ClassTraits>) {
+    /// The class of devices for which these selectors hold. A new class gets the `preferred` number if that is free.
+    pub fn class(&self, bits: BitSet, user: Option<UserId>, preferred: Option<usize>) -> (usize, Arc<ClassTraits>) {
         let own = |line: &&usize| match &self.lines[**line].from {
             SourceMatch::Own(of, _) => user.is_some() && of.as_ref().is_none_or(|of| of.meets(&bits)),
             SourceMatch::Sources(_) => false,
@@ -210,8 +216,12 @@ impl Program {
         let has_own = !own_lines.is_empty() || self.ssh.iter().any(|line| line.is_for_own(self, &bits));
         let key = DeviceKey { bits, own: user.filter(|_| has_own) };
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let next = known.len();
-        let (id, shape) = known.entry(key).or_insert_with_key(|key| (next, Arc::new(self.shape(key, own_lines))));
+        let KnownClasses { by_key, numbers } = &mut *known;
+        let (id, shape) = by_key.entry(key).or_insert_with_key(|key| {
+            let id = preferred.filter(|id| !numbers.has(*id)).unwrap_or_else(|| numbers.first_missing());
+            numbers.set(id);
+            (id, Arc::new(self.shape(key, own_lines)))
+        });
         (*id, shape.clone())
     }
 

@@ -1,6 +1,6 @@
 //! What a policy may say, and what is refused.
 
-use super::{CompiledPolicies, Policy};
+use super::{CompiledPolicies, Policy, ViewDiff};
 use crate::state::*;
 use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use std::sync::Arc;
@@ -277,6 +277,24 @@ fn who_may_reach_whom_is_seen_by_both_and_by_nobody_else() {
     assert!(sees(&state, 3, 2) && !sees(&state, 1, 2));
     run(&mut state, Command::RenameUser { id: UserId(3), name: "carol".into() });
     assert!(!sees(&state, 3, 2));
+}
+
+#[test]
+fn an_edit_of_one_rule_moves_no_node_and_is_urgent_only_for_those_it_concerns() {
+    let mut state = tailnet(&["alice", "bob", "carol", "dave"]);
+    let policies = CompiledPolicies::default();
+    let mut in_force = |rules: [(&str, &str); 2]| {
+        let rules = rules.map(|(src, dst)| serde_json::json!({"action": "accept", "src": [src], "dst": [dst]}));
+        set(&mut state, &serde_json::json!({ "acls": rules }).to_string());
+        policies.in_force(&state)
+    };
+    let old = in_force([("alice@", "bob@:22"), ("carol@", "dave@:22")]);
+    for (first, expected) in [("dave@:80", vec![4]), ("dave@:22", vec![])] {
+        let new = in_force([("carol@", first), ("alice@", "bob@:22")]);
+        assert_eq!(old.classes.moved(&new.classes).count(), 0);
+        let diff = ViewDiff::new(old.clone(), new, std::iter::empty());
+        assert_eq!((1..=4).filter(|id| diff.plan(NodeId(*id)).is_urgent).collect::<Vec<_>>(), expected, "{first}");
+    }
 }
 
 #[test]

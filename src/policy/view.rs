@@ -45,6 +45,16 @@ pub struct PolicyView {
 impl PolicyView {
     pub(super) fn new(policy: Arc<Policy>, tailnet: Tailnet) -> Self {
         let classes = Classes::of(&policy, tailnet);
+        Self::of(policy, classes)
+    }
+
+    /// The same users and devices by another policy, which has to ask the same of a device as this one.
+    pub(super) fn with_policy(&self, policy: Arc<Policy>) -> Self {
+        let classes = self.classes.reclassified(&policy);
+        Self::of(policy, classes)
+    }
+
+    fn of(policy: Arc<Policy>, classes: Classes) -> Self {
         Self { policy, classes, people: Arc::default(), reached: Mutex::default(), special: OnceLock::new() }
     }
 

@@ -74,16 +74,16 @@ impl Renderer {
 
     /// The client's own node, if something changed that the client did not report itself.
     fn add_own(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) -> bool {
-        let fields = NodeFields::new(context.state, context.viewer);
-        let own = node::own(&fields, &context.own_visibility(), self.features(context.state), &context.attributes());
-        sent.own = fields;
-        let Some(own) = own else { return false };
-        let own_fingerprint = fingerprint(&own.relevant);
+        sent.own = NodeFields::new(context.state, context.viewer);
+        let (visibility, features, attributes) =
+            (context.own_visibility(), self.features(context.state), context.attributes());
+        let own_fingerprint = node::own_fingerprint(&sent.own, &visibility, features, &attributes);
         if own_fingerprint == sent.own_fingerprint {
             return false;
         }
+        let Some(own) = node::own(&sent.own, &visibility, features, &attributes) else { return false };
         sent.own_fingerprint = own_fingerprint;
-        message.node = Some(own.json);
+        message.node = Some(own);
         if sent.users.insert(owner(context.viewer).0) {
             message.profiles.extend(profile(context.state, owner(context.viewer)));
         }

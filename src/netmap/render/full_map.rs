@@ -79,7 +79,8 @@ impl Renderer {
     ) -> Option<(Message, Vec<Arc<PeerBlock>>, SentState)> {
         let context = self.context(state, viewer, options)?;
         let fields = NodeFields::new(state, context.viewer);
-        let own = node::own(&fields, &context.own_visibility(), self.features(state), &context.attributes())?;
+        let (visibility, features, attributes) = (context.own_visibility(), self.features(state), context.attributes());
+        let own = node::own(&fields, &visibility, features, &attributes)?;
         let derp_map = self.derp_maps.get(state);
         let dial_plan = dial_plan(state, viewer);
         let dns = self.dns.get(&context);
@@ -88,8 +89,8 @@ impl Renderer {
             expired: IdSet::default(),
             exits: IdSet::default(),
             users: IdSet::default(),
+            own_fingerprint: node::own_fingerprint(&fields, &visibility, features, &attributes),
             own: fields,
-            own_fingerprint: fingerprint(&own.relevant),
             rules: context.policy.rules(),
             filter: context.filter_fingerprint(),
             ssh: context.ssh(),
@@ -104,7 +105,7 @@ impl Renderer {
         let blocks = self.peers(&context, &mut sent);
         sent.peers.shrink();
         let mut message = Message {
-            node: Some(own.json),
+            node: Some(own),
             derp_map: Some(derp_map),
             dns: Some(dns),
             filter: Some(filter_json(&context.filter())),

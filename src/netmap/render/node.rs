@@ -1,6 +1,7 @@
 //! The JSON of one node, for its peers and for itself (docs/protocol.md, "Node").
 
 use super::profile::owner;
+use super::sent_state::fingerprint;
 use super::{Json, to_json};
 use crate::policy::{Attributes, PeerVisibility};
 use crate::state::{Node, Owner, Settings, State, Tag, Time};
@@ -86,43 +87,53 @@ pub fn peer(fields: &NodeFields, visibility: &PeerVisibility) -> Option<Json> {
     Some(to_json(&node))
 }
 
-/// The node for itself.
-pub struct SelfNode {
-    pub json: Json,
-    /// The JSON of what the client did not report itself. If only the rest changed, the client does not need to be
-    /// told, and would rebuild its map for nothing.
-    pub relevant: String,
-}
-
 /// The node for itself, with the attributes that the policy gives it. `None` as with [`peer`].
 pub fn own(
     fields: &NodeFields,
     visibility: &PeerVisibility,
     features: Features,
     attributes: &Attributes,
-) -> Option<SelfNode> {
+) -> Option<Json> {
     let name = valid_name(fields)?;
-    let mut node = complete(fields, visibility, &name);
-    node.hostinfo = own_hostinfo(&fields.node).map(ShownHostinfo::Own);
-    node.cap_map = own_capabilities(features);
-    // An ephemeral node is another one after a restart.
-    let keeps_maps = fields.node.cap_ver >= KEEPS_MAPS && !fields.node.ephemeral;
-    if keeps_maps && !attributes.contains_key("disable-cache-network-maps") {
-        node.cap_map.insert("cache-network-maps", Vec::new());
-    }
-    node.cap_map.extend(attributes.iter().map(|(name, values)| (name.as_str(), values.clone())));
-    let json = to_json(&node);
+    let hostinfo = own_hostinfo(&fields.node).map(ShownHostinfo::Own);
+    let cap_map = own_cap_map(&fields.node, features, attributes);
+    Some(to_json(&tailcfg::Node { hostinfo, cap_map, ..complete(fields, visibility, &name) }))
+}
+
+/// A fingerprint of the parts of [`own`] that the client did not report itself. If only the rest changed, the client does
+/// not need to be told, and would rebuild its map for nothing.
+pub fn own_fingerprint(
+    fields: &NodeFields,
+    visibility: &PeerVisibility,
+    features: Features,
+    attributes: &Attributes,
+) -> u64 {
+    let name = fields.name();
     let relevant = tailcfg::Node {
         disco_key: None,
         endpoints: Vec::new(),
         home_derp: 0,
-        hostinfo: None,
         cap: CapVer(0),
         last_seen: None,
         online: None,
-        ..node
+        cap_map: own_cap_map(&fields.node, features, attributes),
+        ..complete(fields, visibility, &name)
     };
-    Some(SelfNode { json, relevant: to_json(&relevant).get().to_owned() })
+    fingerprint(to_json(&relevant).get())
+}
+
+fn own_cap_map<'a>(
+    node: &Node,
+    features: Features,
+    attributes: &'a Attributes,
+) -> BTreeMap<&'a str, Vec<serde_json::Value>> {
+    let mut capabilities = own_capabilities(features);
+    // An ephemeral node is another one after a restart.
+    if node.cap_ver >= KEEPS_MAPS && !node.ephemeral && !attributes.contains_key("disable-cache-network-maps") {
+        capabilities.insert("cache-network-maps", Vec::new());
+    }
+    capabilities.extend(attributes.iter().map(|(name, values)| (name.as_str(), values.clone())));
+    capabilities
 }
 
 /// The node for its own client, after it was deleted: with an expired key, so that the client asks for a login instead
@@ -134,7 +145,7 @@ pub fn deleted(last: &NodeFields, features: Features) -> Option<Json> {
     node.expiry = Some(Time::now() - PAST);
     node.expired = true;
     let fields = NodeFields { node: Arc::new(node), online: false, ..last.clone() };
-    Some(own(&fields, &PeerVisibility::default(), features, &Attributes::new())?.json)
+    own(&fields, &PeerVisibility::default(), features, &Attributes::new())
 }
 
 fn valid_name(fields: &NodeFields) -> Option<String> {

@@ -25,7 +25,7 @@ pub struct SentState {
     pub users: IdSet,
     /// The client's own node.
     pub own: NodeFields,
-    /// Of [`super::node::SelfNode::relevant`].
+    /// By [`super::node::own_fingerprint`].
     pub own_fingerprint: u64,
     /// The rules that decided which peers it sees.
     pub rules: RulesId,

@@ -73,7 +73,7 @@ impl SparseBlockCache {
             let nodes: Vec<_> = ids.iter().filter_map(|id| state.node(*id)).collect();
             if nodes.iter().all(|node| policy.is_same_for_all(node)) {
                 let expired = nodes.iter().filter(|node| node.expired).map(|node| node.id).collect();
-                let users = nodes.iter().map(|node| owner(node).0).collect();
+                let users = Vec::from_iter(nodes.iter().map(|node| owner(node).0).collect::<BTreeSet<_>>());
                 self.members.extend(ids.iter().map(|id| (*id, first)));
                 self.common.insert(first, CommonBlock { ids: ids.into(), expired, users, block: block.clone() });
             }

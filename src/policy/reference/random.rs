@@ -4,7 +4,7 @@
 use super::Reference;
 use crate::policy::posture::MachineAttributes;
 use crate::policy::tailnet::{Device, Person, Tailnet};
-use crate::policy::{Policy, PolicyView};
+use crate::policy::{Policy, PolicyView, ViewDiff};
 use crate::state::{NodeId, Owner, Tag, UserId};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -234,6 +234,15 @@ fn compare(view: &PolicyView, reference: &Reference, known: &mut Known) {
     assert!(view.classes.nodes().map(|(id, _)| id).eq(all), "other devices are there");
 }
 
+/// Each viewer is told of exactly the nodes that came into sight or left it.
+fn compare_diff(old: &Arc<PolicyView>, new: &Arc<PolicyView>) {
+    let diff = ViewDiff::new(old.clone(), new.clone(), std::iter::empty());
+    for (viewer, _) in new.classes.nodes() {
+        let [before, after] = [old, new].map(|view| BTreeSet::from_iter(view.visible_nodes(viewer)));
+        assert_eq!(BTreeSet::from_iter(diff.plan(viewer).flipped.clone()), &before ^ &after, "for node {viewer}");
+    }
+}
+
 /// Rules, and their lists, without their order.
 fn sorted(json: &str) -> Value {
     fn sort(value: &Value) -> Value {
@@ -256,19 +265,33 @@ proptest! {
     #[test]
     fn classes_mean_what_each_node_by_itself_would(
         rules in proptest::collection::vec(any::<u8>(), 0..120),
+        other_rules in proptest::collection::vec(any::<u8>(), 0..120),
         changes in proptest::collection::vec(any::<u8>(), 0..160),
     ) {
+        let other = Arc::new(policy(&mut Choices(other_rules.iter())));
         let policy = Arc::new(policy(&mut Choices(rules.iter())));
         let (mut world, mut known) = (World::default(), Known::new());
         let mut dice = Choices(changes.iter());
-        let mut view = PolicyView::new(policy.clone(), world.tailnet());
+        let mut view = Arc::new(PolicyView::new(policy.clone(), world.tailnet()));
         while dice.0.len() > 0 {
             let (people, devices) = world.step(&mut dice);
             let updated = view.updated(people.into_iter(), devices.into_iter());
-            view = updated.unwrap_or(view);
+            let before = view.clone();
+            view = updated.map_or(view, Arc::new);
+            compare_diff(&before, &view);
             let reference = Reference::new(policy.clone(), world.tailnet());
             compare(&view, &reference, &mut known);
             compare(&PolicyView::new(policy.clone(), world.tailnet()), &reference, &mut known);
+            // To another policy and back. The next change is applied to that view every other time.
+            let switched = Arc::new(view.with_policy(other.clone()));
+            compare_diff(&before, &switched);
+            compare(&switched, &Reference::new(other.clone(), world.tailnet()), &mut known);
+            let back = Arc::new(switched.with_policy(policy.clone()));
+            compare_diff(&switched, &back);
+            compare(&back, &reference, &mut known);
+            if dice.0.len().is_multiple_of(2) {
+                view = back;
+            }
         }
     }
 }

@@ -1,0 +1,72 @@
+//! Classifies the same devices by another policy.
+//!
+//! Most edits of a policy leave most classes as they are. Those keep their numbers, so the entries of their devices and
+//! the lists of their addresses are shared with the old classes, and comparing old and new follows the differences.
+
+use super::super::Policy;
+use super::super::bit_set::BitSet;
+use super::{ClassId, Classes, ClassifiedDevice};
+use crate::state::NodeId;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+impl Classes {
+    /// The same users and devices, by `policy`.
+    pub fn reclassified(&self, policy: &Policy) -> Self {
+        let mut new = Self {
+            people: self.people.clone(),
+            nodes: self.nodes.clone(),
+            of_user: self.of_user.clone(),
+            routers: self.routers.clone(),
+            beyond: self.beyond.clone(),
+            ..Self::new(policy)
+        };
+        let bits = |user| Some((user, self.people.bits(user, &new.program.selectors)?));
+        new.user_bits = self.people.iter().filter_map(|person| bits(person.id)).collect();
+        for (id, class) in self.classes() {
+            if let Some(first) = class.nodes.get_min() {
+                new.class_for(&self.nodes[first].device, Some(id));
+            }
+        }
+        let mut unchanged = BitSet::default();
+        for (id, members) in new.place_all(self) {
+            let class = Arc::make_mut(new.classes.get_mut(&id).expect("a class with devices is there"));
+            let old = self.classes.get(&id).map(|old| &old.nodes).filter(|old| old.iter().eq(&members));
+            old.into_iter().for_each(|_| unchanged.set(id));
+            class.nodes = old.cloned().unwrap_or_else(|| members.into_iter().collect());
+        }
+        new.empty = 0;
+        new.take_lists(self, &unchanged);
+        new
+    }
+
+    /// Puts the devices of `old` in their classes, and returns the members of each, ascending.
+    fn place_all(&mut self, old: &Self) -> BTreeMap<ClassId, Vec<NodeId>> {
+        let (mut members, mut known) = (BTreeMap::<_, Vec<_>>::new(), HashMap::new());
+        for (&id, placed) in &old.nodes {
+            let device = &placed.device;
+            let class =
+                *known.entry((self.bits_of(device), device.user())).or_insert_with(|| self.class_for(device, None));
+            if class != placed.class {
+                self.nodes.insert(id, Arc::new(ClassifiedDevice { device: device.clone(), class }));
+            }
+            members.entry(class).or_default().push(id);
+        }
+        members
+    }
+
+    /// Takes over the lists of addresses that are the same. `unchanged` are the classes with the same devices.
+    fn take_lists(&mut self, old: &Self, unchanged: &BitSet) {
+        let key = |classes: &Self, source: usize| {
+            let spec = &classes.program.sources[source];
+            (spec.everywhere, spec.any, spec.ranges.clone(), classes.sources[source].fed_by.clone())
+        };
+        let made = old.sources.iter().enumerate().filter(|(_, source)| source.fed_by.is_within(unchanged));
+        let lists: HashMap<_, _> = made.filter_map(|(n, source)| Some((key(old, n), source.list.get()?))).collect();
+        for source in 0..self.sources.len() {
+            if let Some(list) = lists.get(&key(self, source)) {
+                Arc::make_mut(&mut self.sources[source]).list = Arc::clone(list).into();
+            }
+        }
+    }
+}
