@@ -1,4 +1,4 @@
-# Three fresh replicas for measurements, on loopback addresses of their own, so that those of `make up` may run
+# Fresh replicas for measurements (three, or REPLICAS), on loopback addresses of their own, so that those of `make up` may run
 # beside them; sourced, not run. A cluster is a directory.
 # shellcheck shell=bash disable=SC2034
 
@@ -7,7 +7,9 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 binary=${BINARY:-$binary}
 healthy_within=60
 stopped_within=20
-bench_servers=http://127.0.77.1:8080,http://127.0.77.2:8080,http://127.0.77.3:8080
+replicas=${REPLICAS:-3}
+[[ $replicas =~ ^[3-9]$ ]] || die "REPLICAS=$replicas: must be a number from 3 to 9"
+bench_servers=$(seq -s , -f 'http://127.0.77.%g:8080' "$replicas")
 
 config() { printf '%s/node%s.yaml' "$1" "$2"; }
 server() { "$binary" -c "$(config "$1" "$2")" "${@:3}"; }
@@ -22,22 +24,24 @@ fresh_cluster() {
   server "$1" 1 users create bench >/dev/null
 }
 
-# The three replicas of `make up`, at other addresses and with other directories.
+# Replicas like the first one of `make up`, at other addresses and with other directories.
 make_cluster() {
-  local replica
+  local replica secret peers=
   umask 077
-  for replica in 1 2 3; do
+  secret=$("$binary" generate secret)
+  for replica in $(seq "$replicas"); do peers+="{ id: $replica, address: \"127.0.77.$replica:7946\" }, "; done
+  for replica in $(seq "$replicas"); do
     mkdir -p "$1/node$replica"
-    sed -e 's/127\.0\.0\./127.0.77./g' -e "s|\.\./run/|$1/|" "$root/cluster/node$replica.yaml" >"$(config "$1" "$replica")"
+    sed -e '/^ *- { id:/d' -e "s/127\.0\.0\.1/127.0.77.$replica/g" -e "s|\.\./run/node1|$1/node$replica|" \
+      -e "s/^  id: 1$/  id: $replica/" -e "s/^  peers:$/  peers: [${peers%, }]/" \
+      "$root/cluster/node1.yaml" >"$(config "$1" "$replica")"
+    printf '%s\n' "$secret" >"$1/node$replica/secret"
   done
-  "$binary" generate secret >"$1/node1/secret"
-  cp "$1/node1/secret" "$1/node2/secret"
-  cp "$1/node1/secret" "$1/node3/secret"
 }
 
 start() {
   local replica
-  for replica in 1 2 3; do
+  for replica in $(seq "$replicas"); do
     TOKIO_WORKER_THREADS=$threads_each setsid "$binary" serve -c "$(config "$1" "$replica")" >>"$1/node$replica/log" 2>&1 </dev/null &
     printf '%s\n' "$!" >"$1/node$replica/pid"
   done
@@ -70,7 +74,7 @@ stop() {
 
 wait_until_healthy() {
   local replica deadline=$((SECONDS + healthy_within))
-  for replica in 1 2 3; do
+  for replica in $(seq "$replicas"); do
     until server "$1" "$replica" health >/dev/null 2>&1; do
       if [ "$SECONDS" -ge "$deadline" ]; then
         tail -n 15 "$1/node$replica/log" >&2

@@ -26,6 +26,9 @@ enum Command {
     /// makes an ephemeral key of its own and deletes it at the end; the server deletes the nodes when they log out.
     /// Only servers on this machine are loaded, unless --yes-really-load is given.
     Swarm(Box<swarm::Swarm>),
+    /// Hold connections for "debug swarm", which starts this command when it needs more open files than a process has
+    #[command(hide = true)]
+    SwarmWorker,
     /// Show what several swarms measured side by side, as Markdown; the files are outputs of -o json
     SwarmTable {
         #[arg(value_name = "FILE")]
@@ -37,6 +40,9 @@ pub(super) fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> 
     match group.command {
         Command::CreateNode(args) => super::runtime()?.block_on(create_node::run(context, args)),
         Command::Swarm(args) => swarm::run(context, *args),
+        Command::SwarmWorker => super::runtime()?.block_on(crate::swarm::run_worker()).map_err(|error| {
+            Error::said(format!("standard input: {error}: this command is started by \"debug swarm\""))
+        }),
         Command::SwarmTable { files } => swarm_table(context, &files),
     }
 }

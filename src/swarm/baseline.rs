@@ -3,7 +3,6 @@
 
 use super::quantiles::Quantiles;
 use super::report::Bare;
-use rustix::process::{Resource, getrlimit};
 use std::io;
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
@@ -17,16 +16,6 @@ use tokio::task::JoinSet;
 const AT_ONCE: usize = 64;
 /// The pause between two rounds.
 const QUIET: Duration = Duration::from_millis(20);
-
-/// File descriptors that the process needs besides those of its connections.
-const OTHER_FILES: u64 = 256;
-
-/// Returns how many readers are possible while the connections of `nodes` nodes are open. Each
-/// reader takes two file descriptors in this process.
-pub(super) fn room_for(nodes: usize) -> usize {
-    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    usize::try_from(limit.saturating_sub(nodes as u64 + OTHER_FILES) / 2).unwrap_or(usize::MAX)
-}
 
 /// Sends `bytes` bytes to each of `readers` readers, `rounds` times, and measures when each reader
 /// has received them.

@@ -2,6 +2,7 @@
 //! connection").
 
 use super::VERSION;
+use super::dialer::{Dialer, Transport};
 use crate::control::{InitiateError, Initiator};
 use crate::tailcfg::{MachineKey, PrivateKey};
 use base64::Engine;
@@ -14,7 +15,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 /// The HTTP/2 flow-control windows: how many bytes a server may send before it needs a window
@@ -142,15 +143,22 @@ impl Drop for Connection {
 }
 
 impl Connection {
-    /// Connects to a server as the machine with this key.
-    pub async fn open(server: &Server, machine: &PrivateKey) -> Result<Self, ConnectionError> {
-        tokio::time::timeout(WITHIN, Self::dial(server, machine)).await.unwrap_or(Err(ConnectionError::Timeout))
+    /// Connects to a server as the node with this number and machine key.
+    pub async fn open(
+        dialer: &Dialer,
+        node: usize,
+        server: &Server,
+        machine: &PrivateKey,
+    ) -> Result<Self, ConnectionError> {
+        let open = async { Self::upgrade(dialer.dial(node, server.address).await?, server, machine).await };
+        // Boxed: it is large, and a node's task lives much longer.
+        Box::pin(tokio::time::timeout(WITHIN, open)).await.unwrap_or(Err(ConnectionError::Timeout))
     }
 
-    async fn dial(server: &Server, machine: &PrivateKey) -> Result<Self, ConnectionError> {
+    async fn upgrade(tcp: Box<dyn Transport>, server: &Server, machine: &PrivateKey) -> Result<Self, ConnectionError> {
         let initiator = Initiator::new(machine, &server.key.0, VERSION);
-        let mut tcp = TcpStream::connect(server.address).await?;
-        tcp.set_nodelay(true)?;
+        // Larger reads bypass the buffer.
+        let mut tcp = BufReader::with_capacity(1024, tcp);
         let handshake = STANDARD.encode(&initiator.initiation);
         let request = format!(
             "POST /ts2021 HTTP/1.1\r\nHost: {}\r\nUpgrade: tailscale-control-protocol\r\nConnection: upgrade\r\n\
@@ -197,27 +205,12 @@ pub(super) async fn post(
 }
 
 /// Reads the head of the upgrade's response, and no byte of what follows it, which is not HTTP.
-async fn expect_upgrade(tcp: &mut TcpStream) -> Result<(), ConnectionError> {
-    const END: &[u8] = b"\r\n\r\n";
-    let mut head = Vec::with_capacity(256);
-    let mut seen = [0; 1024];
-    loop {
-        let there = tcp.peek(&mut seen).await?;
-        if there == 0 {
-            return Err(ConnectionError::Upgrade("the end of the connection".into()));
-        }
-        let before = head.len();
-        head.extend_from_slice(&seen[..there]);
-        // The terminator may begin in the bytes that were read before.
-        let from = before.saturating_sub(END.len() - 1);
-        let end = head[from..].windows(END.len()).position(|bytes| bytes == END).map(|at| from + at + END.len());
-        head.truncate(end.unwrap_or(head.len()));
-        tcp.read_exact(&mut seen[..head.len() - before]).await?;
-        if end.is_some() {
-            break;
-        }
-        if head.len() > MAX_HEAD {
-            return Err(ConnectionError::Upgrade("an endless head".into()));
+async fn expect_upgrade(tcp: impl AsyncBufRead + Unpin) -> Result<(), ConnectionError> {
+    let (mut head, mut tcp) = (Vec::with_capacity(1024), tcp.take(MAX_HEAD as u64));
+    while !head.ends_with(b"\r\n\r\n") {
+        if tcp.read_until(b'\n', &mut head).await? == 0 {
+            let what = if tcp.limit() == 0 { "an endless head" } else { "the end of the connection" };
+            return Err(ConnectionError::Upgrade(what.into()));
         }
     }
     match head.starts_with(b"HTTP/1.1 101 ") {
@@ -237,7 +230,7 @@ mod tests {
     async fn of_what_follows_a_head_nothing_is_taken_however_it_comes() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         for pieces in [&["HTTP/1.1 101 Go\r\n\r\nrest"][..], &["HTTP/1.1 101 Go\r\nA: b\r", "\n\r", "\nrest"]] {
-            let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let mut client = BufReader::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap());
             let (mut server, _) = listener.accept().await.unwrap();
             server.set_nodelay(true).unwrap();
             let says = async {

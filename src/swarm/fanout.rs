@@ -40,7 +40,8 @@ pub(super) async fn run(swarm: &Arc<Swarm>, progress: &Progress) -> Fanout {
         deliveries => (received() - before) as usize / deliveries,
     };
     let wanted = (0..swarm.plan.connected).filter(|node| swarm.plan.sees(*node, 0)).count();
-    let readers = wanted.min(baseline::room_for(swarm.plan.connected));
+    // Each reader takes two files.
+    let readers = wanted.min(swarm.plan.dialer.spare_files() / 2);
     let bare = match baseline::fan_out(bytes + ENVELOPE, readers, swarm.plan.rounds).await {
         Ok(bare) => Some(bare),
         Err(error) => {

@@ -10,8 +10,6 @@ use zstd::bulk::Decompressor;
 /// The largest message that is accepted. The full map of 100,000 nodes that all see each other is
 /// smaller.
 const LONGEST: usize = 256 << 20;
-/// A buffer with a larger capacity than this is not kept for the next message.
-const KEPT: usize = 1 << 20;
 
 /// Reads messages from the body of a response.
 pub(super) struct Frames {
@@ -34,6 +32,7 @@ impl Frames {
         if length > LONGEST {
             return Err(broken(format!("a message of {length} bytes")));
         }
+        self.buffer.reserve(length.saturating_sub(self.buffer.len()));
         if !self.wait_for(length).await? {
             return Err(broken("the stream ended inside of a message".into()));
         }
@@ -44,7 +43,8 @@ impl Frames {
             decoded(&message, |json| read(json, length + 4)).map_err(|error| broken(format!("zstd: {error}")))?;
         }
         drop(message);
-        if self.buffer.is_empty() && self.buffer.capacity() > KEPT {
+        if self.buffer.is_empty() {
+            // Most streams are idle, and the rest of a buffer would keep all of it.
             self.buffer = BytesMut::new();
         }
         Ok(true)

@@ -1,17 +1,19 @@
-//! A load driver: simulates many nodes in one process, which speak the clients' protocol, and
+//! A load driver: simulates many nodes, which speak the clients' protocol, and
 //! measures how fast a server serves them. `quorumscale debug swarm` and `make bench` run it.
 //!
 //! The driver depends on nothing of the server except its protocol. [`run`] runs the phases in
 //! order: `join` and `connect`, the cost of changes (`fanout`, `flap`), a `storm`, and a `restart`.
 //! At the end the nodes log out. The module `connection` is a Noise connection with HTTP/2 inside,
-//! `frames` reads the messages of a map stream, `node` is a client that keeps a stream open and
+//! `dialer` opens its socket, `frames` reads the messages of a map stream, `node` is a client that keeps a stream open and
 //! reconnects, and `token_watch` finds values in messages without decoding their JSON.
 
 mod baseline;
 mod connection;
+mod dialer;
 mod fanout;
 pub mod fleet;
 mod frames;
+mod multiplexer;
 mod node;
 mod phases;
 mod processes;
@@ -22,6 +24,7 @@ mod storm;
 mod token_watch;
 
 pub use connection::{Server, UnfitServer};
+pub use dialer::{Dialer, DialerError, run_worker};
 pub use progress::Progress;
 pub use quantiles::Quantiles;
 pub use report::{
@@ -48,6 +51,7 @@ pub struct Plan {
     /// The nodes are distributed over these servers. A node whose stream broke connects to the next
     /// server.
     pub servers: Vec<Server>,
+    pub dialer: Dialer,
     pub keys: AuthKeys,
     pub nodes: usize,
     /// How many of them open a stream. The others only register.
@@ -147,7 +151,7 @@ pub async fn run(plan: Plan, set_policy: impl AsyncFn(String) -> Result<(), Stri
     }
     progress.done();
     report.complaints = swarm.complaints.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    report.driver_cpu_s = ProcessUsage::by(&[std::process::id()]).usage().map(|usage| usage.cpu_s);
+    report.driver_cpu_s = ProcessUsage::by(&swarm.plan.dialer.pids()).usage().map(|usage| usage.cpu_s);
     report
 }
 

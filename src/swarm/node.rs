@@ -202,7 +202,7 @@ impl Node {
             return Ok(sender);
         }
         let server = &swarm.plan.servers[self.server.load(Ordering::Relaxed)];
-        let opened = connection.insert(Connection::open(server, &self.machine).await?);
+        let opened = connection.insert(Connection::open(&swarm.plan.dialer, self.number, server, &self.machine).await?);
         opened.sender().ok_or(ConnectionError::Timeout)
     }
 

@@ -192,3 +192,24 @@ async fn the_nodes_of_a_fleet_see_their_teams_and_follow_the_policy() {
     assert!(report["policy"]["one_site_s"].is_number() && report["policy"]["all_sites_s"].is_number(), "{report}");
     cluster.refuses(1, &line, "use an empty one");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_swarm_has_more_connections_than_one_process_may_have_open_files() {
+    let cluster = Cluster::start_with(1, crate::support::Settings { alone: true, ..Default::default() }).await;
+    let key = cluster.cli(1, &format!("preauthkeys create --reusable --user {}", cluster.create_user(1, "alice")));
+    let swarm = |files: u32| {
+        let script = format!(
+            "ulimit -n {files} && exec \"$0\" debug swarm -n 550 --until fanout --rounds 2 --settle 0s --wait 1m -o json \
+             --auth-key {key} --servers {}",
+            cluster.url(1)
+        );
+        std::process::Command::new("sh").args(["-c", &script, env!("CARGO_BIN_EXE_quorumscale")]).output().expect("sh")
+    };
+    let output = swarm(500);
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    assert_eq!(report["connect"]["nodes_with_all_peers"], 550, "{report}");
+    assert_eq!((&report["fanout"]["deliveries"], &report["leave"]["failed"]), (&1098.into(), &0.into()), "{report}");
+    let refused = swarm(300);
+    let said = [refused.stdout, refused.stderr].concat();
+    assert!(String::from_utf8_lossy(&said).contains("a process may have 300: raise the limit"), "{}", refused.status);
+}

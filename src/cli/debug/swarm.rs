@@ -8,22 +8,19 @@ use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format;
 use crate::config::duration;
-use crate::swarm::{AuthKeys, LastPhase, Plan, Progress, Report, SPARES, Server};
+use crate::swarm::{AuthKeys, Dialer, LastPhase, Plan, Progress, Report, SPARES, Server};
 use clap::Args;
 use futures::{StreamExt, TryStreamExt};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// The limit for the number of nodes. A process cannot have as many file descriptors.
+/// The limit for the number of nodes.
 const MAX_NODES: u64 = 500_000;
 /// How many keys are created at the same time.
 pub(super) const KEYS_AT_ONCE: usize = 32;
 /// How long the created keys are valid, in case the command is killed before it deletes them.
 const KEY_VALID: &str = "1h";
-/// How many file descriptors the driver needs in addition to one per node.
-const OTHER_FILES: u64 = 256;
 
 #[derive(Debug, Args)]
 pub(super) struct Swarm {
@@ -107,14 +104,7 @@ pub(super) fn run(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
 async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
     let nodes = bounded("--nodes", args.nodes, MAX_NODES)?;
     let servers = servers(&args).await?;
-    let connected = args.connected.unwrap_or(args.nodes);
-    if let Some(limit) = too_few_files(connected) {
-        return Err(Error::said(format!(
-            "{connected} nodes need some {} open files, and this process may have {limit}: raise the limit (ulimit -n), or set \
-             --connected",
-            connected.saturating_add(OTHER_FILES)
-        )));
-    }
+    let connected = bounded("--connected", args.connected.unwrap_or(args.nodes), args.nodes)?;
     let time = |flag: &str, text: &str| {
         duration::prometheus(text).map_err(|error| Error::said(format!("{flag}: parsing duration: {error}")))
     };
@@ -125,7 +115,8 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
     let mut plan = Plan {
         pids: pids(&args)?,
         keys: AuthKeys::Each(Vec::new()),
-        connected: bounded("--connected", connected, args.nodes)?,
+        dialer: Dialer::start(connected, &["debug", "swarm-worker"]).map_err(|error| Error::said(error.to_string()))?,
+        connected,
         is_fleet: args.policy.is_some(),
         nodes,
         concurrency: bounded("--concurrency", args.concurrency, 10_000)?,
@@ -213,15 +204,6 @@ fn until(phase: &str) -> Result<LastPhase, Error> {
         "storm" => Ok(LastPhase::Storm),
         other => Err(Error::said(format!("--until {other:?}: must be join, connect, fanout or storm"))),
     }
-}
-
-/// Raises the limit for open files as far as the system allows. Returns the limit if it is still
-/// too low.
-fn too_few_files(nodes: u64) -> Option<u64> {
-    let limit = getrlimit(Resource::Nofile);
-    // If this fails, the old limit remains.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum });
-    getrlimit(Resource::Nofile).current.filter(|limit| *limit < nodes.saturating_add(OTHER_FILES))
 }
 
 /// Returns the keys in `--auth-key`.

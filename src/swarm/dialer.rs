@@ -1,0 +1,148 @@
+//! Opens the nodes' TCP connections: in this process as far as its limit for open files allows, and the rest in worker
+//! processes, which pass the bytes on. To the servers they are all the same.
+
+use super::multiplexer::{Channel, Multiplexer};
+use bytes::Bytes;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::{TcpSocket, TcpStream};
+
+/// Files that a process needs beside those of its connections.
+const OTHER_FILES: usize = 256;
+/// One in so many of the other files is left for the plain TCP fan-out, and for nodes that only register.
+const SPARE_SHARE: usize = 16;
+/// The fewest connections for which a process is started.
+const MIN_CONNECTIONS: usize = 200;
+const MAX_WORKERS: usize = 64;
+/// So many nodes share a source address on loopback. With one address for all, the kernel's search for a free port takes
+/// more time than everything else from about 14,000 connections to one server on.
+const NODES_PER_ADDRESS: usize = 4096;
+
+pub(super) trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
+
+/// Knows which process has the connection of each node. Dropping it ends the workers.
+pub struct Dialer {
+    /// The limit for open files of each process.
+    files: usize,
+    connected: usize,
+    per_process: usize,
+    workers: Vec<(Child, Arc<Multiplexer>)>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum DialerError {
+    #[error(
+        "{connected} nodes need an open file each, and a process may have {files}: raise the limit (ulimit -n), or set \
+         --connected"
+    )]
+    TooFewFiles { connected: usize, files: usize },
+    #[error("starting a process for further connections: {0}")]
+    Worker(#[from] io::Error),
+}
+
+impl Dialer {
+    /// Raises the limit for open files as far as the system allows, and starts as many workers as `connected` nodes need
+    /// then. `worker` are the arguments with which this program calls [`run_worker`].
+    pub fn start(connected: usize, worker: &[&str]) -> Result<Self, DialerError> {
+        let limit = getrlimit(Resource::Nofile);
+        // If this fails, the old limit remains.
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum });
+        let files = getrlimit(Resource::Nofile).current.and_then(|files| files.try_into().ok()).unwrap_or(usize::MAX);
+        let per_process = files.saturating_sub(OTHER_FILES) / SPARE_SHARE * (SPARE_SHARE - 1);
+        if connected > per_process && (per_process < MIN_CONNECTIONS || connected / per_process > MAX_WORKERS) {
+            return Err(DialerError::TooFewFiles { connected, files });
+        }
+        let mut dialer = Self { files, connected, per_process, workers: Vec::new() };
+        for _ in 1..connected.div_ceil(per_process) {
+            let (ours, theirs) = UnixStream::pair()?;
+            let multiplexer = Arc::<Multiplexer>::default();
+            tokio::spawn(multiplexer.clone().run(asynchronous(ours)?, |_, _| {}));
+            let mut command = Command::new(std::env::current_exe()?);
+            let child = command.args(worker).stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).spawn()?;
+            dialer.workers.push((child, multiplexer));
+        }
+        Ok(dialer)
+    }
+
+    /// Returns how many more files this process can open when all nodes are connected.
+    pub(super) fn spare_files(&self) -> usize {
+        self.files - self.connected.min(self.per_process) - OTHER_FILES
+    }
+
+    /// Returns the ids of this process and its workers.
+    pub(super) fn pids(&self) -> Vec<u32> {
+        self.workers.iter().map(|(child, _)| child.id()).chain([std::process::id()]).collect()
+    }
+
+    /// Connects for the node with this number. If a worker cannot connect, the transport ends at once.
+    pub(super) async fn dial(&self, node: usize, server: SocketAddr) -> io::Result<Box<dyn Transport>> {
+        match (node / self.per_process).checked_sub(1).filter(|_| node < self.connected) {
+            Some(worker) => Ok(Box::new(self.workers[worker].1.open(format!("{node} {server}").as_bytes()))),
+            None => Ok(Box::new(connect(node, server).await?)),
+        }
+    }
+}
+
+impl Drop for Dialer {
+    fn drop(&mut self) {
+        for (child, _) in &mut self.workers {
+            // An error means that it has ended already.
+            let _ = child.kill().and_then(|()| child.wait());
+        }
+    }
+}
+
+/// Makes the connections that the driver asks for on standard input, until the driver ends.
+pub async fn run_worker() -> io::Result<()> {
+    let socket = asynchronous(io::stdin().as_fd().try_clone_to_owned()?.into())?;
+    Arc::<Multiplexer>::default().run(socket, |channel, greeting| drop(tokio::spawn(pass_on(channel, greeting)))).await
+}
+
+/// Copies both ways until one side closes.
+async fn pass_on(mut channel: Channel, greeting: Bytes) -> io::Result<()> {
+    let parse = |(node, server): (&str, &str)| node.parse().ok().zip(server.parse().ok());
+    let (node, server) =
+        String::from_utf8_lossy(&greeting).split_once(' ').and_then(parse).ok_or(io::ErrorKind::InvalidData)?;
+    let mut tcp = connect(node, server).await?;
+    let mut request = [0; 1024];
+    loop {
+        tokio::select! {
+            read = channel.read(&mut request) => match read? {
+                0 => return Ok(()),
+                length => tcp.write_all(&request[..length]).await?,
+            },
+            readable = tcp.readable() => {
+                readable?;
+                // Allocated only now: most connections are idle.
+                let mut response = Vec::with_capacity(32 << 10);
+                match futures::poll!(std::pin::pin!(tcp.read_buf(&mut response)))? {
+                    std::task::Poll::Ready(0) => return Ok(()),
+                    _ => channel.write_all(&response).await?,
+                }
+            }
+        }
+    }
+}
+
+async fn connect(node: usize, server: SocketAddr) -> io::Result<TcpStream> {
+    let socket = if server.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    if server.is_ipv4() && server.ip().is_loopback() && node >= NODES_PER_ADDRESS {
+        socket.bind((Ipv4Addr::new(127, (node / NODES_PER_ADDRESS) as u8, 0, 1), 0).into())?;
+    }
+    let tcp = socket.connect(server).await?;
+    tcp.set_nodelay(true)?;
+    Ok(tcp)
+}
+
+fn asynchronous(socket: UnixStream) -> io::Result<tokio::net::UnixStream> {
+    socket.set_nonblocking(true)?;
+    tokio::net::UnixStream::from_std(socket)
+}

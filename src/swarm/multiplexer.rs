@@ -1,0 +1,156 @@
+//! Many byte streams over one Unix socket.
+//!
+//! A frame is a stream's number and a length, 4 bytes each, and that many bytes; an empty one closes the stream. There
+//! is no flow control, since HTTP/2 inside the streams has it.
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use std::collections::HashMap;
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::net::UnixStream;
+use tokio::sync::{Notify, mpsc};
+
+const HEADER: usize = 8;
+/// The free space for each read of the socket.
+const READ: usize = 256 << 10;
+
+/// One end of the socket. Only one of the two ends opens streams.
+#[derive(Default)]
+pub(super) struct Multiplexer {
+    state: Mutex<State>,
+    has_output: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    inboxes: HashMap<u32, mpsc::UnboundedSender<Bytes>>,
+    /// The highest number of a stream so far.
+    last: u32,
+    output: Vec<u8>,
+}
+
+/// One stream. Dropping it closes both directions.
+pub(super) struct Channel {
+    multiplexer: Arc<Multiplexer>,
+    number: u32,
+    inbox: mpsc::UnboundedReceiver<Bytes>,
+    unread: Bytes,
+}
+
+impl Multiplexer {
+    /// Opens a stream. The other end gets `greeting`, which must not be empty, with it.
+    pub fn open(self: &Arc<Self>, greeting: &[u8]) -> Channel {
+        // Numbers have to arrive in ascending order, so the lock is held until the greeting is in the output.
+        let mut state = self.state();
+        let number = state.last + 1;
+        self.send(&mut state, number, greeting);
+        self.add(&mut state, number)
+    }
+
+    /// Moves bytes until the other end closes the socket, and then ends all streams. Calls `accept` with each stream
+    /// that the other end opens, and with its greeting.
+    pub async fn run(self: Arc<Self>, mut socket: UnixStream, accept: impl Fn(Channel, Bytes)) -> io::Result<()> {
+        let (mut reader, mut writer) = socket.split();
+        let read = async {
+            let mut input = BytesMut::with_capacity(READ);
+            while reader.read_buf(&mut input).await? > 0 {
+                self.receive(&mut input, &accept);
+                input.reserve(READ);
+            }
+            Ok(())
+        };
+        let write = async {
+            loop {
+                self.has_output.notified().await;
+                // Other streams that are ready add their bytes to the same write.
+                tokio::task::yield_now().await;
+                let output = std::mem::take(&mut self.state().output);
+                writer.write_all(&output).await?;
+            }
+        };
+        let ended = tokio::select! {
+            ended = read => ended,
+            ended = write => ended,
+        };
+        self.state().inboxes.clear();
+        ended
+    }
+
+    fn receive(self: &Arc<Self>, input: &mut BytesMut, accept: impl Fn(Channel, Bytes)) {
+        while let Some(mut header) = input.get(..HEADER) {
+            let (number, length) = (header.get_u32(), header.get_u32() as usize);
+            let Some(payload) = input.get(HEADER..HEADER + length).map(Bytes::copy_from_slice) else { return };
+            input.advance(HEADER + length);
+            let mut state = self.state();
+            if number > state.last {
+                let channel = self.add(&mut state, number);
+                drop(state);
+                accept(channel, payload);
+            } else if payload.is_empty() {
+                state.inboxes.remove(&number);
+            } else if let Some(inbox) = state.inboxes.get(&number) {
+                // An error means that the stream is being dropped.
+                let _ = inbox.send(payload);
+            }
+        }
+    }
+
+    fn add(self: &Arc<Self>, state: &mut State, number: u32) -> Channel {
+        let (sender, inbox) = mpsc::unbounded_channel();
+        state.inboxes.insert(number, sender);
+        state.last = number;
+        Channel { multiplexer: self.clone(), number, inbox, unread: Bytes::new() }
+    }
+
+    fn send(&self, state: &mut State, number: u32, payload: &[u8]) {
+        if state.output.is_empty() {
+            self.has_output.notify_one();
+        }
+        state.output.put_u32(number);
+        state.output.put_u32(payload.len() as u32);
+        state.output.put_slice(payload);
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Channel {
+    fn drop(&mut self) {
+        let mut state = self.multiplexer.state();
+        state.inboxes.remove(&self.number);
+        self.multiplexer.send(&mut state, self.number, &[]);
+    }
+}
+
+impl AsyncRead for Channel {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, out: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if self.unread.is_empty() {
+            self.unread = ready!(self.inbox.poll_recv(cx)).unwrap_or_default();
+        }
+        let length = self.unread.len().min(out.remaining());
+        out.put_slice(&self.unread.split_to(length));
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Channel {
+    fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+        if !data.is_empty() {
+            self.multiplexer.send(&mut self.multiplexer.state(), self.number, data);
+        }
+        Poll::Ready(Ok(data.len()))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
