@@ -355,7 +355,8 @@ async fn browsers_come_in_through_a_web_socket() {
     let mut frame = [0; 9];
     noise.read_exact(&mut frame).await.unwrap();
     assert_eq!((frame[3], frame[4]), (4, 0), "SETTINGS, and no early payload here: {frame:?}");
-    let mut rest = vec![0; usize::from(frame[2])];
+    const WINDOW_UPDATE: usize = 9 + 4;
+    let mut rest = vec![0; usize::from(frame[2]) + WINDOW_UPDATE];
     noise.read_exact(&mut rest).await.unwrap();
     wire.write_all(&read_message(&mut tcp).await).await.unwrap();
     noise.read_exact(&mut frame).await.unwrap();

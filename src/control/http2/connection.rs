@@ -76,6 +76,10 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
     }
 
     fn poll_serve(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
+        if !self.protocol.has_begun() {
+            // The end of the handshake goes out whatever the client has sent.
+            let _ = self.poll_send(cx)?;
+        }
         loop {
             let may_read_more = match self.poll_receive(cx)? {
                 Poll::Ready(false) => return Poll::Ready(Ok(())),

@@ -4,7 +4,8 @@
 //! whose sizes cannot be set, and needs a second task for the map stream. Here a connection is one task, and has
 //! buffers only while bytes are on their way. Only clients that have completed the Noise handshake get here.
 //!
-//! A request is read completely before its handler starts. There is no push, no priority and no `CONNECT`.
+//! A request is read completely before its handler starts. There is no push, no priority and no `CONNECT`. Frames for
+//! closed streams are discarded.
 
 mod connection;
 mod error;
