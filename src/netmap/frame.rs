@@ -1,7 +1,7 @@
 //! Frames messages: a length, then JSON or one zstd frame of it (docs/protocol.md, "Framing").
 
 use super::meters::METERS;
-use super::splice::{self, WINDOW_LOG};
+use super::splice::{self, CompressedPart, WINDOW_LOG};
 use bytes::Bytes;
 use std::cell::RefCell;
 use std::sync::LazyLock;
@@ -59,6 +59,11 @@ fn compressor() -> Compressor<'static> {
         compressor.set_parameter(parameter).expect("zstd has this parameter");
     }
     compressor
+}
+
+/// A part of a message, which can stand between others in a zstd frame.
+pub(super) fn compress_part(json: &[u8]) -> CompressedPart {
+    if json.len() <= SMALL { CompressedPart::raw(json) } else { CompressedPart::new(compress(json), json.len()) }
 }
 
 /// One zstd frame.

@@ -42,6 +42,13 @@ pub struct CompressedPart {
 }
 
 impl CompressedPart {
+    /// One block with `text` uncompressed. It leaves the offsets as they are.
+    pub fn raw(text: &[u8]) -> Self {
+        let mut block = last(text);
+        block[0] &= !LAST;
+        Self { blocks: block.into(), length: text.len() }
+    }
+
     /// From one frame without checksum and dictionary that decodes to `length` bytes.
     pub fn new(mut frame: Vec<u8>, length: usize) -> Self {
         let begin = header_length(&frame);

@@ -130,7 +130,9 @@ impl ViewDiff {
             let flipped: BitSet = flipped.filter(|class| self.new.classes.has_class(*class)).collect();
             plan.flipped.extend(self.new.classes.nodes_of(&flipped).filter(|node| !self.moved.contains_key(node)));
         }
-        plan.is_urgent = !self.alike && !(plan.flipped.is_empty() && self.has_similar_filter(viewer));
+        if !self.alike {
+            plan.is_urgent = !plan.flipped.is_empty() || !self.has_similar_filter(viewer);
+        }
         plan
     }
 

@@ -54,8 +54,10 @@ pub use attrs::Attributes;
 pub use compiled_policies::CompiledPolicies;
 pub use diff::{ClassDiff, ViewDiff};
 pub use peer_visibility::PeerVisibility;
+pub use source::SourceList;
 pub use ssh::SshAnswer;
 pub use view::{PolicyView, RulesId, ViewerClass};
+pub use wire_filter::PacketFilter;
 
 use crate::state::{Role, State, Tag, UserId};
 use alias::{Alias, Names};

@@ -34,7 +34,7 @@ pub(super) struct SourceSet {
 
 /// A set of ranges.
 #[derive(Clone, Debug)]
-pub(super) struct SourceList {
+pub struct SourceList {
     everywhere: bool,
     /// What rules name themselves.
     fixed: Arc<BTreeSet<Range>>,
@@ -45,6 +45,8 @@ pub(super) struct SourceList {
     blocks: OrdMap<u64, Arc<RangeGroup>>,
     /// Equal for equal sets, whatever rules they come from.
     pub hash: u128,
+    /// The length of the blocks' texts, with a comma for each.
+    blocks_len: usize,
 }
 
 /// Some of the ranges: their JSON texts with commas between, and the sum of their hashes.
@@ -66,15 +68,23 @@ pub(super) fn ids(block: u64) -> std::ops::RangeInclusive<NodeId> {
 
 impl SourceList {
     /// With what rules name themselves, and no block.
-    pub fn new(everywhere: bool, fixed: BTreeSet<Range>) -> Self {
+    pub(super) fn new(everywhere: bool, fixed: BTreeSet<Range>) -> Self {
         let fixed_part = Arc::new(RangeGroup::of(fixed.iter()));
         let hash = fixed_part.hash.wrapping_add(u128::from(everywhere));
-        Self { everywhere, fixed: Arc::new(fixed), merged: false, fixed_part, blocks: OrdMap::new(), hash }
+        Self {
+            everywhere,
+            fixed: Arc::new(fixed),
+            merged: false,
+            fixed_part,
+            blocks: OrdMap::new(),
+            hash,
+            blocks_len: 0,
+        }
     }
 
     /// As [`SourceList::new`], but without what is in another one of the prefixes: so the service names the sources
     /// of a rule, where `*` is none of them.
-    pub fn merged(everywhere: bool, prefixes: &BTreeSet<Range>) -> Self {
+    pub(super) fn merged(everywhere: bool, prefixes: &BTreeSet<Range>) -> Self {
         let mut outermost: Vec<Range> = Vec::new();
         // Prefixes are one in the other or apart. In their order, what is in another one comes after it, or right
         // before it where both begin with the same address.
@@ -88,14 +98,16 @@ impl SourceList {
     }
 
     /// Puts a block's addresses in the place of those that it had.
-    pub fn set_block(&mut self, block: u64, ranges: impl Iterator<Item = Range>) {
+    pub(super) fn set_block(&mut self, block: u64, ranges: impl Iterator<Item = Range>) {
         let ranges: BTreeSet<Range> = ranges.filter(|range| !self.is_named(range)).collect();
         if let Some(old) = self.blocks.remove(&block) {
             self.hash = self.hash.wrapping_sub(old.hash);
+            self.blocks_len -= old.text.len() + 1;
         }
         if !ranges.is_empty() {
             let part = RangeGroup::of(ranges.iter());
             self.hash = self.hash.wrapping_add(part.hash);
+            self.blocks_len += part.text.len() + 1;
             self.blocks.insert(block, Arc::new(part));
         }
     }
@@ -111,8 +123,13 @@ impl SourceList {
     }
 
     /// Whether nothing comes from here.
-    pub fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         !self.everywhere && self.fixed.is_empty() && self.blocks.is_empty()
+    }
+
+    /// Returns about how many bytes [`Self::write_to`] writes.
+    pub fn text_len(&self) -> usize {
+        if self.everywhere { "\"*\"".len() } else { self.fixed_part.text.len() + self.blocks_len }
     }
 
     /// Writes the inside of `SrcIPs`.

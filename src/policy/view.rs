@@ -8,7 +8,7 @@ use super::peer_visibility::RouteAccessByClass;
 use super::program::Program;
 use super::ssh::{self, SshAnswer};
 use super::tailnet::{Device, Person, Tailnet};
-use super::wire_filter::ClassFilter;
+use super::wire_filter::{ClassFilter, PacketFilter};
 use super::wire_ssh;
 use crate::state::{Node, NodeId, Owner, State, Tag, UserId};
 use ipnet::IpNet;
@@ -178,11 +178,12 @@ impl PolicyView {
 
     /// As [`PolicyView::packet_filter`].
     pub(super) fn filter_of(&self, node: NodeId) -> Arc<str> {
-        static NOTHING: LazyLock<Arc<str>> = LazyLock::new(|| "[]".into());
-        match self.classes.placed(node) {
-            Some(placed) => self.class_filter(placed.class).of(&placed.device),
-            None => NOTHING.clone(),
-        }
+        self.filter_parts(node).to_json().into()
+    }
+
+    /// As [`PolicyView::packet_filter`], without copying the lists of sources that many nodes share.
+    pub fn filter_parts(&self, node: NodeId) -> PacketFilter {
+        self.classes.placed(node).map(|placed| self.class_filter(placed.class).of(&placed.device)).unwrap_or_default()
     }
 
     /// A number that differs where a node's packet filter does.

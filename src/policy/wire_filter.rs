@@ -23,7 +23,38 @@ pub(super) struct ClassFilter {
     /// Equal for filters that read the same for one device.
     hash: u64,
     /// Where no rule has a device's own addresses: the filter.
-    shared: OnceLock<Arc<str>>,
+    shared: OnceLock<PacketFilter>,
+}
+
+/// Lists of sources with so many bytes are not copied into the filter of each device.
+const LONG_LIST: usize = 2048;
+
+/// The filter of one device. Cloning is cheap.
+#[derive(Clone, Debug)]
+pub struct PacketFilter {
+    /// The rules as JSON, in which long lists of sources are empty.
+    pub json: Arc<str>,
+    /// Each long list with the offset in `json` where it belongs, ascending.
+    pub lists: Arc<[(usize, Arc<SourceList>)]>,
+}
+
+impl PacketFilter {
+    /// Returns the complete JSON.
+    pub fn to_json(&self) -> String {
+        let (mut json, mut from) = (String::new(), 0);
+        for (at, list) in &*self.lists {
+            json.push_str(&self.json[std::mem::replace(&mut from, *at)..*at]);
+            list.write_to(&mut json);
+        }
+        json + &self.json[from..]
+    }
+}
+
+impl Default for PacketFilter {
+    /// Lets nothing in.
+    fn default() -> Self {
+        Self { json: "[]".into(), lists: Arc::default() }
+    }
 }
 
 #[derive(Debug)]
@@ -103,11 +134,11 @@ impl ClassFilter {
     }
 
     /// The filter of one device of the class.
-    pub fn of(&self, device: &Device) -> Arc<str> {
+    pub fn of(&self, device: &Device) -> PacketFilter {
         if self.is_shared() {
-            return self.shared.get_or_init(|| self.render(device).into()).clone();
+            return self.shared.get_or_init(|| self.render(device)).clone();
         }
-        self.render(device).into()
+        self.render(device)
     }
 
     /// A number that differs where the filter of a device does.
@@ -128,18 +159,22 @@ impl ClassFilter {
         })
     }
 
-    fn render(&self, device: &Device) -> String {
-        let mut text = String::from("[");
+    fn render(&self, device: &Device) -> PacketFilter {
+        let (mut text, mut lists) = (String::from("["), Vec::new());
         for rule in &self.rules {
             let Some(rest) = rule.rest.render(device) else { continue };
             text.push_str(if text.len() > 1 { ",{\"SrcIPs\":[" } else { "{\"SrcIPs\":[" });
-            rule.sources.write_to(&mut text);
+            if rule.sources.text_len() < LONG_LIST {
+                rule.sources.write_to(&mut text);
+            } else {
+                lists.push((text.len(), rule.sources.clone()));
+            }
             text.push_str("],");
             text.push_str(&rest);
             text.push('}');
         }
         text.push(']');
-        text
+        PacketFilter { json: text.into(), lists: lists.into() }
     }
 }
 

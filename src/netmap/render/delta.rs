@@ -5,7 +5,7 @@ use super::node::{self, NodeFields};
 use super::patch::Patch;
 use super::profile::{owner, profile};
 use super::sent_state::{SentState, fingerprint, same, visibility_fingerprint};
-use super::{MessageDraft, RenderContext, Renderer, StreamOptions, filter_json, ssh_json};
+use super::{MessageDraft, RenderContext, Renderer, StreamOptions, ssh_json};
 use crate::netmap::dialplan::dial_plan;
 use crate::netmap::mailbox::{PendingChanges, RECORD};
 use crate::state::{Node, NodeChange, NodeId, State, UserId};
@@ -205,7 +205,7 @@ fn remove_peer(id: NodeId, sent: &mut SentState, message: &mut Message) {
 fn add_rules(context: &RenderContext, sent: &mut SentState, message: &mut Message) {
     let (filter, ssh) = (context.filter_fingerprint(), context.ssh());
     if filter != sent.filter {
-        message.filter = Some(filter_json(&context.filter()));
+        message.filter = Some(context.filter());
         sent.filter = filter;
     }
     if !same(&ssh, &sent.ssh) {

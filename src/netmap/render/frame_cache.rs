@@ -1,19 +1,18 @@
 //! Frames rendered messages, and keeps frames that many streams send.
 
+use super::address_lists::{self, AddressListCache};
+use super::filter_json;
 use super::message::Message;
 use super::peer_blocks::PeerBlock;
-use crate::netmap::frame;
 use crate::netmap::meters::METERS;
-use crate::netmap::splice::{self, CompressedPart};
+use crate::netmap::splice;
+use crate::netmap::{frame, lock};
+use crate::policy::SourceList;
 use crate::state::Time;
 use bytes::Bytes;
 use std::collections::VecDeque;
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-
-/// The end of a message with blocks.
-const TAIL: &[u8] = b"]}";
-static LAST: LazyLock<Bytes> = LazyLock::new(|| splice::last(TAIL).into());
 
 /// How many frames are kept, and for how much JSON in all. One change is the same message for all streams that send it,
 /// and few changes are sent at a time. After a reconnect storm, one message may have thousands of changes.
@@ -25,29 +24,62 @@ const MAX_AGE: Duration = Duration::from_secs(1);
 /// A rendered message that is not framed yet.
 #[derive(Debug)]
 pub struct MessageDraft {
-    /// The whole JSON, or the part before the list of peers, which is in `blocks`.
+    /// The JSON without the shared parts.
     json: Vec<u8>,
-    blocks: Vec<Arc<PeerBlock>>,
+    /// Each with the offset in `json` where it belongs, ascending.
+    shared: Vec<(usize, SharedPart)>,
     /// Other streams may send the same message at the same time.
     is_common: bool,
+}
+
+/// A part of a message that is compressed once for all streams.
+#[derive(Debug)]
+enum SharedPart {
+    Addresses(Arc<SourceList>),
+    Peers { block: Arc<PeerBlock>, is_first: bool },
 }
 
 impl MessageDraft {
     /// A message about a change.
     pub fn of_change(message: &Message) -> Self {
         METERS.generated_change.increment(1);
-        Self { json: message.encode(None), blocks: Vec::new(), is_common: true }
+        match message.large_filter() {
+            None => Self { json: message.encode(None), shared: Vec::new(), is_common: true },
+            Some(_) => Self::new(message),
+        }
     }
 
     /// A full map, with the peers in `blocks`.
     pub fn full(message: &Message, blocks: Vec<Arc<PeerBlock>>) -> Self {
         METERS.generated_full.increment(1);
-        let mut json = message.encode(Some(Time::now()));
+        let mut draft = Self::new(message);
         if !blocks.is_empty() {
-            assert_eq!(json.pop(), Some(b'}'), "a message is an object");
-            json.extend_from_slice(b",\"Peers\":[");
+            let at = draft.add_field(r#""Peers":["#, "]");
+            let part = |(n, block)| (at, SharedPart::Peers { block, is_first: n == 0 });
+            draft.shared.extend(blocks.into_iter().enumerate().map(part));
         }
-        Self { json, blocks, is_common: false }
+        draft
+    }
+
+    fn new(message: &Message) -> Self {
+        let mut draft = Self { json: message.encode(Some(Time::now())), shared: Vec::new(), is_common: false };
+        if let Some(filter) = message.large_filter() {
+            let rules = filter_json(&filter.json);
+            let start = draft.add_field(r#""PacketFilters":{"base":"#, &format!("{rules}}}"));
+            // An invalid filter was replaced, and has no place for them.
+            let lists = filter.lists.iter().filter(|_| rules.get().len() == filter.json.len());
+            draft.shared.extend(lists.map(|(at, list)| (start + at, SharedPart::Addresses(list.clone()))));
+        }
+        draft
+    }
+
+    /// Adds a field after the others, and returns the offset of `rest`.
+    fn add_field(&mut self, start: &str, rest: &str) -> usize {
+        assert_eq!(self.json.pop(), Some(b'}'), "a message is an object");
+        self.json.extend(b",".iter().chain(start.as_bytes()));
+        let offset = self.json.len();
+        self.json.extend(rest.as_bytes().iter().chain(b"}"));
+        offset
     }
 }
 
@@ -55,6 +87,7 @@ impl MessageDraft {
 #[derive(Debug, Default)]
 pub struct FrameCache {
     recent: Mutex<VecDeque<CachedFrame>>,
+    addresses: Mutex<AddressListCache>,
 }
 
 #[derive(Debug)]
@@ -68,42 +101,46 @@ struct CachedFrame {
 impl FrameCache {
     /// The framed message, in successive parts.
     pub fn frame(&self, draft: MessageDraft, zstd: bool) -> Vec<Bytes> {
-        let MessageDraft { json, blocks, is_common } = draft;
+        let MessageDraft { json, shared, is_common } = draft;
         METERS.rendered_bytes.increment(json.len() as u64);
         if is_common {
             return vec![self.common(json, zstd)];
         }
-        if blocks.is_empty() {
+        if shared.is_empty() {
             return vec![frame::frame(&json, zstd)];
         }
-        let (first, rest): (Vec<u8>, Vec<Bytes>) = match zstd {
-            true => {
-                let compressed: Vec<CompressedPart> =
-                    blocks.iter().enumerate().map(|(n, block)| block.compressed(n == 0)).collect();
-                let first = CompressedPart::new(frame::compress(&json), json.len());
-                let length = first.length + compressed.iter().map(|part| part.length).sum::<usize>() + TAIL.len();
-                let first = [&splice::head(length), &first.blocks[..]].concat();
-                (first, compressed.into_iter().map(|part| part.blocks).chain([LAST.clone()]).collect())
-            }
-            false => {
-                let plain = blocks.iter().enumerate().map(|(n, block)| block.plain(n == 0));
-                (json, plain.chain([Bytes::from_static(TAIL)]).collect())
-            }
-        };
-        let mut parts = vec![frame::begin(&first, rest.iter().map(Bytes::len).sum())];
+        let (head, rest) = if zstd { self.compressed(&json, &shared) } else { (Vec::new(), plain(json, &shared)) };
+        let mut parts = vec![frame::begin(&head, rest.iter().map(Bytes::len).sum())];
         parts.extend(rest);
         parts
+    }
+
+    /// Returns the header and the blocks of one zstd frame.
+    fn compressed(&self, json: &[u8], shared: &[(usize, SharedPart)]) -> (Vec<u8>, Vec<Bytes>) {
+        let (mut parts, mut from) = (Vec::new(), 0);
+        for (at, part) in shared {
+            parts.extend((from < *at).then(|| frame::compress_part(&json[from..*at])));
+            parts.push(match part {
+                SharedPart::Addresses(list) => lock(&self.addresses).compressed(list),
+                SharedPart::Peers { block, is_first } => block.compressed(*is_first),
+            });
+            from = *at;
+        }
+        let (rest, end) = json[from..].split_last_chunk::<1>().expect("a message ends with a brace");
+        parts.push(frame::compress_part(rest));
+        let head = splice::head(parts.iter().map(|part| part.length).sum::<usize>() + end.len());
+        (head.into(), parts.into_iter().map(|part| part.blocks).chain([splice::last(end).into()]).collect())
     }
 
     fn common(&self, json: Vec<u8>, zstd: bool) -> Bytes {
         let now = Instant::now();
         let is_same =
             |cached: &&CachedFrame| cached.zstd == zstd && cached.json == json && now - cached.framed < MAX_AGE;
-        if let Some(cached) = crate::netmap::lock(&self.recent).iter().find(is_same) {
+        if let Some(cached) = lock(&self.recent).iter().find(is_same) {
             return cached.frame.clone();
         }
         let frame = frame::frame(&with_time(&json), zstd);
-        let mut recent = crate::netmap::lock(&self.recent);
+        let mut recent = lock(&self.recent);
         recent.truncate(MAX_FRAMES - 1);
         recent.push_front(CachedFrame { json, zstd, framed: now, frame: frame.clone() });
         let mut bytes = 0;
@@ -115,6 +152,21 @@ impl FrameCache {
         recent.truncate(kept);
         frame
     }
+}
+
+/// Returns the JSON in successive parts.
+fn plain(json: Vec<u8>, shared: &[(usize, SharedPart)]) -> Vec<Bytes> {
+    let (json, mut parts, mut from) = (Bytes::from(json), Vec::new(), 0);
+    for (at, part) in shared {
+        parts.extend((from < *at).then(|| json.slice(from..*at)));
+        parts.push(match part {
+            SharedPart::Addresses(list) => address_lists::plain(list).into(),
+            SharedPart::Peers { block, is_first } => block.plain(*is_first),
+        });
+        from = *at;
+    }
+    parts.push(json.slice(from..));
+    parts
 }
 
 /// Adds the current time at the beginning of a message.

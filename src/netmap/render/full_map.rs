@@ -7,7 +7,7 @@ use super::peer_blocks::{IDS, PeerBlock};
 use super::peer_list::{PeerList, PeerListContext};
 use super::profile::{owner, profile};
 use super::sent_state::{SentState, fingerprint, visibility_fingerprint};
-use super::{Json, MessageDraft, RenderContext, Renderer, StreamOptions, filter_json, sparse_blocks, ssh_json};
+use super::{Json, MessageDraft, RenderContext, Renderer, StreamOptions, sparse_blocks, ssh_json};
 use crate::netmap::dialplan::dial_plan;
 use crate::netmap::idset::IdSet;
 use crate::netmap::lock;
@@ -108,7 +108,7 @@ impl Renderer {
             node: Some(own),
             derp_map: Some(derp_map),
             dns: Some(dns),
-            filter: Some(filter_json(&context.filter())),
+            filter: Some(context.filter()),
             profiles: sent.users.iter().filter_map(|id| profile(state, UserId(id))).collect(),
             ssh: Some(ssh_json(&sent.ssh)),
             dial_plan,

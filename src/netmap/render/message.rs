@@ -1,6 +1,7 @@
-//! The parts of one message, and their JSON. [`MessageDraft`](super::MessageDraft) adds the peers of a full map.
+//! The parts of one message, and their JSON. [`MessageDraft`](super::MessageDraft) adds what many streams share.
 
-use super::Json;
+use super::{Json, filter_json};
+use crate::policy::PacketFilter;
 use crate::state::Time;
 use crate::tailcfg::{ClientVersion, ControlDialPlan, Debug, DisplayMessage, MapResponse, UserProfile};
 use serde_json::value::RawValue;
@@ -15,7 +16,7 @@ pub struct Message {
     pub removed: Vec<u64>,
     pub patches: Vec<Json>,
     pub dns: Option<Json>,
-    pub filter: Option<Json>,
+    pub filter: Option<PacketFilter>,
     pub profiles: Vec<UserProfile>,
     pub ssh: Option<Json>,
     pub dial_plan: Option<ControlDialPlan>,
@@ -57,8 +58,15 @@ impl Message {
             && constants.is_none()
     }
 
-    /// The message's JSON.
+    /// Returns the filter if it has long lists of sources.
+    pub fn large_filter(&self) -> Option<&PacketFilter> {
+        self.filter.as_ref().filter(|filter| !filter.lists.is_empty())
+    }
+
+    /// The message's JSON, without a [large filter](Self::large_filter).
     pub fn encode(&self, time: Option<Time>) -> Vec<u8> {
+        let filter =
+            self.filter.as_ref().filter(|filter| filter.lists.is_empty()).map(|filter| filter_json(&filter.json));
         let response = MapResponse {
             control_time: time.map(Time::to_jiff),
             node: self.node.as_deref(),
@@ -69,7 +77,7 @@ impl Message {
             dns_config: self.dns.as_deref(),
             domain: self.constants.as_ref().map_or("", |c| &c.domain),
             collect_services: self.constants.as_ref().map(|_| false),
-            packet_filters: self.filter.as_deref().map(|rules| BTreeMap::from([("base", rules)])).unwrap_or_default(),
+            packet_filters: filter.as_deref().map(|rules| BTreeMap::from([("base", rules)])).unwrap_or_default(),
             user_profiles: &self.profiles,
             ssh_policy: self.ssh.as_deref(),
             debug: self.constants.as_ref().filter(|c| !c.logtail).map(|_| Debug { disable_log_tail: true }),

@@ -1,5 +1,6 @@
 //! Renders messages from the state: full maps, and what changed since the last message.
 
+mod address_lists;
 mod delta;
 mod display_messages;
 mod dns;
@@ -25,7 +26,7 @@ use super::derpmap::DerpMapCache;
 use super::{Environment, StreamOptions, lock};
 use crate::client_messages::MessageSettings;
 use crate::dns::{Certificates, DnsSettings};
-use crate::policy::{Attributes, CompiledPolicies, PeerVisibility, PolicyView};
+use crate::policy::{Attributes, CompiledPolicies, PacketFilter, PeerVisibility, PolicyView};
 use crate::state::{Node, NodeId, State};
 use crate::tailcfg::DerpMap;
 use bytes::Bytes;
@@ -149,8 +150,8 @@ impl RenderContext<'_> {
             && (self.policy.is_full_mesh(self.state) || self.policy.sees(self.viewer, peer))
     }
 
-    fn filter(&self) -> Arc<str> {
-        self.policy.packet_filter(self.viewer)
+    fn filter(&self) -> PacketFilter {
+        self.policy.filter_parts(self.viewer.id)
     }
 
     fn filter_fingerprint(&self) -> u64 {

@@ -49,8 +49,7 @@ impl PeerBlock {
 
     /// The block's JSON, compressed.
     pub fn compressed(&self, is_first: bool) -> CompressedPart {
-        let pack = |json: Vec<u8>| CompressedPart::new(frame::compress(&json), json.len());
-        self.encodings(is_first).compressed.get_or_init(|| pack(self.json(is_first))).clone()
+        self.encodings(is_first).compressed.get_or_init(|| frame::compress_part(&self.json(is_first))).clone()
     }
 
     fn encodings(&self, is_first: bool) -> &Encodings {

@@ -222,6 +222,42 @@ async fn a_block_that_sparse_maps_share_follows_its_peers() {
 }
 
 #[tokio::test]
+async fn long_lists_of_sources_are_in_their_places_in_full_maps_and_in_changes() {
+    let tailnet = Tailnet::new(LONG).await;
+    let bob = tailnet.user("bob").await;
+    let rules = |port: u16| {
+        let rule = |src: &str| json!({"action": "accept", "src": [src], "dst": [format!("alice@:{port}")]});
+        let text = json!({"acls": [rule("bob@"), rule("100.64.0.1"), rule("autogroup:member")]}).to_string();
+        Command::SetPolicy { text, author: String::new(), expected_version: None }
+    };
+    tailnet.write(rules(22)).await;
+    for _ in 0..80 {
+        tailnet.node_of(Owner::User(bob), "source").await;
+    }
+    for (zstd, port) in [(true, 80), (false, 443)] {
+        let viewer = tailnet.node("viewer").await;
+        let expected = || {
+            let filter = tailnet.hub.inner.policies.in_force(&tailnet.cluster.view()).filter_parts(viewer);
+            assert_eq!(filter.lists.len(), 2);
+            serde_json::from_str::<Value>(&filter.to_json()).unwrap()
+        };
+        let mut client = tailnet
+            .open_with(viewer, StreamOptions { zstd, cap_ver: CapVer(142), keep_alive: true, omit_peers: false })
+            .await;
+        let first = client.next().await;
+        assert_eq!(first["PacketFilters"]["base"], expected());
+        assert_eq!(first["Peers"].as_array().unwrap().len(), tailnet.cluster.view().node_count() - 1);
+        tailnet.node_of(Owner::User(bob), "late").await;
+        let joined = client.next().await;
+        assert_eq!(joined["PacketFilters"]["base"], expected());
+        let bobs = tailnet.cluster.view().nodes_of_user(bob).count();
+        assert_eq!(joined["PacketFilters"]["base"][0]["SrcIPs"].as_array().unwrap().len(), 2 * bobs);
+        tailnet.write(rules(port)).await;
+        assert_eq!(client.next().await["PacketFilters"]["base"], expected());
+    }
+}
+
+#[tokio::test]
 async fn a_policy_that_changes_for_some_is_news_for_nobody_else() {
     let tailnet = Tailnet::new(LONG).await;
     let (bob, carol) = (tailnet.user("bob").await, tailnet.user("carol").await);
