@@ -271,6 +271,15 @@ pub fn check_the_checker() {
     }
     let late = [(Name::Create(None), at(0), None), (Name::Read(Some("7".into())), at(8), Some(at(9)))];
     assert_eq!(judged(&late), good);
+    // A name that is taken again after its user was deleted needs a creation that is still open.
+    let mut taken_again = vec![
+        (made("1"), at(0), Some(at(1))),
+        (Name::Delete("1".into(), Some(true)), at(4), Some(at(5))),
+        (Name::Create(Some(Created::Exists)), at(6), Some(at(7))),
+    ];
+    assert_eq!(judged(&taken_again), Verdict::Wrong);
+    taken_again.push((Name::Create(None), at(2), None));
+    assert_eq!(judged(&taken_again), good);
 
     let used = |machine: &str, answer, from, to| (AuthKey::Use(machine.into(), Some(answer)), at(from), Some(at(to)));
     let once = (AuthKey::Made { once: true }, at(0), Some(at(1)));

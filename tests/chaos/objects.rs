@@ -138,9 +138,13 @@ impl Client {
         let name = self.name();
         let body = json!({ "name": name });
         let (from, answer) = self.write("POST", "user".into(), body, &["user already exists", "UNIQUE"]).await;
+        if matches!(answer, Answer::Said { after_unknown: true }) {
+            // Refusals are not remembered, so the attempt without an answer may still create the user when the name is free.
+            self.tell_name(name.clone(), Name::Create(None), from, None);
+        }
         let created = match answer {
             Answer::Done(value) => Some(Created::Made(text(&value["user"]["id"]))),
-            Answer::Said => Some(Created::Exists),
+            Answer::Said { .. } => Some(Created::Exists),
             Answer::Unknown => None,
             Answer::Refused => return,
         };
@@ -154,7 +158,7 @@ impl Client {
         let (from, answer) = self.write("DELETE", format!("user/{id}"), Value::Null, &["user not found"]).await;
         let found = match answer {
             Answer::Done(_) => Some(true),
-            Answer::Said => Some(false),
+            Answer::Said { .. } => Some(false),
             Answer::Unknown => None,
             Answer::Refused => return,
         };
@@ -218,7 +222,7 @@ impl Client {
         let to = match answer {
             Answer::Done(_) => Some(Instant::now()),
             Answer::Unknown => None,
-            Answer::Refused | Answer::Said => return,
+            Answer::Refused | Answer::Said { .. } => return,
         };
         let call = Call { operation: Register::Write(value), from, to };
         self.told.objects().registers.entry(object).or_default().push(call);
@@ -257,7 +261,7 @@ impl Client {
                 calls.push(Call { operation: AuthKey::Expire, from, to: Some(Instant::now()) });
             }
             Answer::Unknown => calls.push(Call { operation: AuthKey::Expire, from, to: None }),
-            Answer::Refused | Answer::Said => {}
+            Answer::Refused | Answer::Said { .. } => {}
         }
         calls.extend(uses.into_iter().flatten());
         self.told.objects().keys.insert(format!("key {name}"), calls);
@@ -278,7 +282,7 @@ impl Client {
                     return (from, Answer::Done(value));
                 }
                 Attempt::Done((_, problem)) if said.iter().any(|said| problem.to_string().contains(said)) => {
-                    return (from, Answer::Said);
+                    return (from, Answer::Said { after_unknown: unknown });
                 }
                 Attempt::Done((status, problem)) => {
                     self.driver.wrong(format!("{method} {path}: {status} {problem}"));
@@ -318,8 +322,10 @@ impl Client {
 #[derive(Debug)]
 enum Answer {
     Done(Value),
-    /// An error that was expected: nothing changed.
-    Said,
+    /// An error that was expected: this attempt changed nothing. `after_unknown`: an earlier one had no answer.
+    Said {
+        after_unknown: bool,
+    },
     Refused,
     Unknown,
 }
