@@ -71,7 +71,7 @@ impl CompiledPolicies {
 }
 
 impl CompiledPolicy {
-    /// Another policy, applied to `state` without reading all nodes again.
+    /// Another policy, applied to `state` with the devices that this one has, instead of all nodes' records.
     fn with_policy(&self, state: &State, policy: Arc<Policy>) -> PolicyView {
         let view = self.at(state).with_policy(policy);
         // The policy says which of these are connectors.

@@ -25,7 +25,6 @@ pub async fn keep(cluster: Cluster, stop: CancellationToken) {
             tailnet(&view);
         }
         process();
-
         members(&cluster.status().await);
         tokio::select! {
             () = tokio::time::sleep(EVERY) => {}

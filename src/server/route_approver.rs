@@ -20,7 +20,7 @@ pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>, stop: Cancel
     let mut batches = cluster.subscribe();
     let mut before = cluster.view();
     if cluster.is_leader() {
-        approve_routes_of(&cluster, &policies, all(&before)).await;
+        approve_routes_of(&cluster, &policies, announcing(&before)).await;
     }
     loop {
         let nodes = tokio::select! {
@@ -32,12 +32,12 @@ pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>, stop: Cancel
                 }
                 Err(RecvError::Lagged(_)) => {
                     before = cluster.view();
-                    all(&before)
+                    announcing(&before)
                 }
                 Err(RecvError::Closed) => return,
             },
             changed = leadership.changed() => match changed {
-                Ok(()) => all(&cluster.view()),
+                Ok(()) => announcing(&cluster.view()),
                 Err(_) => return,
             },
             () = stop.cancelled() => return,
@@ -49,14 +49,14 @@ pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>, stop: Cancel
 }
 
 /// Returns all nodes that announce routes.
-fn all(view: &State) -> Vec<NodeId> {
+fn announcing(view: &State) -> Vec<NodeId> {
     view.nodes().filter(|node| !node.hostinfo.routable_ips.is_empty()).map(|node| node.id).collect()
 }
 
 /// Returns the nodes for which the policy may approve other routes now.
 fn touched(before: &State, batch: &Batch) -> Vec<NodeId> {
     if batch.changes.contains(&Change::PolicyChanged) {
-        return all(&batch.view);
+        return announcing(&batch.view);
     }
     let differs = |id: &NodeId| match (before.node(*id), batch.view.node(*id)) {
         (Some(old), Some(new)) => old.owner != new.owner || old.hostinfo.routable_ips != new.hostinfo.routable_ips,

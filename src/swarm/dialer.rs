@@ -123,8 +123,9 @@ async fn pass_on(mut channel: Channel, greeting: Bytes) -> io::Result<()> {
                 readable?;
                 // Allocated only now: most connections are idle.
                 let mut response = Vec::with_capacity(32 << 10);
-                match futures::poll!(std::pin::pin!(tcp.read_buf(&mut response)))? {
-                    std::task::Poll::Ready(0) => return Ok(()),
+                match tcp.try_read_buf(&mut response) {
+                    Ok(0) => return Ok(()),
+                    Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
                     _ => channel.write_all(&response).await?,
                 }
             }
@@ -143,6 +144,8 @@ async fn connect(node: usize, server: SocketAddr) -> io::Result<TcpStream> {
 }
 
 fn asynchronous(socket: UnixStream) -> io::Result<tokio::net::UnixStream> {
+    // Fails if it is no socket. A terminal must not be left non-blocking.
+    socket.local_addr()?;
     socket.set_nonblocking(true)?;
     tokio::net::UnixStream::from_std(socket)
 }

@@ -4,8 +4,9 @@
 //! The driver depends on nothing of the server except its protocol. [`run`] runs the phases in
 //! order: `join` and `connect`, the cost of changes (`fanout`, `flap`), a `storm`, and a `restart`.
 //! At the end the nodes log out. The module `connection` is a Noise connection with HTTP/2 inside,
-//! `dialer` opens its socket, `frames` reads the messages of a map stream, `node` is a client that keeps a stream open and
-//! reconnects, and `token_watch` finds values in messages without decoding their JSON.
+//! `dialer` opens its socket, `frames` reads the messages of a map stream, `node` is a client that
+//! keeps a stream open and reconnects, and `token_watch` finds values in messages without
+//! decoding their JSON.
 
 mod baseline;
 mod connection;

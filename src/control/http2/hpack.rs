@@ -2,7 +2,7 @@
 
 use super::error::{ErrorCode, ProtocolError};
 use super::huffman;
-use std::borrow::Cow;
+use bytes::Bytes;
 use std::collections::VecDeque;
 
 /// The size of the dynamic table until a client has read the server's settings, which ask for none.
@@ -32,7 +32,7 @@ const STATIC_TABLE: [(&str, &str); 61] = [
 ];
 
 /// A name and its value.
-type Entry = (Box<[u8]>, Box<[u8]>);
+type Entry = (Bytes, Bytes);
 
 /// Decodes the header blocks of one connection, which must all be given to it in order.
 pub struct Decoder {
@@ -49,7 +49,7 @@ impl Default for Decoder {
 }
 
 impl Decoder {
-    /// Calls `field` with each name and value. Indexed fields are not copied, so a small block cannot cause much work.
+    /// Calls `field` with each name and value. What is in a table is never copied, so a small block cannot cause much work.
     pub fn decode(&mut self, mut block: &[u8], mut field: impl FnMut(&[u8], &[u8])) -> Result<(), ProtocolError> {
         let block = &mut block;
         while block.first().is_some_and(|first| first & 0xe0 == NO_TABLE) {
@@ -65,31 +65,30 @@ impl Decoder {
 
     fn decode_field(&mut self, block: &mut &[u8], field: &mut impl FnMut(&[u8], &[u8])) -> Option<()> {
         let (is_added, bits) = match block.first()? {
-            0x80.. => return self.entry(integer(block, 7)?).map(|(name, value)| field(name, value)),
+            0x80.. => return self.entry(integer(block, 7)?).map(|(name, value)| field(&name, &value)),
             0x40.. => (true, 6),
             0x20.. => return None,
             _ => (false, 4),
         };
         let name = match integer(block, bits)? {
             0 => string(block)?,
-            index => self.entry(index)?.0.into(),
+            index => self.entry(index)?.0,
         };
         let value = string(block)?;
         field(&name, &value);
         if is_added {
-            let entry: Entry = (name.into(), value.into());
-            self.size += entry.0.len() + entry.1.len() + FIELD_OVERHEAD;
-            self.table.push_front(entry);
+            self.size += name.len() + value.len() + FIELD_OVERHEAD;
+            self.table.push_front((name, value));
             self.evict();
         }
         Some(())
     }
 
-    fn entry(&self, index: usize) -> Option<(&[u8], &[u8])> {
+    fn entry(&self, index: usize) -> Option<Entry> {
         let index = index.checked_sub(1)?;
         match STATIC_TABLE.get(index) {
-            Some((name, value)) => Some((name.as_bytes(), value.as_bytes())),
-            None => self.table.get(index - STATIC_TABLE.len()).map(|(name, value)| (&**name, &**value)),
+            Some(&(name, value)) => Some((name.into(), value.into())),
+            None => self.table.get(index - STATIC_TABLE.len()).cloned(),
         }
     }
 
@@ -119,11 +118,11 @@ fn integer(block: &mut &[u8], bits: u32) -> Option<usize> {
     None
 }
 
-fn string<'b>(block: &mut &'b [u8]) -> Option<Cow<'b, [u8]>> {
+fn string(block: &mut &[u8]) -> Option<Bytes> {
     let is_coded = block.first()? & 0x80 != 0;
     let length = integer(block, 7)?;
     let bytes = block.split_off(..length)?;
-    if is_coded { huffman::decode(bytes).map(Cow::Owned) } else { Some(bytes.into()) }
+    if is_coded { huffman::decode(bytes).map(Bytes::from) } else { Some(Bytes::copy_from_slice(bytes)) }
 }
 
 /// Appends a field that uses no table.

@@ -215,7 +215,7 @@ impl<H: Handler> Protocol<H> {
 
     fn headers(&mut self, id: u32, block: &[u8], ends_stream: bool) -> Result<(), ProtocolError> {
         if id.is_multiple_of(2) {
-            return Err(ProtocolError::general("a client's streams have odd ids"));
+            return Err(ProtocolError::general("a client opened a stream with an even id"));
         }
         // Also if the request is not served: later blocks depend on this one.
         let head = head::decode(&mut self.decoder, block)?;
@@ -314,7 +314,7 @@ impl<H: Handler> Protocol<H> {
         };
         *window += increment;
         let error = match increment {
-            0 => ProtocolError::general("a window is updated by nothing"),
+            0 => ProtocolError::general("a window update has an increment of zero"),
             _ if *window > MAX_WINDOW => WINDOW_OVERFLOW,
             _ => return Ok(()),
         };

@@ -171,6 +171,17 @@ fn entries_leave_the_table_when_it_is_full_or_made_smaller() {
     assert_eq!(fields(&mut decoder, &[hpack::NO_TABLE, 0xbe]), None);
 }
 
+#[test]
+fn a_new_entry_shares_the_name_that_it_takes_from_the_table() {
+    let mut entry = block(&[(&"n".repeat(4000), "")]);
+    entry[0] = 0x40;
+    // Each pair of bytes adds an entry with the name of the newest one, and an empty value.
+    let block = [entry, [0x40 | 62, 0].repeat(100)].concat();
+    let mut names = Vec::new();
+    hpack::Decoder::default().decode(&block, |name, _| names.push(name.as_ptr())).unwrap();
+    assert_eq!(names, [names[0]; 101]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 32, rng_seed: prop::test_runner::RngSeed::Fixed(1), ..Default::default() })]
 

@@ -31,9 +31,13 @@ impl Classes {
         let mut unchanged = BitSet::default();
         for (id, members) in new.place_all(self) {
             let class = Arc::make_mut(new.classes.get_mut(&id).expect("a class with devices is there"));
-            let old = self.classes.get(&id).map(|old| &old.nodes).filter(|old| old.iter().eq(&members));
-            old.into_iter().for_each(|_| unchanged.set(id));
-            class.nodes = old.cloned().unwrap_or_else(|| members.into_iter().collect());
+            class.nodes = match self.classes.get(&id) {
+                Some(old) if old.nodes.iter().eq(&members) => {
+                    unchanged.set(id);
+                    old.nodes.clone()
+                }
+                _ => members.into_iter().collect(),
+            };
         }
         new.empty = 0;
         new.take_lists(self, &unchanged);
