@@ -4,6 +4,7 @@ use super::batch_reader::BatchReader;
 use super::fast_start::{GatedStream, ResponseGate};
 use super::relay::{HandshakePermit, Relay};
 use super::session::HANDSHAKE_TIMEOUT;
+use crate::limits::accept_client;
 use crate::web::TrustedProxies;
 use axum::Router;
 use axum::body::Body;
@@ -46,7 +47,7 @@ pub async fn serve_relay(
     loop {
         let accepted = tokio::select! {
             () = relay.inner.stopping.cancelled() => return,
-            accepted = listener.accept() => accepted,
+            accepted = accept_client(&listener) => accepted,
         };
         match accepted {
             Ok((mut stream, peer)) => {

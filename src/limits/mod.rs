@@ -12,16 +12,19 @@
 //! | invalid keys | [`FailureLimiter`] | further keys are refused with "try later" and not looked up |
 //! | questions to the leader about unknown keys and nodes | [`FailureLimiter`] | the same |
 //!
-//! None of these limits applies to clients that have proven to be a node.
+//! None of these limits applies to clients that have proven to be a node. All clients together have to leave
+//! some file descriptors free ([`accept_client`]).
 
 mod connection_limiter;
 mod failure_limiter;
 mod fair_queue;
+mod open_files;
 mod source;
 
 pub use connection_limiter::{ConnectionLimiter, ConnectionPermit};
 pub use failure_limiter::FailureLimiter;
 pub use fair_queue::{FairQueue, QueueSlot};
+pub use open_files::accept_client;
 pub use source::SourceNetwork;
 
 use std::time::Duration;

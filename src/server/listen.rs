@@ -8,7 +8,7 @@
 use super::body_timeout::TimeoutBody;
 use super::listener_limiter::ListenerLimiter;
 use crate::control::{Cork, Corked};
-use crate::limits::ConnectionPermit;
+use crate::limits::{ConnectionPermit, accept_client};
 use crate::web::{ConnectionEnds, LocalIp};
 use axum::Router;
 use axum::extract::ConnectInfo;
@@ -66,7 +66,7 @@ pub async fn tcp(
     stop: CancellationToken,
 ) {
     let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    while let Some((slot, (stream, peer))) = next_connection(&slots, &stop, || listener.accept()).await {
+    while let Some((slot, (stream, peer))) = next_connection(&slots, &stop, || accept_client(&listener)).await {
         let connection = tcp_connection(stream, peer, tls.clone(), router.clone(), limiter.clone(), stop.clone());
         let permit = limiter.admit(peer);
         tokio::spawn(async move {

@@ -182,3 +182,25 @@ fn corrupt_a_user(store: &std::path::Path) {
     db.put_cf(&state, key, spoiled).expect("it is written");
     db.flush_wal(true).expect("it is synced");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_cannot_use_the_last_file_descriptors() {
+    use tokio::io::AsyncReadExt;
+
+    let mut cluster = Cluster::start_with(1, Settings { alone: true, ..Settings::default() }).await;
+    cluster.limit_open_files(1, 400);
+    let mut connections = Vec::new();
+    for _ in 0..500 {
+        connections.push(tokio::net::TcpStream::connect((cluster.address(1), 8080)).await.expect("a connection"));
+    }
+    let last = connections.last_mut().expect("a connection");
+    let closed = tokio::time::timeout(Duration::from_secs(10), last.read(&mut [0])).await;
+    assert!(matches!(closed, Ok(Ok(0))), "the last one is closed without waiting for its timeout: {closed:?}");
+    cluster.create_user(1, "alice");
+    let log = cluster.log(1);
+    assert!(log.contains("may have only 400 open files; raise the limit") && !log.contains("Too many open"), "{log}");
+
+    drop(connections);
+    cluster.listens(1).await;
+    cluster.cli(1, &format!("debug swarm --user 1 -n 20 --until connect --settle 0s --servers {}", cluster.url(1)));
+}

@@ -228,6 +228,13 @@ impl Cluster {
         self.replica_mut(id).process().signal(name);
     }
 
+    /// Sets how many files the running replica may have open.
+    pub fn limit_open_files(&mut self, id: u64, files: u32) {
+        let pid = self.replica_mut(id).process().id().to_string();
+        let set = std::process::Command::new("prlimit").args(["--pid", &pid, &format!("--nofile={files}:")]).status();
+        assert!(set.is_ok_and(|status| status.success()), "prlimit sets {files}");
+    }
+
     /// Whether its process has ended by itself.
     pub fn has_ended(&mut self, id: u64) -> bool {
         self.replica_mut(id).process().ended().is_some()

@@ -2,7 +2,7 @@
 
 use super::ZoneSettings;
 use super::answer::{Transport, ZoneData, answer, ask_by_tcp};
-use crate::limits::{ConnectionLimiter, FailureLimiter, SourceNetwork};
+use crate::limits::{ConnectionLimiter, FailureLimiter, SourceNetwork, accept_client};
 use crate::state::State;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -97,7 +97,7 @@ pub async fn serve_udp(server: Arc<NameServer>, socket: UdpSocket) {
 pub async fn serve_tcp(server: Arc<NameServer>, listener: TcpListener) {
     let connections = ConnectionLimiter::new(MAX_CONNECTIONS);
     loop {
-        let (stream, from) = match listener.accept().await {
+        let (stream, from) = match accept_client(&listener).await {
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::debug!("dns: accepting: {error}");

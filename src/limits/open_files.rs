@@ -1,0 +1,39 @@
+//! Keeps file descriptors free for the store, the peers and the administrator's socket.
+//!
+//! A replica stops when its store cannot open a file. Without a reserve, the clients of a failed replica could use all
+//! descriptors of the others, and one failure would end the quorum.
+
+use rustix::process::{Resource, getrlimit};
+use std::io;
+use std::net::SocketAddr;
+use std::os::fd::AsRawFd;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::net::{TcpListener, TcpStream};
+
+/// The store has up to 256 files open, and as many peer connections can be in their handshake.
+const RESERVE: u64 = 640;
+/// With a low limit, the reserve is at most this fraction of it.
+const RESERVE_SHARE: u64 = 4;
+
+/// Returns the next connection that leaves the reserve free. The others are closed at once, so that their clients try
+/// another replica. Cancelling this loses no connection.
+pub async fn accept_client(listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
+    static REFUSED: AtomicU64 = AtomicU64::new(0);
+    loop {
+        let (stream, peer) = listener.accept().await?;
+        // Read each time, because `prlimit` can raise it while the replica runs.
+        let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        // The kernel assigns the lowest free number, so the reserve is the highest numbers, and nothing has to be counted.
+        if u64::from(stream.as_raw_fd().unsigned_abs()) < files - RESERVE.min(files / RESERVE_SHARE) {
+            return Ok((stream, peer));
+        }
+        let refused = REFUSED.fetch_add(1, Ordering::Relaxed) + 1;
+        if refused.is_power_of_two() || refused.is_multiple_of(10_000) {
+            tracing::warn!(
+                refused,
+                "refusing connections: this process may have only {files} open files; raise the limit (LimitNOFILE= of a \
+                 service, ulimit -n), or add a replica"
+            );
+        }
+    }
+}
