@@ -213,7 +213,7 @@ impl Page {
             self.aliases += &format!("{text}\n");
             return String::new();
         }
-        if let Some(word) = placeholder(&text) {
+        if let Some(word) = placeholder(&command.text, &self.filled) {
             panic!("{}", self.failed(command, &format!("nobody said what {word} stands for"), ""));
         }
         if is_server(command) {
@@ -327,7 +327,7 @@ impl Page {
     }
 
     fn filled_in(&self, text: &str) -> String {
-        self.filled.iter().fold(text.to_owned(), |text, (word, meaning)| replace_word(&text, word, meaning))
+        replace_words(text, &self.filled)
     }
 
     fn failed(&self, command: &Command, why: &str, printed: &str) -> String {
@@ -354,21 +354,29 @@ fn is_like(shown: &str, line: &str) -> bool {
     shown.split_whitespace().filter(is_word).map(plain).all(|word| there.any(|other| other == word))
 }
 
-/// What a page writes for something that its reader knows: KEY, ADDRESS.
-fn placeholder(text: &str) -> Option<&str> {
+/// What a page writes for something that its reader knows (KEY, ADDRESS), and that has no meaning yet. Meanings are not
+/// searched: a random token may have capitals between two hyphens.
+fn placeholder(text: &str, meanings: &[(String, String)]) -> Option<String> {
+    let without: Vec<_> = meanings.iter().map(|(word, _)| (word.clone(), "known".to_owned())).collect();
+    let text = replace_words(text, &without);
     let line = text.lines().next()?.split(" #").next()?;
     let mut parts = line.split(|c: char| !(c.is_alphanumeric() || "_='".contains(c)));
-    parts.find(|part| part.len() > 1 && part.chars().all(|c| c.is_ascii_uppercase() || c == '_'))
+    parts.find(|part| part.len() > 1 && part.chars().all(|c| c.is_ascii_uppercase() || c == '_')).map(str::to_owned)
 }
 
-fn replace_word(text: &str, word: &str, meaning: &str) -> String {
-    let mut pieces = text.split(word);
-    let mut result = pieces.next().unwrap_or_default().to_owned();
-    for piece in pieces {
-        let joins = |c: Option<char>| c.is_some_and(char::is_alphanumeric);
-        let is_part = joins(result.chars().next_back()) || joins(piece.chars().next());
-        result += if is_part { word } else { meaning };
-        result += piece;
+/// Replaces whole words in one pass, so that nothing is replaced inside a meaning.
+fn replace_words(text: &str, meanings: &[(String, String)]) -> String {
+    let joins = |c: Option<char>| c.is_some_and(char::is_alphanumeric);
+    let (mut result, mut rest) = (String::new(), text);
+    while let Some(next) = rest.chars().next() {
+        let starts_word = !joins(text[..text.len() - rest.len()].chars().next_back());
+        let is_here = |word: &str| rest.strip_prefix(word).is_some_and(|after| !joins(after.chars().next()));
+        let (word, meaning) = match meanings.iter().find(|(word, _)| starts_word && is_here(word)) {
+            Some((word, meaning)) => (word.as_str(), meaning.as_str()),
+            None => (&rest[..next.len_utf8()], &rest[..next.len_utf8()]),
+        };
+        result += meaning;
+        rest = &rest[word.len()..];
     }
     result
 }
@@ -394,4 +402,12 @@ fn check_make(text: &str) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+#[test]
+fn capitals_in_a_random_token_are_no_placeholders() {
+    let meanings = [("TOKEN".to_owned(), "qs-EH-ID-x".to_owned()), ("ID".to_owned(), "2".to_owned())];
+    assert_eq!(replace_words("join TOKEN ID IDLE", &meanings), "join qs-EH-ID-x 2 IDLE");
+    assert_eq!(placeholder("join TOKEN ID", &meanings), None);
+    assert_eq!(placeholder("join TOKEN NAME", &meanings).as_deref(), Some("NAME"));
 }
