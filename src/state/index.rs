@@ -6,6 +6,7 @@ use super::*;
 use crate::tailcfg::{MachineKey, NodeKey};
 use imbl::{OrdMap, OrdSet};
 use ipnet::IpNet;
+use smol_str::SmolStr;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// All indexes.
@@ -15,12 +16,13 @@ pub(super) struct Indexes {
     pub user_by_name: OrdSet<(String, bool, UserId)>,
     /// Of users that came from an identity provider.
     pub user_by_provider_id: OrdSet<(String, UserId)>,
-    pub auth_key_by_prefix: OrdMap<String, AuthKeyId>,
+    pub auth_key_by_prefix: OrdMap<SmolStr, AuthKeyId>,
     pub revoked_auth_key: OrdSet<(Time, AuthKeyId)>,
     pub api_key_by_prefix: OrdMap<String, ApiKeyId>,
 
     pub node_by_key: OrdMap<NodeKey, NodeId>,
-    pub node_by_name: OrdMap<String, NodeId>,
+    /// With the names in the tree itself: a copy of its path allocates none, and a search follows no pointers.
+    pub node_by_name: OrdMap<SmolStr, NodeId>,
     pub node_by_v4: OrdMap<Ipv4Addr, NodeId>,
     pub node_by_v6: OrdMap<Ipv6Addr, NodeId>,
     pub node_of_machine: OrdSet<(MachineKey, NodeId)>,
@@ -86,7 +88,7 @@ pub(super) fn users(ix: &mut Indexes, id: &UserId, old: Option<&User>, new: Opti
 }
 
 pub(super) fn pre_auth_keys(ix: &mut Indexes, id: &AuthKeyId, old: Option<&PreAuthKey>, new: Option<&PreAuthKey>) {
-    let prefix = |key: &PreAuthKey| key.prefix.clone();
+    let prefix = |key: &PreAuthKey| SmolStr::new(&key.prefix);
     move_unique(&mut ix.auth_key_by_prefix, *id, old.map(prefix), new.map(prefix));
     let revoked = |key: &PreAuthKey| key.revoked.map(|time| (time, *id));
     move_member(&mut ix.revoked_auth_key, old.and_then(revoked), new.and_then(revoked));
@@ -101,7 +103,7 @@ pub(super) fn nodes(ix: &mut Indexes, &id: &NodeId, old: Option<&Node>, new: Opt
     let (old_name, new_name) = (old.map(|n| &n.given_name), new.map(|n| &n.given_name));
     if old_name != new_name {
         old_name.into_iter().for_each(|name| ix.names.release(name));
-        move_unique(&mut ix.node_by_name, id, old_name.cloned(), new_name.cloned());
+        move_unique(&mut ix.node_by_name, id, old_name.map(SmolStr::new), new_name.map(SmolStr::new));
     }
     move_unique(&mut ix.node_by_key, id, old.map(|n| n.node_key), new.map(|n| n.node_key));
     move_unique(&mut ix.node_by_v4, id, old.and_then(|n| n.ipv4), new.and_then(|n| n.ipv4));

@@ -26,6 +26,15 @@ pub(super) trait Table {
     fn reindex(indexes: &mut Indexes, key: &Self::Key, old: Option<&Self::Record>, new: Option<&Self::Record>);
     /// Notes that a command wrote this record.
     fn touch(touched: &mut WriteSet, key: &Self::Key);
+
+    /// Replaces the record `old` in the table and in the indexes. `None`: there is none.
+    fn replace(state: &mut State, key: Self::Key, old: Option<&Self::Record>, new: Option<Arc<Self::Record>>) {
+        Self::reindex(&mut state.indexes, &key, old, new.as_deref());
+        match new {
+            Some(record) => Self::map_mut(&mut state.tables).insert(key, record),
+            None => Self::map_mut(&mut state.tables).remove(&key),
+        };
+    }
 }
 
 macro_rules! tables {
@@ -102,7 +111,7 @@ tables! {
     10 Nodes nodes: NodeId => Node, index::nodes, write_set::node;
     11 Sessions sessions: SessionId => Time, index::sessions, write_set::session;
     12 Logins logins: AuthId => PendingLogin, index::logins, write_set::login;
-    13 Primaries primaries: IpNet => NodeId, index::primaries, write_set::none;
+    13 Primaries primaries: IpNet => NodeId, index::primaries, write_set::primary;
     14 Incarnations incarnations: u64 => Incarnation, index::incarnations, write_set::none;
     15 Requests requests: (u64, u64) => Outcome, index::none, write_set::none;
     16 RememberedRequests remembered_requests: String => RememberedRequest, index::remembered_requests, write_set::none;
@@ -131,10 +140,9 @@ fn load_into<T: Table>(state: &mut State, name: &str, key: &[u8], value: &[u8]) 
     let error = |reason: String| LoadError { table: name.into(), key: hex::encode(key), reason };
     let row_key = T::Key::read(&key[1..]).ok_or_else(|| error("its key is malformed".into()))?;
     let record: T::Record = serde_json::from_slice(value).map_err(|e| error(e.to_string()))?;
-    T::reindex(&mut state.indexes, &row_key, None, Some(&record));
     // As this release writes it: an older one may have written it in another form.
     state.state_hash.add(key, &stored_value(&record));
-    T::map_mut(&mut state.tables).insert(row_key, Arc::new(record));
+    T::replace(state, row_key, None, Some(Arc::new(record)));
     Ok(())
 }
 

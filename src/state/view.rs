@@ -9,6 +9,7 @@ use imbl::ordmap::DiffItem;
 use ipnet::IpNet;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, LazyLock};
 
 /// Everything that is replicated, at one index of the log. Cloning is cheap.
@@ -337,6 +338,16 @@ impl State {
         self.tables.sessions.keys().copied()
     }
 
+    /// Returns how many nodes have a session in this run of a replica, and none elsewhere.
+    pub fn online_only_at(&self, replica: ReplicaId, incarnation: u64) -> usize {
+        if !self.indexes.sessions_of_run.contains_key(&(replica, incarnation)) {
+            return 0;
+        }
+        let is_there = |session: &SessionId| (session.replica, session.incarnation) == (replica, incarnation);
+        let sessions: Vec<_> = self.sessions().map(|session| (session.node, is_there(&session))).collect();
+        sessions.chunk_by(|a, b| a.0 == b.0).filter(|of_node| of_node.iter().all(|(_, there)| *there)).count()
+    }
+
     /// The runs of replicas (replica and incarnation) that have open sessions.
     pub fn runs_with_sessions(&self) -> impl Iterator<Item = (ReplicaId, u64)> + '_ {
         self.indexes.sessions_of_run.keys().copied()
@@ -360,8 +371,7 @@ impl State {
 
     /// The open sessions of one node.
     pub fn sessions_of(&self, node: NodeId) -> impl Iterator<Item = SessionId> + '_ {
-        let bound = |n: u64| SessionId { node, replica: ReplicaId(n), incarnation: n, number: n };
-        self.tables.sessions.range(bound(0)..=bound(u64::MAX)).map(|(id, _)| *id)
+        self.tables.sessions.range(session_range(node)).map(|(id, _)| *id)
     }
 
     /// Routes that the node announces and that are approved, exit routes included.
@@ -527,4 +537,10 @@ fn sides<'s, K, V>(item: &DiffItem<'s, 's, K, Arc<V>>) -> (Option<&'s V>, Option
 /// The nodes that a set of pairs has for `key`.
 pub(super) fn members<K: Ord + Copy>(set: &OrdSet<(K, NodeId)>, key: K) -> impl Iterator<Item = NodeId> + '_ {
     set.range((key, NodeId(0))..=(key, NodeId(u64::MAX))).map(|(_, id)| *id)
+}
+
+/// All ids that a node's sessions can have.
+pub(super) fn session_range(node: NodeId) -> RangeInclusive<SessionId> {
+    let bound = |n: u64| SessionId { node, replica: ReplicaId(n), incarnation: n, number: n };
+    bound(0)..=bound(u64::MAX)
 }

@@ -2,6 +2,7 @@
 //! look at for [`Change`](super::Change)s.
 
 use super::{AuthId, NodeId, ReplicaId, SessionId, UserId};
+use ipnet::IpNet;
 use std::collections::BTreeSet;
 
 /// Keys of written records. A written record need not differ.
@@ -16,6 +17,14 @@ pub(super) struct WriteSet {
     pub policy: bool,
     pub settings: bool,
     pub dns: bool,
+    pub primaries: bool,
+}
+
+impl WriteSet {
+    /// Whether something was written that decides, beside a node's record and sessions, how others see the node.
+    pub fn has_node_context(&self) -> bool {
+        self.settings || self.dns || self.primaries || !self.users.is_empty()
+    }
 }
 
 /// For tables whose records nobody is told about.
@@ -56,4 +65,8 @@ pub(super) fn ssh_check(touched: &mut WriteSet, id: &AuthId) {
 
 pub(super) fn dns(touched: &mut WriteSet, _: &()) {
     touched.dns = true;
+}
+
+pub(super) fn primary(touched: &mut WriteSet, _: &IpNet) {
+    touched.primaries = true;
 }

@@ -1,7 +1,7 @@
 //! The record of what people change.
 
 use super::super::audit::AuditList;
-use super::super::table::AuditTable;
+use super::super::table::{AuditTable, Nodes};
 use super::super::*;
 use super::transaction::Transaction;
 use std::collections::BTreeSet;
@@ -70,16 +70,15 @@ fn event(action: &str, subject: impl Into<String>, detail: impl Into<String>) ->
 /// named, so that a new one is thought about.
 #[allow(clippy::too_many_lines)] // One line for each kind.
 fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditEvent> {
-    let before = step.before();
     match command {
         Command::CreateUser { .. } => match done {
             Done::User(user) => event("user.create", user_name(step, user.id), ""),
             _ => None,
         },
-        Command::RenameUser { id, name } => event("user.rename", user_name(before, *id), format!("now {name}")),
-        Command::DeleteUser { id } => event("user.delete", user_name(before, *id), ""),
+        Command::RenameUser { id, name } => event("user.rename", user_name(step.before(), *id), format!("now {name}")),
+        Command::DeleteUser { id } => event("user.delete", user_name(step.before(), *id), ""),
         Command::SetUserAccess { user, access, .. } => {
-            before.user(*user).filter(|known| known.access != *access)?;
+            step.before().user(*user).filter(|known| known.access != *access)?;
             match access.disabled {
                 true => event("user.disable", user_name(step, *user), "the identity provider no longer confirms them"),
                 false => event(
@@ -99,22 +98,24 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
             Done::PreAuthKey(key) => event("preauthkey.create", auth_key(key), terms(step, key)),
             _ => None,
         },
-        Command::ExpirePreAuthKey { id } => event("preauthkey.expire", auth_key(before.pre_auth_key(*id)?), ""),
-        Command::RevokePreAuthKey { id } => event("preauthkey.revoke", auth_key(before.pre_auth_key(*id)?), ""),
-        Command::DeletePreAuthKey { id } => event("preauthkey.delete", auth_key(before.pre_auth_key(*id)?), ""),
+        Command::ExpirePreAuthKey { id } => event("preauthkey.expire", auth_key(step.before().pre_auth_key(*id)?), ""),
+        Command::RevokePreAuthKey { id } => event("preauthkey.revoke", auth_key(step.before().pre_auth_key(*id)?), ""),
+        Command::DeletePreAuthKey { id } => event("preauthkey.delete", auth_key(step.before().pre_auth_key(*id)?), ""),
 
         Command::CreateApiKey { .. } => match done {
             Done::ApiKey(key) => event("apikey.create", api_key(key), api_key_terms(key)),
             _ => None,
         },
-        Command::ExpireApiKey { id } => event("apikey.expire", api_key(before.api_key(*id)?), ""),
-        Command::DeleteApiKey { id } => event("apikey.delete", api_key(before.api_key(*id)?), ""),
+        Command::ExpireApiKey { id } => event("apikey.expire", api_key(step.before().api_key(*id)?), ""),
+        Command::DeleteApiKey { id } => event("apikey.delete", api_key(step.before().api_key(*id)?), ""),
 
         Command::CreateOauthClient { .. } => match done {
             Done::OauthClient(client) => event("oauthclient.create", client.to_string(), oauth_terms(client)),
             _ => None,
         },
-        Command::DeleteOauthClient { id } => event("oauthclient.delete", before.oauth_client(id)?.to_string(), ""),
+        Command::DeleteOauthClient { id } => {
+            event("oauthclient.delete", step.before().oauth_client(id)?.to_string(), "")
+        }
 
         Command::StartConsoleSession { session, .. } => {
             let session = step.console_session(&session.id)?;
@@ -123,7 +124,7 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
             event(action, format!("session {} ({who})", session.id), format!("role {}", session.rights(step)))
         }
         Command::EndConsoleSession { id } => {
-            let session = before.console_session(id)?;
+            let session = step.before().console_session(id)?;
             event("console.signout", format!("session {id} ({})", session.owner), "")
         }
 
@@ -133,12 +134,12 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
             _ => None,
         },
         Command::DecideLogin { auth_id, approve } => {
-            let login = before.login(auth_id)?;
+            let login = step.before().login(auth_id)?;
             let action = if *approve { "login.approve" } else { "login.reject" };
             event(action, format!("machine {:?}", login.hostinfo.hostname), format!("asked from {}", login.source))
         }
         Command::Logout { node_key, .. } => {
-            event("node.logout", node_name(before, before.node_by_key(node_key)?.id), "")
+            event("node.logout", node_name(step.before(), step.before().node_by_key(node_key)?.id), "")
         }
 
         Command::SetNodeExpiry { id, expiry } => {
@@ -147,18 +148,18 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
                 Expiry::Now => "now".into(),
                 Expiry::At(time) => format!("at {time}"),
             };
-            event("node.expire", node_name(before, *id), detail)
+            event("node.expire", node_name(step.before(), *id), detail)
         }
         Command::SetNodeApproval { id, approved } => {
-            event(if *approved { "node.approve" } else { "node.unapprove" }, node_name(before, *id), "")
+            event(if *approved { "node.approve" } else { "node.unapprove" }, node_name(step.before(), *id), "")
         }
         Command::RenameNode { id, given_name } => {
-            event("node.rename", node_name(before, *id), format!("now {given_name}"))
+            event("node.rename", node_name(step.before(), *id), format!("now {given_name}"))
         }
-        Command::SetTags { id, tags, .. } => event("node.tags", node_name(before, *id), joined(tags)),
+        Command::SetTags { id, tags, .. } => event("node.tags", node_name(step.before(), *id), joined(tags)),
         Command::SetApprovedRoutes { id, routes } => {
             let detail = if routes.is_empty() { "none".into() } else { joined(routes) };
-            event("node.routes", node_name(before, *id), detail)
+            event("node.routes", node_name(step.before(), *id), detail)
         }
         Command::PutWireguardPeers { peers, .. } => match &peers[..] {
             [peer] => {
@@ -170,11 +171,13 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
                 joined(&peers.iter().map(|peer| &peer.name).collect()),
             ),
         },
-        Command::DeleteNode { id } => event("node.delete", node_name(before, *id), ""),
+        Command::DeleteNode { id } => event("node.delete", node_name(step.before(), *id), ""),
         Command::SetNodeAddresses { id, .. } => {
-            let (old, new) =
-                (joined(&before.node(*id)?.addresses().collect()), joined(&step.node(*id)?.addresses().collect()));
-            event("node.addresses", node_name(before, *id), format!("now {new}; before {old}"))
+            let (old, new) = (
+                joined(&step.before().node(*id)?.addresses().collect()),
+                joined(&step.node(*id)?.addresses().collect()),
+            );
+            event("node.addresses", node_name(step.before(), *id), format!("now {new}; before {old}"))
         }
         Command::ReserveAddresses { prefix, comment } => event("addresses.reserve", prefix.to_string(), comment),
         Command::ReleaseAddresses { prefix } => event("addresses.release", prefix.to_string(), ""),
@@ -194,15 +197,15 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
         Command::SetPolicy { .. } => policy(step, None),
         Command::PutPolicy { restores, .. } => policy(step, *restores),
         Command::DecideSshCheck { auth_id, approve, .. } => {
-            let check = before.ssh_check(auth_id)?;
+            let check = step.before().ssh_check(auth_id)?;
             let action = if *approve { "ssh.approve" } else { "ssh.reject" };
-            let (from, to) = (node_name(before, check.source), node_name(before, check.destination));
+            let (from, to) = (node_name(step.before(), check.source), node_name(step.before(), check.destination));
             event(action, format!("{from} to {to}"), format!("as {:?}", check.local_user))
         }
         Command::Note(AdminAction { action, subject, detail }) => event(action, subject, detail),
 
         Command::AdvanceInvitation { id, step: what } => invitation(step, id, what),
-        Command::EditDns { edit } => dns(before, edit),
+        Command::EditDns { edit } => dns(step.before(), edit),
 
         // The cluster's own doings, and what clients report of themselves. A login that
         // waits is recorded when somebody decides.
@@ -269,7 +272,7 @@ fn invitation(step: &Transaction, id: &str, what: &InvitationStep) -> Option<Aud
 fn registration(step: &Transaction, done: &Done) -> Option<AuditEvent> {
     let Done::Node(id) = done else { return None };
     let node = step.node(*id)?;
-    let action = match step.before().node(*id) {
+    let action = match step.record_before::<Nodes>(id) {
         None => "node.register",
         Some(old) if old.node_key != node.node_key || old.owner != node.owner || old.expired => "node.login",
         Some(_) => return None,

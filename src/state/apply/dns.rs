@@ -3,6 +3,7 @@
 use super::super::table::{DnsTable, SettingsTable};
 use super::super::*;
 use super::transaction::Transaction;
+use std::sync::Arc;
 
 /// Every client gets all records and name servers with each full map.
 const MAX_RECORDS: usize = 2000;
@@ -138,15 +139,15 @@ pub(super) fn is_record_name(state: &State, label: &str) -> bool {
     !dns.records.is_empty() && format!("{label}.{}", state.base_domain()).parse().is_ok_and(has_records)
 }
 
-/// Returns whether a change of a node can change the DNS configuration of other nodes.
-pub(super) fn depends_on(state: &State, change: &Change) -> bool {
+/// Returns whether a change of a node can change the DNS configuration of other nodes. `record` looks the node up.
+pub(super) fn depends_on(state: &State, change: &Change, record: impl Fn(NodeId) -> Option<Arc<Node>>) -> bool {
     let (id, is_record) = match change {
         Change::NodeAdded(id) | Change::NodeRemoved(id) => (id, true),
         Change::NodeChanged { node, what } if what.record || what.online || what.key => (node, what.record),
         _ => return false,
     };
     let targets = &state.indexes.cname_target;
-    let is_target =
-        || state.node(*id).and_then(|node| state.domain_name(node)).is_some_and(|name| targets.contains(&name));
-    state.indexes.app_connector.contains(id) || is_record && !targets.is_empty() && is_target()
+    let Some(node) = record(*id) else { return false };
+    let is_target = || state.domain_name(&node).is_some_and(|name| targets.contains(&name));
+    node.offers_app_connector() || is_record && !targets.is_empty() && is_target()
 }

@@ -28,6 +28,7 @@ mod session;
 mod ssh;
 pub(super) mod tick;
 mod transaction;
+mod undo_log;
 pub(super) mod users;
 mod wireguard;
 

@@ -1,6 +1,6 @@
 //! Routes: what is approved, what is in effect, and which router has it.
 
-use super::super::table::Primaries;
+use super::super::table::{Nodes, Primaries};
 use super::super::view::members;
 use super::super::*;
 use super::register::is_expired;
@@ -76,10 +76,10 @@ fn is_exit(route: &IpNet) -> bool {
 pub(super) fn elect(step: &mut Transaction) {
     let mut routes = BTreeSet::new();
     for node in step.touched_nodes() {
-        for state in [step.before(), step] {
-            routes.extend(state.node(node).map(|node| subnet_routes(node)).unwrap_or_default());
-            routes.extend(state.primary_routes(node));
+        for record in [step.record_before::<Nodes>(&node).as_ref(), step.node(node)].into_iter().flatten() {
+            routes.extend(subnet_routes(record));
         }
+        routes.extend(step.primary_routes(node));
     }
     for route in routes {
         let old = step.tables.primaries.get(&route).map(|node| **node);

@@ -1,11 +1,14 @@
 //! One command on its way through state: everything is read and written through it.
 
 use super::super::bookkeeping::{Clock, Counters};
-use super::super::table::{ClockTable, CountersTable, Nodes, Table, stored_key, stored_value};
+use super::super::table::{ClockTable, CountersTable, Nodes, Sessions, Table, stored_key, stored_value};
+use super::super::view::session_range;
 use super::super::write_set::WriteSet;
 use super::super::*;
+use super::undo_log::UndoLog;
 use super::{dns, routes};
 use serde::Serialize;
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -13,8 +16,7 @@ use std::sync::Arc;
 /// A command that is being applied. Reads go to the [`State`] behind it.
 pub(super) struct Transaction<'a> {
     state: &'a mut State,
-    /// The state before this command.
-    before: State,
+    undo: UndoLog,
     index: u64,
     clock: Clock,
     /// By stored key.
@@ -30,11 +32,11 @@ struct WrittenRecord {
 }
 
 /// A record of any kind, for storing it.
-trait StoredRecord {
+trait StoredRecord: Any + Send + Sync {
     fn value(&self) -> Vec<u8>;
 }
 
-impl<R: Serialize> StoredRecord for R {
+impl<R: Serialize + Any + Send + Sync> StoredRecord for R {
     fn value(&self) -> Vec<u8> {
         stored_value(self)
     }
@@ -50,9 +52,9 @@ impl Deref for Transaction<'_> {
 impl<'a> Transaction<'a> {
     /// Starts a command; the clock moves, and never back.
     pub fn begin(state: &'a mut State, index: u64, time: Time, format: u32) -> Self {
-        let before = state.clone();
         let clock = state.tables.clock.get(&()).map_or(Clock::default(), |clock| **clock).next(index, time, format);
-        let mut step = Self { state, before, index, clock, written: BTreeMap::new(), touched: WriteSet::default() };
+        let (undo, written, touched) = Default::default();
+        let mut step = Self { state, undo, index, clock, written, touched };
         step.put::<ClockTable>((), clock);
         step
     }
@@ -72,7 +74,7 @@ impl<'a> Transaction<'a> {
         debug_assert!(self.written.len() <= 1, "nothing but the clock was written before");
         let outcome = change(self);
         if outcome.is_err() {
-            *self.state = self.before.clone();
+            *self.state = self.before().clone();
             self.written.clear();
             self.touched = WriteSet::default();
             self.put::<ClockTable>((), self.clock);
@@ -86,19 +88,25 @@ impl<'a> Transaction<'a> {
         if old.as_deref() == Some(&record) {
             return;
         }
-        T::reindex(&mut self.state.indexes, &key, old.as_deref(), Some(&record));
-        T::touch(&mut self.touched, &key);
-        let record = Arc::new(record);
-        self.note(stored_key::<T>(&key), old.map(|old| old as Arc<dyn StoredRecord>), Some(record.clone()));
-        T::map_mut(&mut self.state.tables).insert(key, record);
+        self.write::<T>(key, old, Some(Arc::new(record)));
     }
 
     /// Deletes a record, if it is there.
     pub fn delete<T: Table>(&mut self, key: &T::Key) {
-        let Some(old) = T::map_mut(&mut self.state.tables).remove(key) else { return };
-        T::reindex(&mut self.state.indexes, key, Some(&old), None);
-        T::touch(&mut self.touched, key);
-        self.note(stored_key::<T>(key), Some(old), None);
+        let Some(old) = T::map(&self.state.tables).get(key).cloned() else { return };
+        self.write::<T>(key.clone(), Some(old), None);
+    }
+
+    fn write<T: Table>(&mut self, key: T::Key, old: Option<Arc<T::Record>>, new: Option<Arc<T::Record>>) {
+        T::touch(&mut self.touched, &key);
+        if self.touched.has_node_context() {
+            // For `context_before`.
+            self.before();
+        }
+        self.undo.add::<T>(&key, &old, &new);
+        let stored = |record: &Option<Arc<T::Record>>| record.clone().map(|record| record as Arc<dyn StoredRecord>);
+        self.note(stored_key::<T>(&key), stored(&old), stored(&new));
+        T::replace(self.state, key, old.as_deref(), new);
     }
 
     fn note(&mut self, key: Vec<u8>, before: Option<Arc<dyn StoredRecord>>, now: Option<Arc<dyn StoredRecord>>) {
@@ -127,10 +135,13 @@ impl<'a> Transaction<'a> {
 
     /// The label for a host name, unique among nodes and DNS records.
     pub fn choose_name(&mut self, base: &str) -> String {
-        let indexes = &mut self.state.indexes;
-        indexes
-            .names
-            .choose(base, |name| indexes.node_by_name.contains_key(name) || dns::is_record_name(&self.before, name))
+        let mut names = std::mem::take(&mut self.state.indexes.names);
+        let is_taken = |name: &str| {
+            self.indexes.node_by_name.contains_key(name) || dns::is_record_name(self.context_before(), name)
+        };
+        let name = names.choose(base, is_taken);
+        self.state.indexes.names = names;
+        name
     }
 
     /// The nodes whose records or sessions this command wrote.
@@ -138,9 +149,28 @@ impl<'a> Transaction<'a> {
         self.touched.nodes.iter().copied().collect()
     }
 
-    /// The state before this command.
+    /// The state before this command. Frequent commands use [`Self::record_before`], which costs less.
     pub fn before(&self) -> &State {
-        &self.before
+        self.undo.before(self.state)
+    }
+
+    /// A record as it was before this command.
+    pub fn record_before<T: Table>(&self, key: &T::Key) -> Option<Arc<T::Record>> {
+        let Some(written) = self.written.get(&stored_key::<T>(key)) else {
+            return T::map(&self.state.tables).get(key).cloned();
+        };
+        let record: Arc<dyn Any + Send + Sync> = written.before.clone()?;
+        Some(record.downcast().expect("a stored key begins with the number of its table"))
+    }
+
+    /// A state whose users, settings, DNS records and primary routers are those from before this command.
+    fn context_before(&self) -> &State {
+        if self.touched.has_node_context() { self.before() } else { self.state }
+    }
+
+    fn was_online(&self, node: NodeId) -> bool {
+        let written = self.touched.sessions.range(session_range(node)).copied();
+        written.chain(self.sessions_of(node)).any(|session| self.record_before::<Sessions>(&session).is_some())
     }
 
     /// Notes that others see a node differently.
@@ -168,34 +198,35 @@ impl<'a> Transaction<'a> {
 
     fn changes(&mut self) -> Vec<Change> {
         let mut changes = Vec::new();
-        let touched = std::mem::take(&mut self.touched);
+        let (added, rest) = self.node_changes();
+        let touched = &self.touched;
         changes.extend(touched.settings.then_some(Change::SettingsChanged));
         changes.extend(touched.policy.then_some(Change::PolicyChanged));
         changes.extend(touched.replicas.iter().copied().map(Change::ReplicasChanged));
         changes.extend(touched.users.iter().copied().map(Change::UserChanged));
-        let (added, rest) = self.node_changes(&touched);
         changes.extend(added);
         changes.extend(rest);
-        if touched.dns
-            || changes.iter().any(|change| dns::depends_on(&self.before, change) || dns::depends_on(self, change))
-        {
+        let changes_dns = |change| {
+            dns::depends_on(self.context_before(), change, |id| self.record_before::<Nodes>(&id))
+                || dns::depends_on(self, change, |id| self.node(id).cloned())
+        };
+        if touched.dns || changes.iter().any(changes_dns) {
             changes.push(Change::DnsChanged);
         }
-        for session in touched.sessions {
-            let (was, is) = (&self.before.tables.sessions, &self.tables.sessions);
-            if was.contains_key(&session) && !is.contains_key(&session) {
+        for &session in &touched.sessions {
+            if self.record_before::<Sessions>(&session).is_some() && !self.tables.sessions.contains_key(&session) {
                 changes.push(Change::SessionClosed(session));
             }
         }
-        for id in touched.logins {
-            let verdict = self.login(&id).map(|login| login.verdict);
+        for id in &touched.logins {
+            let verdict = self.login(id).map(|login| login.verdict);
             if verdict != Some(LoginDecision::Waiting) {
-                changes.push(Change::LoginDecided(id));
+                changes.push(Change::LoginDecided(id.clone()));
             }
         }
-        for id in touched.ssh_checks {
-            if self.ssh_check(&id).is_none_or(|check| check.verdict != SshVerdict::Waiting) {
-                changes.push(Change::LoginDecided(id));
+        for id in &touched.ssh_checks {
+            if self.ssh_check(id).is_none_or(|check| check.verdict != SshVerdict::Waiting) {
+                changes.push(Change::LoginDecided(id.clone()));
             }
         }
         changes
@@ -203,10 +234,10 @@ impl<'a> Transaction<'a> {
 
     /// The nodes that were added, and what else became of nodes. A node that others
     /// see differently gets this command's version.
-    fn node_changes(&mut self, touched: &WriteSet) -> (Vec<Change>, Vec<Change>) {
+    fn node_changes(&mut self) -> (Vec<Change>, Vec<Change>) {
         let (mut added, mut rest) = (Vec::new(), Vec::new());
-        for &id in &touched.nodes {
-            let (old, new) = (self.before.node(id).cloned(), self.node(id).cloned());
+        for id in self.touched_nodes() {
+            let (old, new) = (self.record_before::<Nodes>(&id), self.node(id).cloned());
             match (old, new) {
                 (None, None) => {}
                 (Some(_), None) => rest.push(Change::NodeRemoved(id)),
@@ -234,18 +265,17 @@ impl<'a> Transaction<'a> {
 
     fn difference(&self, old: &Node, new: &Node) -> NodeChange {
         let id = new.id;
-        let online = self.is_online(id);
+        let (online, before) = (self.is_online(id), self.context_before());
         NodeChange {
-            online: self.before.is_online(id) != online || (!online && old.last_seen != new.last_seen),
+            online: self.was_online(id) != online || (!online && old.last_seen != new.last_seen),
             endpoints: old.endpoints != new.endpoints,
             home_derp: old.hostinfo.preferred_derp.unwrap_or(0) != new.hostinfo.preferred_derp.unwrap_or(0),
             disco_key: old.disco_key != new.disco_key,
             key: (old.node_key, old.expiry, old.expired) != (new.node_key, new.expiry, new.expired),
             record: !same_record(old, new)
-                || (old.awaits_approval, self.before.is_authorized(old))
-                    != (new.awaits_approval, self.is_authorized(new))
+                || (old.awaits_approval, before.is_authorized(old)) != (new.awaits_approval, self.is_authorized(new))
                 || routes::effective_routes(old) != routes::effective_routes(new)
-                || self.before.primary_routes(id) != self.primary_routes(id),
+                || before.primary_routes(id) != self.primary_routes(id),
         }
     }
 }

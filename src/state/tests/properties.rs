@@ -241,6 +241,28 @@ fn check(world: &World, gone: &HashSet<NodeId>) {
     assert!(state.sessions().all(|session| state.node(session.node).is_some()), "a session of no node");
 }
 
+/// The changes of a command are the differences between the states before and after it.
+fn check_changes(before: &State, world: &World) {
+    let (after, changes) = (&world.state, &world.changes);
+    for id in before.nodes().chain(after.nodes()).map(|node| node.id) {
+        assert_eq!(changes.contains(&Change::NodeAdded(id)), before.node(id).is_none());
+        assert_eq!(changes.contains(&Change::NodeRemoved(id)), after.node(id).is_none());
+        let (Some(old), Some(new)) = (before.node(id), after.node(id)) else { continue };
+        let what = changes.iter().find_map(|change| match change {
+            Change::NodeChanged { node, what } if *node == id => Some(*what),
+            _ => None,
+        });
+        let what = what.unwrap_or_default();
+        let is_seen_later = !after.is_online(id) && old.last_seen != new.last_seen;
+        assert_eq!(what.online, before.is_online(id) != after.is_online(id) || is_seen_later);
+        let context = |state: &State, node| (state.is_authorized(node), state.primary_routes(id));
+        assert!(what.record || context(before, old) == context(after, new), "node {id} differs without a change");
+    }
+    for session in before.sessions().chain(after.sessions()) {
+        assert_eq!(changes.contains(&Change::SessionClosed(session)), !after.sessions().any(|open| open == session));
+    }
+}
+
 /// Every route that some router can serve has exactly one primary, which can.
 fn check_routes(world: &World, node: &Node) {
     let state = &world.state;
@@ -282,9 +304,10 @@ proptest! {
             prop_assert_eq!(restarted.state_hash(), world.state.state_hash());
             let there = restarted.apply(world.state.index() + 1, &proposal);
 
-            let before: Vec<NodeId> = world.state.nodes().map(|node| node.id).collect();
+            let before = world.state.clone();
             let outcome = world.apply(&proposal);
-            gone.extend(before.into_iter().filter(|id| world.state.node(*id).is_none()));
+            gone.extend(before.nodes().map(|node| node.id).filter(|id| world.state.node(*id).is_none()));
+            check_changes(&before, &world);
             prop_assert_eq!(&there.outcome, &outcome);
             prop_assert_eq!(&there.changes, &world.changes);
             prop_assert_eq!(restarted.hash(), world.state.hash());

@@ -1,0 +1,39 @@
+//! The state before a command, made only for commands that ask for it.
+//!
+//! While a clone of the state exists, every write copies its path in each tree. Without a clone for each command, the
+//! commands of one batch share these copies.
+
+use super::super::State;
+use super::super::table::Table;
+use std::cell::OnceCell;
+use std::sync::Arc;
+
+/// Reverts one write.
+type Undo = Box<dyn Fn(&mut State)>;
+
+/// The writes of one command.
+#[derive(Default)]
+pub(super) struct UndoLog {
+    /// The oldest first. Once `before` is made, no more are needed.
+    writes: Vec<Undo>,
+    before: OnceCell<State>,
+}
+
+impl UndoLog {
+    /// Notes a write that is about to be made.
+    pub fn add<T: Table>(&mut self, key: &T::Key, old: &Option<Arc<T::Record>>, new: &Option<Arc<T::Record>>) {
+        if self.before.get().is_none() {
+            let (key, old, new) = (key.clone(), old.clone(), new.clone());
+            self.writes.push(Box::new(move |state| T::replace(state, key.clone(), new.as_deref(), old.clone())));
+        }
+    }
+
+    /// Returns the state before the first write. `now` is the state after the last one.
+    pub fn before(&self, now: &State) -> &State {
+        self.before.get_or_init(|| {
+            let mut state = now.clone();
+            self.writes.iter().rev().for_each(|undo| undo(&mut state));
+            state
+        })
+    }
+}
