@@ -3,8 +3,41 @@
 //! process, as libfaketime is in tests.
 #![allow(unsafe_code)]
 
+use mimalloc::MiMalloc;
+use std::alloc::{GlobalAlloc, Layout};
+
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Allocator = Allocator;
+
+/// [`MiMalloc`] asks for an alignment each time, which takes a slower path for large blocks.
+struct Allocator;
+
+// SAFETY: every block of mimalloc is aligned for a pointer, and `mi_free` takes blocks of all its functions.
+unsafe impl GlobalAlloc for Allocator {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if layout.align() <= align_of::<*mut u8>() {
+            // SAFETY: `mi_malloc` has no preconditions.
+            return unsafe { libmimalloc_sys::mi_malloc(layout.size()) }.cast();
+        }
+        // SAFETY: the caller's promises are the same.
+        unsafe { MiMalloc.alloc(layout) }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller's promises are the same.
+        unsafe { MiMalloc.alloc_zeroed(layout) }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: the caller's promises are the same.
+        unsafe { MiMalloc.dealloc(block, layout) }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        // SAFETY: the caller's promises are the same.
+        unsafe { MiMalloc.realloc(block, layout, size) }
+    }
+}
 
 /// Returns free memory to the system at once. Without this call, most of it is returned a second
 /// after it was freed.
