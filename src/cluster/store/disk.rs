@@ -25,6 +25,10 @@ const WAL_LIMIT: u64 = 128 << 20;
 /// seconds of the log under the highest load; larger ones would only use more memory.
 const MEMORY_TABLE: usize = 4 << 20;
 
+/// Each memtable of the state has keys from its whole range, so each compaction rewrites all records. With RocksDB's default
+/// of 4, that takes a twentieth of the processor time at 100,000 nodes.
+const FLUSHES_PER_COMPACTION: i32 = 16;
+
 /// The size in bytes at which RocksDB starts a new file for its own messages (`LOG`). It keeps two
 /// of them.
 const ENGINE_LOG_LIMIT: usize = 4 << 20;
@@ -79,6 +83,9 @@ impl ColumnFamily {
             let mut blocks = BlockBasedOptions::default();
             blocks.disable_cache();
             options.set_block_based_table_factory(&blocks);
+            options.set_level_zero_file_num_compaction_trigger(FLUSHES_PER_COMPACTION);
+            options.set_level_zero_slowdown_writes_trigger(2 * FLUSHES_PER_COMPACTION);
+            options.set_level_zero_stop_writes_trigger(3 * FLUSHES_PER_COMPACTION);
         }
         options
     }

@@ -82,7 +82,10 @@ impl StateMachine {
         let written = stored_hash(&record)?;
         let applied: AppliedPosition = record.try_into()?;
         let state = load(&disk, written.as_ref())?;
-        rewrite_older_forms(&disk, &state, &applied)?;
+        // The state's hash is of the records in this release's form.
+        if written.as_ref() != Some(state.state_hash()) {
+            rewrite_older_forms(&disk, &state, &applied)?;
+        }
         let feed = Arc::new(Feed::new(state.clone(), applied.index(), applied.removed.clone()));
         let record_checker = RecordChecker::new(&disk, &feed);
         Ok((Self { disk, state, applied, feed: feed.clone(), snapshots, record_checker, recent }, feed))
