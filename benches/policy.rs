@@ -194,7 +194,7 @@ impl Tailnet {
         let started = Instant::now();
         let step = ViewDiff::new(old.clone(), new.clone(), [node].into_iter());
         let viewers: Vec<NodeId> = match step.audience(self.state.node_count()) {
-            Some(viewers) => viewers.into_iter().collect(),
+            Some(viewers) => viewers,
             None => self.state.nodes().map(|node| node.id).collect(),
         };
         let (mut told, mut peers) = (0, 0);

@@ -12,8 +12,8 @@ use zstd::zstd_safe::CParameter;
 /// than it saves, and clients a third more time to decompress.
 const LEVEL: i32 = 1;
 /// Messages up to this length are not compressed: to read a compressor's table takes each client longer than the
-/// quarter of the bytes that it saves.
-const SMALL: usize = 256;
+/// bytes that it saves, and they fit into one packet anyway.
+const SMALL: usize = 1024;
 
 /// Clients compare a message with these bytes before they decode it.
 const KEEP_ALIVE: &[u8] = b"{\"KeepAlive\":true}";

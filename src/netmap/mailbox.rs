@@ -156,6 +156,11 @@ impl Mailbox {
         }
     }
 
+    /// Returns the lowest id of the nodes that changed.
+    pub fn first_changed_node(&self) -> Option<NodeId> {
+        lock(&self.content).changes.nodes.keys().next().copied()
+    }
+
     /// Wakes the stream, if there are changes for it.
     pub fn wake(&self) {
         let mut content = lock(&self.content);

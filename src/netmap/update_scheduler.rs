@@ -23,6 +23,9 @@ const MAX_PAUSE: Duration = Duration::from_secs(5);
 const LONG_ROUND: Duration = Duration::from_millis(20);
 const FEW_CLIENTS: usize = 2;
 
+/// Streams that are woken at a time. Requests and health checks wait for these, and not for all streams of a round.
+const STREAMS_PER_YIELD: usize = 64;
+
 /// Shared by all streams of a replica, which are sent changes in rounds.
 ///
 /// In a round, streams are woken together. One change is added to thousands of mailboxes, one after the other. A stream
@@ -96,8 +99,13 @@ impl UpdateScheduler {
         loop {
             self.round_due.notified().await;
             self.begin_round().await;
-            let pending = std::mem::take(&mut *lock(&self.pending));
-            pending.iter().for_each(|mailbox| mailbox.wake());
+            let mut pending = std::mem::take(&mut *lock(&self.pending));
+            // Streams with the same changes follow each other, and find the nodes and the message in the caches.
+            pending.sort_by_cached_key(|mailbox| mailbox.first_changed_node());
+            for mailboxes in pending.chunks(STREAMS_PER_YIELD) {
+                mailboxes.iter().for_each(|mailbox| mailbox.wake());
+                tokio::task::yield_now().await;
+            }
         }
     }
 

@@ -79,8 +79,9 @@ impl ViewDiff {
         !self.alike
     }
 
-    /// Everybody who may have to be told something, if these are fewer than `enough`.
-    pub fn audience(&self, enough: usize) -> Option<BTreeSet<NodeId>> {
+    /// Everybody who may have to be told something, if these are fewer than `enough`. They come class by class, so
+    /// that those with the same plan follow each other.
+    pub fn audience(&self, enough: usize) -> Option<Vec<NodeId>> {
         if !self.alike {
             return None;
         }
@@ -94,7 +95,8 @@ impl ViewDiff {
         if count + self.moved.len() >= enough {
             return None;
         }
-        Some(self.new.classes.nodes_of(&there).chain(self.moved.keys().copied()).collect())
+        let others = self.moved.iter().filter(|(_, (_, after))| !after.is_some_and(|class| there.has(class)));
+        Some(self.new.classes.nodes_of(&there).chain(others.map(|(id, _)| *id)).collect())
     }
 
     /// What one viewer is to be told: made once for all of its class.
