@@ -55,7 +55,11 @@ impl Admission {
     /// Answers a handshake when it is this address's turn.
     pub async fn respond(&self, key: &PrivateKey, initiation: &[u8], ip: IpAddr) -> Result<Accepted, HandshakeError> {
         let _turn = self.answering.enter(SourceNetwork::of(ip)).await;
-        noise::respond(key, initiation)
+        let result = noise::respond(key, initiation);
+        // Everything that is ready runs before the next handshake. Otherwise the clients that are connected would wait
+        // for thousands of handshakes at each step of a request.
+        tokio::task::yield_now().await;
+        result
     }
 
     /// Waits until the answer may go out.
