@@ -27,6 +27,11 @@ const SILENT_REPLICA_GRACE: Duration = Duration::from_secs(130);
 /// A replica that has not answered for this long counts as silent.
 const QUIET: Duration = Duration::from_secs(2);
 
+/// Tens of thousands of clients need longer than the grace period to reconnect, and to show them offline would be more work
+/// for the replicas that take them. So a dead replica's sessions are kept while at least this many of its clients come back
+/// in each half of a grace period, up to [`SILENT_REPLICA_GRACE`].
+const RETURNING_CLIENTS: usize = 16;
+
 /// Performs the leader's tasks while this replica leads, until `stop`.
 pub async fn run(cluster: Cluster, offline_grace: Duration, stop: CancellationToken) {
     let mut watch = ReplicaWatch::new(cluster.id(), offline_grace);
@@ -73,11 +78,20 @@ struct ReplicaWatch {
 /// A run of a replica that does not answer.
 #[derive(Clone, Copy)]
 struct LostReplica {
-    how: LossKind,
     /// Since when the replica is lost, for whatever reason.
     since: Instant,
-    /// Since when the replica is known to be dead.
-    dead_since: Option<Instant>,
+    /// `None`: it is only silent.
+    dead: Option<DeadReplica>,
+}
+
+/// A run of a replica whose clients reconnect elsewhere.
+#[derive(Clone, Copy)]
+struct DeadReplica {
+    /// Since when it is known to be dead.
+    since: Instant,
+    /// When [`RETURNING_CLIENTS`] more had come back the last time, and how many were still missing then.
+    progress: Instant,
+    missing: usize,
 }
 
 /// How a replica was lost.
@@ -121,12 +135,15 @@ impl ReplicaWatch {
                 self.lost.remove(&run);
                 continue;
             };
-            let lost = self.lost.entry(run).or_insert(LostReplica { how, since: now, dead_since: None });
+            let lost = self.lost.entry(run).or_insert(LostReplica { since: now, dead: None });
             // A replica whose port refused a connection once counts as dead, even if the port later
             // does not answer.
-            if how == LossKind::Dead {
-                lost.how = how;
-                lost.dead_since.get_or_insert(now);
+            if how == LossKind::Dead || lost.dead.is_some() {
+                let missing = view.online_only_at(run.0, run.1);
+                let dead = lost.dead.get_or_insert(DeadReplica { since: now, progress: now, missing });
+                if missing + RETURNING_CLIENTS <= dead.missing {
+                    (dead.progress, dead.missing) = (now, missing);
+                }
             }
         }
     }
@@ -135,7 +152,11 @@ impl ReplicaWatch {
     /// silent before it died, they may only have noticed when it died.
     fn is_over(&self, lost: &LostReplica, now: Instant) -> bool {
         let was_silent = now.duration_since(lost.since) >= SILENT_REPLICA_GRACE;
-        was_silent || lost.dead_since.is_some_and(|since| now.duration_since(since) >= self.offline_grace)
+        let had_time = |dead: DeadReplica| {
+            now.duration_since(dead.since) >= self.offline_grace
+                && now.duration_since(dead.progress) >= self.offline_grace / 2
+        };
+        was_silent || lost.dead.is_some_and(had_time)
     }
 
     /// Returns the command that updates a replica's standing, if it has changed.

@@ -214,3 +214,28 @@ async fn a_replica_that_is_stopping_stays_so_while_it_answers() {
     leader.starts(2, 21).await;
     assert_eq!(leader.standing(2), Standing::Serving, "a new run serves");
 }
+
+#[tokio::test]
+async fn the_sessions_of_a_dead_replica_are_kept_while_many_of_its_clients_come_back() {
+    let mut leader = Leader::new().await;
+    let mut nodes = Vec::new();
+    for number in 1..=100 {
+        nodes.push(leader.router(number, 2).await);
+    }
+    let (returning, gone) = nodes.split_at(6 * RETURNING_CLIENTS);
+    leader.peer(2).refused = true;
+    for clients in returning.chunks(RETURNING_CLIENTS) {
+        leader.pass(5, &[3]).await;
+        assert!(nodes.iter().all(|node| leader.is_online(*node)));
+        for node in clients {
+            leader.open(*node, 3, 30).await;
+        }
+    }
+    assert_eq!(leader.standing(2), Standing::Away, "routes do not wait");
+    leader.pass(4, &[3]).await;
+    // A single one is no reason to wait longer.
+    leader.open(gone[0], 3, 30).await;
+    leader.pass(5, &[3]).await;
+    assert!(returning.iter().chain(&gone[..1]).all(|node| leader.is_online(*node)));
+    assert!(!gone[1..].iter().any(|node| leader.is_online(*node)));
+}
