@@ -49,8 +49,8 @@ const MAX_ERRORS: usize = 10;
 
 /// The configuration of a run.
 pub struct Plan {
-    /// The nodes are distributed over these servers. A node whose stream broke connects to the next
-    /// server.
+    /// The nodes are distributed over these servers. A node whose stream broke connects to any
+    /// other one.
     pub servers: Vec<Server>,
     pub dialer: Dialer,
     pub keys: AuthKeys,

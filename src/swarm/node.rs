@@ -156,7 +156,9 @@ impl Node {
             if swarm.stopped.load(Ordering::Relaxed) {
                 return;
             }
-            let next = (self.server.load(Ordering::Relaxed) + 1) % swarm.plan.servers.len();
+            // Any other one, as dial plans spread the clients of a dead replica evenly.
+            let servers = swarm.plan.servers.len();
+            let next = (self.server.load(Ordering::Relaxed) + rand::random_range(1..servers.max(2))) % servers;
             self.server.store(next, Ordering::Relaxed);
             if let (Err(error), 0) = (ended, failures) {
                 swarm.record_error(format!("{}: its stream: {error}", self.name));
