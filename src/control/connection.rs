@@ -87,6 +87,10 @@ impl Handler for MachineHandler {
         response.map(|Ok(response)| response).boxed()
     }
 
+    fn wants_ping(&mut self) -> bool {
+        self.activity.take_ping_request()
+    }
+
     /// A client whose stream alone ended would ask again on the connection that it has. So a server that is going to
     /// stop closes a connection when the first response on it ends, which is its stream, as a rule.
     fn keeps_connection(&self) -> bool {

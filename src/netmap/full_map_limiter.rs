@@ -1,6 +1,6 @@
 //! Limits how many clients are sent their full map at a time.
 
-use super::client_activity::ClientActivity;
+use super::client_activity::{ClientActivity, RequestedPing};
 use super::reconnect_storm::StormDetector;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(1);
 /// A map is in flight until its client has read it, but no longer than it takes at this speed, in bytes a second: a
 /// slow client delays only itself.
 const MIN_SPEED: u64 = 1_000_000;
-/// A client that has read so many bytes sends something: HTTP/2 makes it say that there is room for more.
+/// A map of so many bytes is followed by a ping, whose answer shows that the client has read it. Window updates would not:
+/// some clients send none for the end of a map.
 const ACKNOWLEDGED: u64 = 16 * 1024;
 
 /// Shared by all streams of a replica.
@@ -41,16 +42,19 @@ pub(super) struct FullMapLimiter {
 #[derive(Debug)]
 pub(super) struct FullMapPermit(oneshot::Sender<StartedTransfer>);
 
-/// A full map that is being sent. To be dropped when the client's connection has taken all of it.
+/// A full map that is being sent. Dropping it frees the permit.
 #[derive(Debug)]
-pub(super) struct MapTransfer(#[expect(dead_code, reason = "its end is what is waited for")] oneshot::Sender<()>);
+pub(super) struct MapTransfer {
+    bytes: u64,
+    activity: ClientActivity,
+    taken: oneshot::Sender<RequestedPing>,
+}
 
 #[derive(Debug)]
 struct StartedTransfer {
     bytes: u64,
-    activity: ClientActivity,
     /// Ends with the [`MapTransfer`].
-    taken: oneshot::Receiver<()>,
+    taken: oneshot::Receiver<RequestedPing>,
 }
 
 impl FullMapLimiter {
@@ -103,8 +107,18 @@ impl FullMapPermit {
     pub fn start(self, bytes: u64, activity: ClientActivity) -> MapTransfer {
         let (transfer, taken) = oneshot::channel();
         // An error: the client was too late, and another one has the permit. Its map is made all the same.
-        let _ = self.0.send(StartedTransfer { bytes, activity, taken });
-        MapTransfer(transfer)
+        let _ = self.0.send(StartedTransfer { bytes, taken });
+        MapTransfer { bytes, activity, taken: transfer }
+    }
+}
+
+impl MapTransfer {
+    /// The client's connection has taken all of the map.
+    pub fn finish(self) {
+        if self.bytes >= ACKNOWLEDGED {
+            // An error: the client was too slow, and another one has the permit.
+            let _ = self.taken.send(self.activity.request_ping());
+        }
     }
 }
 
@@ -112,10 +126,9 @@ impl StartedTransfer {
     /// Waits until the client has read the map, or is too slow.
     async fn wait(self) {
         let read = async {
-            // An error: the transfer was dropped, which is what this waits for.
-            let _ = self.taken.await;
-            if self.bytes >= ACKNOWLEDGED {
-                self.activity.next().await;
+            // An error: the map is small, or its stream has ended.
+            if let Ok(ping) = self.taken.await {
+                ping.answered().await;
             }
         };
         // It does not matter which of the two it was.
@@ -169,6 +182,22 @@ mod tests {
         });
         futures::future::join_all(waits).await;
         assert!(order.into_inner().unwrap().into_iter().eq(0..2 * IN_FLIGHT));
+    }
+
+    #[tokio::test]
+    async fn the_answer_to_the_ping_after_a_map_frees_its_permit() {
+        let (limiter, activity) = (limiter(), ClientActivity::default());
+        let mut permits = all(&limiter);
+        let transfer = permits.remove(0).start(3600 * MIN_SPEED, activity.clone());
+        let _others: Vec<_> = permits.into_iter().map(|p| p.start(3600 * MIN_SPEED, Default::default())).collect();
+        activity.record();
+        assert!(!activity.take_ping_request());
+        transfer.finish();
+        assert!(activity.take_ping_request() && !activity.take_ping_request());
+        let next = |wait| timeout(wait, limiter.acquire(Instant::now(), 10));
+        assert!(next(Duration::from_millis(50)).await.is_err(), "what came before the ping does not count");
+        activity.record();
+        assert!(next(Duration::from_secs(60)).await.is_ok());
     }
 
     /// A client whose HTTP/2 window is closed from the beginning is never asked for its map.

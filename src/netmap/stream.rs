@@ -151,7 +151,7 @@ impl Stream {
         }
         self.parts = VecDeque::new();
         // The connection asks for more, so it has taken all of the last message.
-        self.transfer = None;
+        self.transfer.take().into_iter().for_each(MapTransfer::finish);
         self.timer.take().into_iter().for_each(|timer| timer.sent());
         if self.is_last {
             return None;

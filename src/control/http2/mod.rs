@@ -33,6 +33,9 @@ pub trait Handler {
     /// Answers a request. The future and the response's body are dropped when the client resets the stream.
     fn handle(&mut self, request: Request<Bytes>) -> BoxFuture<'static, Response>;
 
+    /// Returns whether a ping has to follow what the responses have sent. This is asked whenever they were polled.
+    fn wants_ping(&mut self) -> bool;
+
     /// Returns whether the connection stays open. This is asked whenever a stream has ended.
     fn keeps_connection(&self) -> bool;
 }

@@ -147,6 +147,9 @@ impl<H: Handler> Protocol<H> {
                 self.remove(at);
             }
         }
+        if self.handler.wants_ping() {
+            self.ping();
+        }
     }
 
     /// Processes the complete frames at the start of `input`, and leaves the rest there.

@@ -33,6 +33,7 @@ const PATIENT: Timeouts = Timeouts { preface: LONG, body: LONG, ping_interval: L
 struct Echo {
     /// Bytes that were taken from `/endless`. Each open `/never` holds a reference.
     taken: Arc<AtomicUsize>,
+    wants_ping: bool,
 }
 
 impl Handler for Echo {
@@ -49,6 +50,10 @@ impl Handler for Echo {
             }
             _ => std::future::ready((request.headers().clone(), request.into_body()).into_response()).boxed(),
         }
+    }
+
+    fn wants_ping(&mut self) -> bool {
+        std::mem::take(&mut self.wants_ping)
     }
 
     fn keeps_connection(&self) -> bool {
@@ -425,4 +430,15 @@ fn fuzz_http_frames() {
         let data: usize = frames.iter().filter(|(kind, ..)| *kind == DATA).map(|(_, _, data)| data.len()).sum();
         assert!(data <= super::stream::SEND_BUFFER + MAX_PAYLOAD, "{data} bytes were buffered");
     });
+}
+
+#[test]
+fn a_ping_that_the_handler_wants_follows_the_responses() {
+    let mut protocol = Protocol::new(Echo { wants_ping: true, ..Echo::default() }, &[], LONG);
+    protocol.receive(&mut &[greeting(), open(1, "/echo", END_STREAM)].concat()[..]).unwrap();
+    let mut cx = Context::from_waker(Waker::noop());
+    protocol.poll_streams(&mut cx);
+    assert!(std::mem::take(&mut protocol.output).ends_with(&bytes(PING, 0, 0, &[0; 8])));
+    protocol.poll_streams(&mut cx);
+    assert!(protocol.output.is_empty());
 }
