@@ -4,7 +4,7 @@
 //! Simulated replicas use a simulated disk instead, which can lose writes.
 
 use super::sync_marker::SyncMarker;
-use super::{StoreError, wal_gap};
+use super::{StoreError, remedy, wal_gap};
 use crate::cluster::fatal::die;
 #[cfg(test)]
 use crate::cluster::sim::disk::{Op, SimDisk, Tables};
@@ -39,8 +39,6 @@ const OPEN_FILES: i32 = 256;
 /// How long to wait for a database that another process has open. A replica that is stopping has 5
 /// s to end, and its successor may already be started in this time.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(6);
-
-const REMEDY: &str = "free space on the disk, or repair or replace it";
 
 /// A key and its value.
 pub type Pair = (Box<[u8]>, Box<[u8]>);
@@ -223,7 +221,7 @@ impl Disk {
             Engine::Simulated(disk) => return disk.sync(),
         };
         if let Err(error) = synced {
-            die("the store's log cannot be synced to disk", error, REMEDY);
+            die("the store's log cannot be synced to disk", &error, remedy::for_write(error.as_ref()));
         }
         if let Some(mark) = &self.mark {
             mark.set(sequence);
@@ -369,7 +367,7 @@ impl Batch<'_> {
             Self::Simulated(disk, ops) => return disk.write(ops),
         };
         if let Err(error) = written {
-            die("the store cannot be written", error, REMEDY);
+            die("the store cannot be written", &error, remedy::for_write(error.as_ref()));
         }
     }
 }

@@ -17,6 +17,7 @@ mod offline;
 #[cfg(test)]
 mod power_failure_tests;
 mod record_check;
+mod remedy;
 mod snapshot;
 mod state_machine;
 mod sync_marker;
@@ -63,7 +64,7 @@ pub const REPLACE: &str = "replace this replica: run \"cluster remove ID\" with 
 /// Why the data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// RocksDB cannot open the database: it is damaged, or its files may not be read.
+    /// RocksDB cannot open the database, which may be damaged.
     #[error("cannot open the store in {path}: {reason}; if it is damaged, {REPLACE}")]
     Open { path: PathBuf, reason: String },
     /// Another process has the database open.
@@ -72,6 +73,9 @@ pub enum StoreError {
     /// The disk is full. The data is intact.
     #[error("the disk of {path} is full ({reason}): free space on it, then start again")]
     Full { path: PathBuf, reason: String },
+    /// A limit or a permission is in the way. The data is intact.
+    #[error("cannot open the store in {path}: {reason}; {remedy}, then start again")]
+    Setting { path: PathBuf, reason: String, remedy: &'static str },
     /// A newer release wrote the data.
     #[error("the data in {path} has format {found}, and this release knows up to {known}: start a newer release")]
     TooNew { path: PathBuf, found: u32, known: u32 },
@@ -98,10 +102,11 @@ impl StoreError {
     /// the same words for a full disk.
     fn opening(path: &Path, reason: &impl ToString) -> Self {
         let (path, reason) = (path.to_owned(), reason.to_string());
-        match () {
-            () if reason.contains("No space left") => Self::Full { path, reason },
-            () if reason.contains("/LOCK: ") => Self::InUse { path },
-            () => Self::Open { path, reason },
+        match remedy::for_setting(&reason) {
+            Some(remedy) => Self::Setting { path, reason, remedy },
+            None if reason.contains("No space left") => Self::Full { path, reason },
+            None if reason.contains("/LOCK: ") => Self::InUse { path },
+            None => Self::Open { path, reason },
         }
     }
 
@@ -109,7 +114,7 @@ impl StoreError {
     fn reading(path: &Path, reason: &impl ToString) -> Self {
         match Self::opening(path, reason) {
             Self::Open { path, reason } => Self::Damaged { path, reason },
-            full => full,
+            intact => intact,
         }
     }
 }

@@ -1,0 +1,50 @@
+//! What to do about an error of the store whose cause is a setting of the machine. The data is intact then, and replacing
+//! the disk or the replica would not help.
+
+/// RocksDB passes on the operating system's text, but not its error number. The first match counts.
+const REMEDIES: [(&str, &str); 6] = [
+    ("Too many open files in system", "raise this machine's limit of open files (sysctl fs.file-max)"),
+    ("Too many open files", "raise the limit of open files (LimitNOFILE= of a service, ulimit -n)"),
+    ("File too large", "raise the limit of the file size (LimitFSIZE= of a service, ulimit -f)"),
+    ("quota exceeded", "raise the disk quota of the user that runs this replica"),
+    ("Permission denied", "give the data directory and its files to the user that runs this replica (chown -R)"),
+    ("Read-only file system", "look for disk errors in the kernel log, and mount the data directory for writing"),
+];
+
+/// Returns `None` if the text of the error names no such cause.
+pub fn for_setting(error: &str) -> Option<&'static str> {
+    REMEDIES.iter().find(|(cause, _)| error.contains(cause)).map(|(_, remedy)| *remedy)
+}
+
+/// Returns what to do after a failed write or sync.
+pub fn for_write(error: &str) -> &'static str {
+    for_setting(error).unwrap_or("free space on the disk, or repair or replace it")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::StoreError;
+    use super::*;
+    use std::io::Error;
+    use std::path::Path;
+
+    #[test]
+    fn a_setting_of_the_machine_is_not_taken_for_damage() {
+        for (number, remedy) in [
+            (libc::ENFILE, "fs.file-max"),
+            (libc::EMFILE, "LimitNOFILE"),
+            (libc::EFBIG, "LimitFSIZE"),
+            (libc::EDQUOT, "disk quota of the user"),
+            (libc::EACCES, "chown"),
+            (libc::EROFS, "mount"),
+        ] {
+            let error = Error::from_raw_os_error(number);
+            assert!(for_write(&error.to_string()).contains(remedy), "{error}");
+            for error in [StoreError::opening, StoreError::reading].map(|kind| kind(Path::new("data"), &error)) {
+                let text = error.to_string();
+                assert!(text.contains(remedy) && !text.contains("replace"), "{text}");
+            }
+        }
+        assert!(for_write(&Error::from_raw_os_error(libc::EIO).to_string()).contains("repair or replace"));
+    }
+}
