@@ -7,7 +7,7 @@ use super::update_scheduler::UpdateScheduler;
 use crate::cluster::{Cluster, Unavailable};
 use crate::state::{ClientReport, NodeId, NodeUpdate, SessionId, State};
 use crate::tailcfg::{CapVer, NodeKey};
-use std::collections::HashMap;
+use foldhash::HashMap;
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 

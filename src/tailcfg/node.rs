@@ -5,11 +5,12 @@ use ipnet::IpNet;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 /// `tailcfg.Node`, for writing only. What is absent is left out, never `null`:
 /// Tailscale's Rust client takes a `null` list or string as a broken message.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Hash, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Node<'a> {
     #[serde(rename = "ID")]
@@ -67,7 +68,7 @@ pub struct Node<'a> {
 }
 
 /// The fields of `tailcfg.Node` for a plain WireGuard peer.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Hash, Serialize)]
 pub struct WireguardFields {
     #[serde(rename = "IsWireGuardOnly")]
     pub is_wireguard_only: bool,
@@ -81,7 +82,7 @@ pub struct WireguardFields {
     pub resolvers: Vec<ExitNodeResolver>,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Hash, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct ExitNodeResolver {
     pub addr: IpAddr,
@@ -94,6 +95,12 @@ pub enum ShownHostinfo<'a> {
     /// Of its own: all that it said, without `NetInfo`.
     Own(&'a RawValue),
     OfPeer(PeerHostinfo<'a>),
+}
+
+impl Hash for ShownHostinfo<'_> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        serde_json::to_vec(self).ok().hash(hasher);
+    }
 }
 
 fn is_zero(n: &u32) -> bool {

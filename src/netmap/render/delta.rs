@@ -117,7 +117,7 @@ impl Renderer {
         let id = peer.id.0;
         let can_be_patched = sent.peers.contains(id) && sent.expired.contains(id) == peer.expired;
         if can_be_patched && let Patch::Patches(patches) = self.nodes().patch(context.state, peer, change) {
-            message.patches.extend(patches);
+            message.patches.extend_from_slice(patches);
             return;
         }
         let visibility = context.visibility(peer);

@@ -119,7 +119,7 @@ pub fn own_fingerprint(
         cap_map: own_cap_map(&fields.node, features, attributes),
         ..complete(fields, visibility, &name)
     };
-    fingerprint(to_json(&relevant).get())
+    fingerprint(relevant)
 }
 
 fn own_cap_map<'a>(

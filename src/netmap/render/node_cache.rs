@@ -5,7 +5,7 @@ use super::node::{self, NodeFields};
 use super::patch::{Patch, patch};
 use crate::policy::PeerVisibility;
 use crate::state::{Node, NodeChange, NodeId, State};
-use std::collections::HashMap;
+use foldhash::HashMap;
 use std::sync::Arc;
 
 /// Entries of deleted nodes are removed when there are so many entries more than twice the number of nodes. Streams
@@ -48,14 +48,13 @@ impl NodeCache {
     }
 
     /// A change of the node, for peers that have it.
-    pub fn patch(&mut self, state: &State, node: &Arc<Node>, what: NodeChange) -> Patch {
-        let entry = self.entry(state, node);
-        if let Some((_, patch)) = entry.patches.iter().find(|(kind, _)| *kind == what) {
-            return patch.clone();
-        }
-        let patch = patch(&entry.fields, what);
-        entry.patches.push((what, patch.clone()));
-        patch
+    pub fn patch(&mut self, state: &State, node: &Arc<Node>, what: NodeChange) -> &Patch {
+        let Entry { fields, patches, .. } = self.entry(state, node);
+        let at = patches.iter().position(|(kind, _)| *kind == what).unwrap_or_else(|| {
+            patches.push((what, patch(fields, what)));
+            patches.len() - 1
+        });
+        &patches[at].1
     }
 
     fn entry(&mut self, state: &State, node: &Arc<Node>) -> &mut Entry {

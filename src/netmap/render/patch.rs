@@ -6,7 +6,7 @@ use crate::state::{NodeChange, Time};
 use crate::tailcfg::{KeyExpiry, PeerChange};
 
 /// How a change is sent to peers.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub enum Patch {
     /// No patch can express it: the complete node has to be sent.
     Impossible,

@@ -8,7 +8,8 @@ use super::peer_blocks::PeerBlock;
 use super::profile::owner;
 use crate::policy::PolicyView;
 use crate::state::{NodeId, State};
-use std::collections::{BTreeSet, HashMap};
+use foldhash::HashMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The peers of one block. A changed peer, and the viewer itself, each cause one block to be compressed again.
