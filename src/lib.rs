@@ -25,6 +25,7 @@
 //! | [`limits`] | what strangers may make a replica do, for each address | `state` |
 //! | [`config`] | file, environment, validation | nothing |
 //! | `batcher` | sends together what arrives together | nothing |
+//! | `id_map` | a map by id whose versions share memory | nothing |
 //! | `http_client` | requests to servers elsewhere | nothing |
 //! | `certificate_verifier` | verifies servers' certificates without a list of CAs | nothing |
 //! | `allocator` | where memory comes from | nothing |
@@ -54,6 +55,7 @@ pub mod dns;
 #[cfg(test)]
 mod fuzzing;
 mod http_client;
+mod id_map;
 pub mod import;
 pub mod limits;
 pub mod metrics;

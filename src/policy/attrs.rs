@@ -60,6 +60,11 @@ impl Policy {
         self.disable_ipv4 || given.any(|name| name == DISABLE_IPV4 || SHOWN_TO_PEERS.contains(&name.as_str()))
     }
 
+    /// Whether it says for any node where its IPv4 address comes from.
+    pub(super) fn has_ip_pools(&self) -> bool {
+        self.attrs.iter().any(|entry| !entry.pools.is_empty())
+    }
+
     /// Where a new node of this owner gets its IPv4 address, in order; empty: anywhere.
     pub(super) fn ip_pools(&self, tailnet: &Tailnet, owner: &Owner) -> Vec<Ipv4Net> {
         // It has no address yet, so no target that is one fits it.

@@ -5,6 +5,7 @@
 //! that the class is one of, and nothing is compiled.
 
 mod reclassify;
+mod stamped;
 
 use super::Policy;
 use super::attrs::Attributes;
@@ -15,9 +16,10 @@ use super::source::{self, SourceList, SourceSet};
 use super::tailnet::{Device, Person, Tailnet};
 use super::user_index::UserIndex;
 use super::wire_filter::ClassFilter;
+use crate::id_map::IdMap;
 use crate::state::{NodeId, UserId};
-use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet, Vector};
+use stamped::Stamped;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -29,7 +31,7 @@ pub(super) const SPARE_CLASSES: usize = 256;
 pub(super) type ClassId = usize;
 
 /// Stamps of classes are never used again.
-static LAST_STAMP: AtomicU64 = AtomicU64::new(0);
+static NEXT_STAMP: AtomicU64 = AtomicU64::new(1);
 
 /// All devices, by class. Cloning is cheap.
 #[derive(Clone, Debug)]
@@ -37,12 +39,15 @@ pub(super) struct Classes {
     pub program: Arc<Program>,
     pub people: UserIndex,
     /// What holds for the devices of each user.
-    user_bits: OrdMap<UserId, BitSet>,
-    nodes: OrdMap<NodeId, Arc<ClassifiedDevice>>,
+    user_bits: IdMap<UserId, BitSet>,
+    nodes: IdMap<NodeId, Arc<ClassifiedDevice>>,
     of_user: OrdSet<(UserId, NodeId)>,
     /// Devices with approved routes, exit routes included.
     pub routers: OrdSet<NodeId>,
-    classes: OrdMap<ClassId, Arc<Class>>,
+    classes: IdMap<ClassId, Arc<Class>>,
+    /// By class: another one when its rules may read differently; 0 if there is no such class. One new device changes the
+    /// rules of many classes, and to copy all stamps costs less than to copy those classes.
+    stamps: Arc<Vec<u64>>,
     sources: Vector<Arc<SourceSet>>,
     /// What `*` means as a source beside [`TAILNET`], and how many devices make it so.
     beyond: OrdMap<Range, u32>,
@@ -63,19 +68,10 @@ pub(super) struct ClassifiedDevice {
 pub(super) struct Class {
     pub shape: Arc<ClassTraits>,
     pub nodes: OrdSet<NodeId>,
-    /// Another one when the class's rules may read differently.
-    pub stamp: u64,
     /// Made when first asked for.
-    pub filter: OnceLock<Arc<ClassFilter>>,
-    pub ssh: OnceLock<Arc<str>>,
+    filter: Stamped<Arc<ClassFilter>>,
+    ssh: Stamped<Arc<str>>,
     pub attributes: OnceLock<Arc<Attributes>>,
-}
-
-/// Whether their devices are told the same rules.
-impl PartialEq for Class {
-    fn eq(&self, other: &Self) -> bool {
-        self.stamp == other.stamp
-    }
 }
 
 impl ClassTraits {
@@ -102,11 +98,12 @@ impl Classes {
         Self {
             program: Arc::new(program),
             people: UserIndex::default(),
-            user_bits: OrdMap::new(),
-            nodes: OrdMap::new(),
+            user_bits: IdMap::default(),
+            nodes: IdMap::default(),
             of_user: OrdSet::new(),
             routers: OrdSet::new(),
-            classes: OrdMap::new(),
+            classes: IdMap::default(),
+            stamps: Arc::default(),
             sources,
             beyond: OrdMap::new(),
             own_classes: OrdMap::new(),
@@ -137,7 +134,7 @@ impl Classes {
         }
         dirty.changed |= !affected.is_empty();
         if dirty.changed && self.program.names_people() {
-            dirty.classes = self.classes.keys().copied().collect();
+            dirty.classes = self.classes().map(|(id, _)| id).collect();
         }
         // Users come first, so that a new device is classified only once.
         for user in affected {
@@ -168,7 +165,22 @@ impl Classes {
     }
 
     pub fn class(&self, class: ClassId) -> &Arc<Class> {
-        &self.classes[&class]
+        self.classes.get(&class).expect("classes are never removed")
+    }
+
+    /// Returns a number that is the same in two versions only if the class has the same rules in both.
+    pub fn stamp(&self, class: ClassId) -> u64 {
+        self.stamps.get(class).copied().unwrap_or_default()
+    }
+
+    /// The packet filter of a class.
+    pub fn filter(&self, class: ClassId) -> Arc<ClassFilter> {
+        self.class(class).filter.get_or_make(self.stamp(class), || Arc::new(ClassFilter::new(self, class)))
+    }
+
+    /// The SSH policy of a class whose devices all have the same one.
+    pub fn ssh(&self, class: ClassId, make: impl FnOnce() -> Arc<str>) -> Arc<str> {
+        self.class(class).ssh.get_or_make(self.stamp(class), make)
     }
 
     /// Whether there ever was a device of this class.
@@ -187,29 +199,24 @@ impl Classes {
         &'c self,
         other: &'c Self,
     ) -> impl Iterator<Item = (NodeId, Option<ClassId>, Option<ClassId>)> + 'c {
-        self.nodes.diff(&other.nodes).map(|item| match item {
-            DiffItem::Add(id, new) => (*id, None, Some(new.class)),
-            DiffItem::Update { old, new } => (*old.0, Some(old.1.class), Some(new.1.class)),
-            DiffItem::Remove(id, old) => (*id, Some(old.class), None),
-        })
+        let class = |placed: Option<&Arc<ClassifiedDevice>>| placed.map(|placed| placed.class);
+        self.nodes.diff(&other.nodes).into_iter().map(move |(id, old, new)| (id, class(old), class(new)))
     }
 
     /// Classes of the other one whose rules may read differently than in this one.
     pub fn with_changed_rules<'c>(&'c self, other: &'c Self) -> impl Iterator<Item = ClassId> + 'c {
-        self.classes.diff(&other.classes).filter_map(|item| match item {
-            DiffItem::Add(id, _) => Some(*id),
-            DiffItem::Update { new, .. } => Some(*new.0),
-            DiffItem::Remove(..) => None,
-        })
+        let stamps = if Arc::ptr_eq(&self.stamps, &other.stamps) { &[] } else { other.stamps.as_slice() };
+        let changed = stamps.iter().enumerate().filter(|(class, stamp)| **stamp != 0 && **stamp != self.stamp(*class));
+        changed.map(|(class, _)| class)
     }
 
     /// All classes, some of them without devices.
     pub fn classes(&self) -> impl Iterator<Item = (ClassId, &Arc<Class>)> {
-        self.classes.iter().map(|(id, class)| (*id, class))
+        self.classes.iter()
     }
 
     pub fn nodes(&self) -> impl Iterator<Item = (NodeId, ClassId)> {
-        self.nodes.iter().map(|(id, placed)| (*id, placed.class))
+        self.nodes.iter().map(|(id, placed)| (id, placed.class))
     }
 
     /// What `*` means as a source beside [`TAILNET`].
@@ -229,14 +236,14 @@ impl Classes {
 
     /// Whether devices of one class may reach those of the other, or the other way round.
     pub fn see_each_other(&self, a: ClassId, b: ClassId) -> bool {
-        let (a, b) = (&self.classes[&a].shape, &self.classes[&b].shape);
+        let (a, b) = (&self.class(a).shape, &self.class(b).shape);
         let own = || a.own.is_some() && a.own == b.own && !(a.own_lines.is_empty() && b.own_lines.is_empty());
         a.from.meets(&b.to) || b.from.meets(&a.to) || own()
     }
 
     /// All classes with devices that see, and are seen by, those of this one.
     pub fn seen_by(&self, class: ClassId) -> BitSet {
-        let shape = &self.classes[&class].shape;
+        let shape = &self.class(class).shape;
         let mut all = BitSet::default();
         shape.from.iter().for_each(|source| all.add(&self.sources[source].to));
         shape.to.iter().for_each(|source| all.add(&self.sources[source].from));
@@ -254,7 +261,8 @@ impl Classes {
             let mut nodes: Vec<NodeId> = self.nodes_of(&state.fed_by).collect();
             nodes.sort_unstable();
             for block in nodes.chunk_by(|a, b| source::block(*a) == source::block(*b)) {
-                let addresses = block.iter().flat_map(|id| &self.nodes[id].device.ips).map(|ip| Range::from(*ip));
+                let addresses =
+                    block.iter().filter_map(|id| self.placed(*id)).flat_map(|placed| placed.device.ranges());
                 list.set_block(source::block(block[0]), addresses);
             }
             Arc::new(list)
@@ -263,7 +271,7 @@ impl Classes {
 
     /// The devices of some classes, class by class.
     pub fn nodes_of<'c>(&'c self, classes: &'c BitSet) -> impl Iterator<Item = NodeId> + 'c {
-        classes.iter().flat_map(|class| self.classes[&class].nodes.iter().copied())
+        classes.iter().flat_map(|class| self.class(class).nodes.iter().copied())
     }
 
     fn fixed_list(&self, source: usize) -> SourceList {
@@ -276,11 +284,9 @@ impl Classes {
     }
 
     fn addresses<'c>(&'c self, classes: &'c BitSet, block: u64) -> impl Iterator<Item = Range> + 'c {
-        let nodes = self.nodes.range(source::ids(block)).map(|(_, placed)| placed);
-        nodes
-            .filter(|placed| classes.has(placed.class))
-            .flat_map(|placed| &placed.device.ips)
-            .map(|ip| Range::from(*ip))
+        let nodes =
+            self.nodes.iter_from(source::first_id(block)).take_while(move |(id, _)| source::block(*id) == block);
+        nodes.filter(|(_, placed)| classes.has(placed.class)).flat_map(|(_, placed)| placed.device.ranges())
     }
 
     /// A user is named otherwise: their devices may be others to the policy.
@@ -290,8 +296,8 @@ impl Classes {
             return;
         }
         match bits {
-            Some(bits) => drop(self.user_bits.insert(user, bits)),
-            None => drop(self.user_bits.remove(&user)),
+            Some(bits) => self.user_bits.insert(user, bits),
+            None => self.user_bits.remove(&user),
         }
         let devices: Vec<Device> = self.devices_of(user).cloned().collect();
         devices.into_iter().for_each(|device| self.place(device.id, Some(device), dirty));
@@ -306,8 +312,8 @@ impl Classes {
             _ => dirty.changed = true,
         }
         match &new {
-            Some(new) => drop(self.nodes.insert(id, new.clone())),
-            None => drop(self.nodes.remove(&id)),
+            Some(new) => self.nodes.insert(id, new.clone()),
+            None => self.nodes.remove(&id),
         }
         if new.as_ref().is_some_and(|new| new.device.exit || !new.device.routes.is_empty()) {
             self.routers.insert(id);
@@ -385,12 +391,14 @@ impl Classes {
             let class = Class {
                 shape,
                 nodes: OrdSet::new(),
-                stamp: stamp(),
-                filter: OnceLock::new(),
-                ssh: OnceLock::new(),
+                filter: Stamped::default(),
+                ssh: Stamped::default(),
                 attributes: OnceLock::new(),
             };
             self.classes.insert(id, Arc::new(class));
+            let stamps = Arc::make_mut(&mut self.stamps);
+            stamps.resize(stamps.len().max(id + 1), 0);
+            stamps[id] = new_stamp();
         }
         id
     }
@@ -398,14 +406,14 @@ impl Classes {
     /// Tells the sources of a new class.
     fn register_class(&mut self, id: ClassId, shape: &ClassTraits) {
         for (sources, set) in [
-            (&shape.from, (|source| &mut source.from) as fn(&mut SourceSet) -> &mut BitSet),
+            (&shape.from, (|source| &mut source.from) as fn(&mut SourceSet) -> &mut Arc<BitSet>),
             (&shape.feeds, |source| &mut source.fed_by),
             (&shape.to, |source| &mut source.to),
             (&shape.filtered, |source| &mut source.used_by),
             (&shape.ssh, |source| &mut source.used_by),
         ] {
             for source in sources.iter() {
-                set(Arc::make_mut(&mut self.sources[source])).set(id);
+                Arc::make_mut(set(Arc::make_mut(&mut self.sources[source]))).set(id);
             }
         }
         if let Some(own) = shape.own {
@@ -437,17 +445,18 @@ impl Classes {
             source.list = list.map(OnceLock::from).unwrap_or_default();
             source.principals = OnceLock::new();
         }
+        let stamp = new_stamp();
         for number in classes.iter() {
-            let Some(class) = self.classes.get_mut(&number) else { continue };
-            let class = Arc::make_mut(class);
-            class.stamp = stamp();
-            (class.filter, class.ssh) = (OnceLock::new(), OnceLock::new());
+            let Some(class) = self.classes.get(&number) else { continue };
+            Arc::make_mut(&mut self.stamps)[number] = stamp;
+            class.filter.clear();
+            class.ssh.clear();
         }
     }
 }
 
-fn stamp() -> u64 {
-    LAST_STAMP.fetch_add(1, Ordering::Relaxed)
+fn new_stamp() -> u64 {
+    NEXT_STAMP.fetch_add(1, Ordering::Relaxed)
 }
 
 fn beyond(device: &Device) -> BTreeSet<Range> {

@@ -4,7 +4,8 @@ use super::bit_set::BitSet;
 use super::classes::ClassId;
 use super::view::PolicyView;
 use crate::state::NodeId;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use foldhash::HashMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// What is different in one view from another. The work follows the differences and
@@ -155,7 +156,7 @@ impl ViewDiff {
     fn rules_changed(&self, viewer: ClassMove) -> bool {
         match viewer {
             (Some(before), Some(after)) if self.alike && before == after => {
-                self.old.classes.class(before) != self.new.classes.class(after)
+                self.old.classes.stamp(before) != self.new.classes.stamp(after)
             }
             _ => true,
         }

@@ -19,13 +19,13 @@ const BLOCK: u64 = 128;
 #[derive(Clone, Debug, Default)]
 pub(super) struct SourceSet {
     /// Classes whose devices are among the sources.
-    pub from: BitSet,
+    pub from: Arc<BitSet>,
     /// Classes whose addresses the list has.
-    pub fed_by: BitSet,
+    pub fed_by: Arc<BitSet>,
     /// Classes that packets from here may reach.
-    pub to: BitSet,
+    pub to: Arc<BitSet>,
     /// Classes whose filter or SSH rules name the list.
-    pub used_by: BitSet,
+    pub used_by: Arc<BitSet>,
     /// Made when first asked for.
     pub list: OnceLock<Arc<SourceList>>,
     /// The list as SSH rules have it.
@@ -61,9 +61,9 @@ pub(super) fn block(node: NodeId) -> u64 {
     node.0 / BLOCK
 }
 
-/// The node ids of a block.
-pub(super) fn ids(block: u64) -> std::ops::RangeInclusive<NodeId> {
-    NodeId(block * BLOCK)..=NodeId(block * BLOCK + (BLOCK - 1))
+/// The lowest node id of a block.
+pub(super) fn first_id(block: u64) -> NodeId {
+    NodeId(block * BLOCK)
 }
 
 impl SourceList {

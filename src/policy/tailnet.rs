@@ -141,6 +141,11 @@ impl Device {
         matches!(&self.owner, Owner::Tags(tags) if tags.contains(tag))
     }
 
+    /// Its own addresses.
+    pub fn ranges(&self) -> impl Iterator<Item = Range> {
+        self.ips.iter().map(|ip| Range::from(*ip))
+    }
+
     /// Whether one of its own addresses is in the range.
     pub fn is_in(&self, range: &Range) -> bool {
         self.ips.iter().any(|ip| range.contains(*ip))

@@ -8,7 +8,7 @@ use super::peer_visibility::RouteAccessByClass;
 use super::program::Program;
 use super::ssh::{self, SshAnswer};
 use super::tailnet::{Device, Person, Tailnet};
-use super::wire_filter::{ClassFilter, PacketFilter};
+use super::wire_filter::PacketFilter;
 use super::wire_ssh;
 use crate::state::{Node, NodeId, Owner, State, Tag, UserId};
 use ipnet::IpNet;
@@ -183,16 +183,12 @@ impl PolicyView {
 
     /// As [`PolicyView::packet_filter`], without copying the lists of sources that many nodes share.
     pub fn filter_parts(&self, node: NodeId) -> PacketFilter {
-        self.classes.placed(node).map(|placed| self.class_filter(placed.class).of(&placed.device)).unwrap_or_default()
+        self.classes.placed(node).map(|placed| self.classes.filter(placed.class).of(&placed.device)).unwrap_or_default()
     }
 
     /// A number that differs where a node's packet filter does.
     pub fn filter_fingerprint(&self, node: &Node) -> u64 {
-        self.classes.placed(node.id).map_or(0, |placed| self.class_filter(placed.class).fingerprint(&placed.device))
-    }
-
-    fn class_filter(&self, class: ClassId) -> &Arc<ClassFilter> {
-        self.classes.class(class).filter.get_or_init(|| Arc::new(ClassFilter::new(&self.classes, class)))
+        self.classes.placed(node.id).map_or(0, |placed| self.classes.filter(placed.class).fingerprint(&placed.device))
     }
 
     /// `SSHPolicy` for this node, as JSON (docs/protocol.md, "SSH policy").
@@ -208,7 +204,7 @@ impl PolicyView {
                 let make = || wire_ssh::policy(&self.classes, placed).into();
                 match wire_ssh::applies_to_itself(&self.classes, placed.class) {
                     true => make(),
-                    false => self.classes.class(placed.class).ssh.get_or_init(make).clone(),
+                    false => self.classes.ssh(placed.class, make),
                 }
             }
             _ => NOTHING.clone(),
@@ -235,7 +231,8 @@ impl PolicyView {
     /// Where a new node with this owner gets its IPv4 address (`ipPool`), in order of
     /// preference; empty: anywhere in the tailnet's prefix.
     pub fn ip_pools(&self, owner: &Owner) -> Vec<ipnet::Ipv4Net> {
-        self.policy.ip_pools(self.people(), owner)
+        // After each new user, `people` copies all of them.
+        if self.policy.has_ip_pools() { self.policy.ip_pools(self.people(), owner) } else { Vec::new() }
     }
 
     /// Whether `autoApprovers` approves this route of a node.

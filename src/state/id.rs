@@ -10,6 +10,16 @@ macro_rules! id {
         #[serde(transparent)]
         pub struct $name(pub u64);
 
+        impl crate::id_map::Id for $name {
+            fn number(self) -> u64 {
+                self.0
+            }
+
+            fn of_number(number: u64) -> Self {
+                Self(number)
+            }
+        }
+
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 self.0.fmt(f)

@@ -8,10 +8,16 @@ use super::index::{self, Indexes};
 use super::view::{LoadError, Row, State};
 use super::write_set::{self, WriteSet};
 use super::*;
+use crate::id_map::IdMap;
 use imbl::OrdMap;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use serde::{Serialize, de::DeserializeOwned};
+use std::borrow::Borrow;
 use std::sync::Arc;
+
+type ByKey<K, R> = OrdMap<K, Arc<R>>;
+/// For large tables that are read often.
+type ById<K, R> = IdMap<K, Arc<R>>;
 
 /// A kind of record.
 pub(super) trait Table {
@@ -20,8 +26,9 @@ pub(super) trait Table {
     type Key: RowKey;
     type Record: Serialize + DeserializeOwned + PartialEq + Send + Sync + 'static;
 
-    fn map(tables: &Tables) -> &OrdMap<Self::Key, Arc<Self::Record>>;
-    fn map_mut(tables: &mut Tables) -> &mut OrdMap<Self::Key, Arc<Self::Record>>;
+    fn get<'t>(tables: &'t Tables, key: &Self::Key) -> Option<&'t Arc<Self::Record>>;
+    /// Writes a record, or deletes it, and leaves the indexes as they are.
+    fn set(tables: &mut Tables, key: Self::Key, record: Option<Arc<Self::Record>>);
     /// Keeps what is derived from the records of this table.
     fn reindex(indexes: &mut Indexes, key: &Self::Key, old: Option<&Self::Record>, new: Option<&Self::Record>);
     /// Notes that a command wrote this record.
@@ -30,19 +37,16 @@ pub(super) trait Table {
     /// Replaces the record `old` in the table and in the indexes. `None`: there is none.
     fn replace(state: &mut State, key: Self::Key, old: Option<&Self::Record>, new: Option<Arc<Self::Record>>) {
         Self::reindex(&mut state.indexes, &key, old, new.as_deref());
-        match new {
-            Some(record) => Self::map_mut(&mut state.tables).insert(key, record),
-            None => Self::map_mut(&mut state.tables).remove(&key),
-        };
+        Self::set(&mut state.tables, key, new);
     }
 }
 
 macro_rules! tables {
-    ($($number:literal $Table:ident $field:ident: $Key:ty => $Record:ty, $reindex:path, $touch:path;)*) => {
+    ($($number:literal $Table:ident $field:ident: $Map:ident<$Key:ty, $Record:ty>, $reindex:path, $touch:path;)*) => {
         /// All records.
         #[derive(Clone, Debug, Default)]
         pub(super) struct Tables {
-            $(pub $field: OrdMap<$Key, Arc<$Record>>,)*
+            $(pub $field: $Map<$Key, $Record>,)*
         }
 
         $(
@@ -53,11 +57,14 @@ macro_rules! tables {
                 type Key = $Key;
                 type Record = $Record;
 
-                fn map(tables: &Tables) -> &OrdMap<$Key, Arc<$Record>> {
-                    &tables.$field
+                fn get<'t>(tables: &'t Tables, key: &$Key) -> Option<&'t Arc<$Record>> {
+                    tables.$field.get(key)
                 }
-                fn map_mut(tables: &mut Tables) -> &mut OrdMap<$Key, Arc<$Record>> {
-                    &mut tables.$field
+                fn set(tables: &mut Tables, key: $Key, record: Option<Arc<$Record>>) {
+                    match record {
+                        Some(record) => _ = tables.$field.insert(key, record),
+                        None => _ = tables.$field.remove(&key),
+                    }
                 }
                 fn reindex(indexes: &mut Indexes, key: &$Key, old: Option<&$Record>, new: Option<&$Record>) {
                     $reindex(indexes, key, old, new)
@@ -71,7 +78,7 @@ macro_rules! tables {
         impl Tables {
             /// All records in the order of their stored keys.
             pub fn rows(&self) -> impl Iterator<Item = Row> + '_ {
-                std::iter::empty()$(.chain(rows_of::<$Table>(self)))*
+                std::iter::empty()$(.chain(self.$field.iter().map(|(key, record)| row::<$Table>(key, record))))*
             }
         }
 
@@ -99,41 +106,39 @@ macro_rules! tables {
 
 // Rows are sorted by number, so the tables are listed in that order.
 tables! {
-    1 ClockTable clock: () => Clock, index::none, write_set::none;
-    2 CountersTable counters: () => Counters, index::none, write_set::none;
-    3 SettingsTable settings: () => Settings, index::settings, write_set::settings;
-    4 ServerKeysTable server_keys: () => ServerKeys, index::none, write_set::settings;
-    5 PolicyTable policy: () => PolicyText, index::none, write_set::policy;
-    6 Replicas replicas: ReplicaId => Replica, index::none, write_set::replica;
-    7 Users users: UserId => User, index::users, write_set::user;
-    8 PreAuthKeys pre_auth_keys: AuthKeyId => PreAuthKey, index::pre_auth_keys, write_set::none;
-    9 ApiKeys api_keys: ApiKeyId => ApiKey, index::api_keys, write_set::none;
-    10 Nodes nodes: NodeId => Node, index::nodes, write_set::node;
-    11 Sessions sessions: SessionId => Time, index::sessions, write_set::session;
-    12 Logins logins: AuthId => PendingLogin, index::logins, write_set::login;
-    13 Primaries primaries: IpNet => NodeId, index::primaries, write_set::primary;
-    14 Incarnations incarnations: u64 => Incarnation, index::incarnations, write_set::none;
-    15 Requests requests: (u64, u64) => Outcome, index::none, write_set::none;
-    16 RememberedRequests remembered_requests: String => RememberedRequest, index::remembered_requests, write_set::none;
-    17 PolicyHistory policy_history: u64 => PolicyText, index::none, write_set::none;
-    18 SshChecks ssh_checks: AuthId => SshCheck, index::ssh_checks, write_set::ssh_check;
-    19 SshApprovals ssh_approvals: (NodeId, NodeId) => SshApproval, index::ssh_approvals, write_set::none;
-    20 AuditTable audit: (u64, u64) => AuditRecord, index::none, write_set::none;
-    21 Imports imports: () => Imported, index::none, write_set::none;
-    22 Certificates certificates: CertificateId => Certificate, index::none, write_set::none;
-    23 OauthClients oauth_clients: String => OauthClient, index::none, write_set::none;
-    24 Invitations invitations: String => Invitation, index::none, write_set::none;
-    30 ConsoleSessions console_sessions: String => ConsoleSession, index::console_sessions, write_set::none;
-    31 AcmeChallengeTable acme_challenges: NodeId => AcmeChallenges, index::acme_challenges, write_set::none;
-    32 DnsTable dns: () => ManagedDns, index::dns, write_set::dns;
-    33 Reservations reservations: IpNet => Reservation, index::none, write_set::none;
-    34 RefreshTokens refresh_tokens: UserId => RefreshToken, index::none, write_set::none;
+    1 ClockTable clock: ByKey<(), Clock>, index::none, write_set::none;
+    2 CountersTable counters: ByKey<(), Counters>, index::none, write_set::none;
+    3 SettingsTable settings: ByKey<(), Settings>, index::settings, write_set::settings;
+    4 ServerKeysTable server_keys: ByKey<(), ServerKeys>, index::none, write_set::settings;
+    5 PolicyTable policy: ByKey<(), PolicyText>, index::none, write_set::policy;
+    6 Replicas replicas: ByKey<ReplicaId, Replica>, index::none, write_set::replica;
+    7 Users users: ById<UserId, User>, index::users, write_set::user;
+    8 PreAuthKeys pre_auth_keys: ById<AuthKeyId, PreAuthKey>, index::pre_auth_keys, write_set::none;
+    9 ApiKeys api_keys: ByKey<ApiKeyId, ApiKey>, index::api_keys, write_set::none;
+    10 Nodes nodes: ById<NodeId, Node>, index::nodes, write_set::node;
+    11 Sessions sessions: ByKey<SessionId, Time>, index::sessions, write_set::session;
+    12 Logins logins: ByKey<AuthId, PendingLogin>, index::logins, write_set::login;
+    13 Primaries primaries: ByKey<IpNet, NodeId>, index::primaries, write_set::primary;
+    14 Incarnations incarnations: ByKey<u64, Incarnation>, index::incarnations, write_set::none;
+    15 Requests requests: ByKey<(u64, u64), Outcome>, index::none, write_set::none;
+    16 RememberedRequests remembered_requests: ByKey<String, RememberedRequest>, index::remembered_requests, write_set::none;
+    17 PolicyHistory policy_history: ByKey<u64, PolicyText>, index::none, write_set::none;
+    18 SshChecks ssh_checks: ByKey<AuthId, SshCheck>, index::ssh_checks, write_set::ssh_check;
+    19 SshApprovals ssh_approvals: ByKey<(NodeId, NodeId), SshApproval>, index::ssh_approvals, write_set::none;
+    20 AuditTable audit: ByKey<(u64, u64), AuditRecord>, index::none, write_set::none;
+    21 Imports imports: ByKey<(), Imported>, index::none, write_set::none;
+    22 Certificates certificates: ByKey<CertificateId, Certificate>, index::none, write_set::none;
+    23 OauthClients oauth_clients: ByKey<String, OauthClient>, index::none, write_set::none;
+    24 Invitations invitations: ByKey<String, Invitation>, index::none, write_set::none;
+    30 ConsoleSessions console_sessions: ByKey<String, ConsoleSession>, index::console_sessions, write_set::none;
+    31 AcmeChallengeTable acme_challenges: ByKey<NodeId, AcmeChallenges>, index::acme_challenges, write_set::none;
+    32 DnsTable dns: ByKey<(), ManagedDns>, index::dns, write_set::dns;
+    33 Reservations reservations: ByKey<IpNet, Reservation>, index::none, write_set::none;
+    34 RefreshTokens refresh_tokens: ByKey<UserId, RefreshToken>, index::none, write_set::none;
 }
 
-fn rows_of<T: Table>(tables: &Tables) -> impl Iterator<Item = Row> + '_ {
-    T::map(tables)
-        .iter()
-        .map(|(key, record)| Row { key: stored_key::<T>(key), value: Some(stored_value(record.as_ref())) })
+fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {
+    Row { key: stored_key::<T>(key.borrow()), value: Some(stored_value(record)) }
 }
 
 fn load_into<T: Table>(state: &mut State, name: &str, key: &[u8], value: &[u8]) -> Result<(), LoadError> {

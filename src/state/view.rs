@@ -3,9 +3,9 @@
 use super::index::Indexes;
 use super::table::{self, Tables};
 use super::*;
+use crate::id_map::Difference;
 use crate::tailcfg::{MachineKey, NodeKey};
 use imbl::OrdSet;
-use imbl::ordmap::DiffItem;
 use ipnet::IpNet;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -97,7 +97,7 @@ impl State {
     /// Changes one byte of the first user's name, as bad memory might.
     #[cfg(test)]
     pub fn corrupt_a_user(&mut self) {
-        let (id, user) = self.tables.users.iter().next().map(|(id, user)| (*id, user.clone())).expect("a user");
+        let (id, user) = self.tables.users.iter().next().map(|(id, user)| (id, user.clone())).expect("a user");
         let mut name = user.name.clone().into_bytes();
         *name.last_mut().expect("a name") ^= 1;
         let user = User { name: String::from_utf8(name).expect("ASCII"), ..User::clone(&user) };
@@ -223,7 +223,7 @@ impl State {
         &'s self,
         other: &'s Self,
     ) -> impl Iterator<Item = (Option<&'s Node>, Option<&'s Node>)> + 's {
-        self.tables.nodes.diff(&other.tables.nodes).map(|item| sides(&item))
+        self.tables.nodes.diff(&other.tables.nodes).into_iter().map(sides)
     }
 
     /// As [`State::differing_nodes`].
@@ -231,7 +231,7 @@ impl State {
         &'s self,
         other: &'s Self,
     ) -> impl Iterator<Item = (Option<&'s User>, Option<&'s User>)> + 's {
-        self.tables.users.diff(&other.tables.users).map(|item| sides(&item))
+        self.tables.users.diff(&other.tables.users).into_iter().map(sides)
     }
 
     pub fn node_count(&self) -> usize {
@@ -526,12 +526,8 @@ impl State {
 }
 
 /// A record before and after.
-fn sides<'s, K, V>(item: &DiffItem<'s, 's, K, Arc<V>>) -> (Option<&'s V>, Option<&'s V>) {
-    match *item {
-        DiffItem::Add(_, new) => (None, Some(new)),
-        DiffItem::Update { old, new } => (Some(old.1), Some(new.1)),
-        DiffItem::Remove(_, old) => (Some(old), None),
-    }
+fn sides<K, V>((_, old, new): Difference<'_, K, Arc<V>>) -> (Option<&V>, Option<&V>) {
+    (old.map(Arc::as_ref), new.map(Arc::as_ref))
 }
 
 /// The nodes that a set of pairs has for `key`.

@@ -7,7 +7,7 @@ use super::super::Policy;
 use super::super::bit_set::BitSet;
 use super::{ClassId, Classes, ClassifiedDevice};
 use crate::state::NodeId;
-use std::collections::{BTreeMap, HashMap};
+use foldhash::HashMap;
 use std::sync::Arc;
 
 impl Classes {
@@ -21,11 +21,14 @@ impl Classes {
             beyond: self.beyond.clone(),
             ..Self::new(policy)
         };
-        let bits = |user| Some((user, self.people.bits(user, &new.program.selectors)?));
-        new.user_bits = self.people.iter().filter_map(|person| bits(person.id)).collect();
+        for person in self.people.iter() {
+            if let Some(bits) = self.people.bits(person.id, &new.program.selectors) {
+                new.user_bits.insert(person.id, bits);
+            }
+        }
         for (id, class) in self.classes() {
-            if let Some(first) = class.nodes.get_min() {
-                new.class_for(&self.nodes[first].device, Some(id));
+            if let Some(first) = class.nodes.get_min().and_then(|first| self.placed(*first)) {
+                new.class_for(&first.device, Some(id));
             }
         }
         let mut unchanged = BitSet::default();
@@ -45,9 +48,9 @@ impl Classes {
     }
 
     /// Puts the devices of `old` in their classes, and returns the members of each, ascending.
-    fn place_all(&mut self, old: &Self) -> BTreeMap<ClassId, Vec<NodeId>> {
-        let (mut members, mut known) = (BTreeMap::<_, Vec<_>>::new(), HashMap::new());
-        for (&id, placed) in &old.nodes {
+    fn place_all(&mut self, old: &Self) -> HashMap<ClassId, Vec<NodeId>> {
+        let (mut members, mut known) = (HashMap::<_, Vec<_>>::default(), HashMap::default());
+        for (id, placed) in old.nodes.iter() {
             let device = &placed.device;
             let class =
                 *known.entry((self.bits_of(device), device.user())).or_insert_with(|| self.class_for(device, None));

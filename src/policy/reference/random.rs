@@ -226,7 +226,7 @@ fn compare(view: &PolicyView, reference: &Reference, known: &mut Known) {
             assert_eq!(seen.has(there), expected, "{device:?} is told of {peer:?}");
         }
         let filter = view.filter_of(id).to_string();
-        let fingerprint = view.classes.class(class).filter.get().expect("it was asked for").fingerprint(device);
+        let fingerprint = view.classes.filter(class).fingerprint(device);
         let before = known.entry((id, fingerprint)).or_insert_with(|| filter.clone());
         assert_eq!(sorted(before), sorted(&filter), "one fingerprint for two filters");
     }
@@ -274,12 +274,16 @@ proptest! {
         let mut dice = Choices(changes.iter());
         let mut view = Arc::new(PolicyView::new(policy.clone(), world.tailnet()));
         while dice.0.len() > 0 {
+            let old_reference = Reference::new(policy.clone(), world.tailnet());
             let (people, devices) = world.step(&mut dice);
             let updated = view.updated(people.into_iter(), devices.into_iter());
             let before = view.clone();
             view = updated.map_or(view, Arc::new);
             compare_diff(&before, &view);
             let reference = Reference::new(policy.clone(), world.tailnet());
+            // Both views share the caches of their classes, and streams read them in any order.
+            compare(&view, &reference, &mut known);
+            compare(&before, &old_reference, &mut known);
             compare(&view, &reference, &mut known);
             compare(&PolicyView::new(policy.clone(), world.tailnet()), &reference, &mut known);
             // To another policy and back. The next change is applied to that view every other time.

@@ -84,7 +84,7 @@ impl<'a> Transaction<'a> {
 
     /// Writes a record, if it differs from what is there.
     pub fn put<T: Table>(&mut self, key: T::Key, record: T::Record) {
-        let old = T::map(&self.state.tables).get(&key).cloned();
+        let old = T::get(&self.state.tables, &key).cloned();
         if old.as_deref() == Some(&record) {
             return;
         }
@@ -93,7 +93,7 @@ impl<'a> Transaction<'a> {
 
     /// Deletes a record, if it is there.
     pub fn delete<T: Table>(&mut self, key: &T::Key) {
-        let Some(old) = T::map(&self.state.tables).get(key).cloned() else { return };
+        let Some(old) = T::get(&self.state.tables, key).cloned() else { return };
         self.write::<T>(key.clone(), Some(old), None);
     }
 
@@ -157,7 +157,7 @@ impl<'a> Transaction<'a> {
     /// A record as it was before this command.
     pub fn record_before<T: Table>(&self, key: &T::Key) -> Option<Arc<T::Record>> {
         let Some(written) = self.written.get(&stored_key::<T>(key)) else {
-            return T::map(&self.state.tables).get(key).cloned();
+            return T::get(&self.state.tables, key).cloned();
         };
         let record: Arc<dyn Any + Send + Sync> = written.before.clone()?;
         Some(record.downcast().expect("a stored key begins with the number of its table"))
