@@ -5,6 +5,7 @@ use super::mailbox::{Mailbox, PendingChanges, RECORD, StreamEnd, union};
 use super::meters::METERS;
 use super::propagation_timer::PropagationTimer;
 use super::registry::StreamId;
+use super::render::profile;
 use crate::policy::{PolicyView, ViewDiff};
 use crate::state::{Batch, Change, NodeChange, NodeId, SessionId, State, UserId};
 use std::collections::BTreeMap;
@@ -14,21 +15,32 @@ use tokio::sync::broadcast::{self, error::RecvError, error::TryRecvError};
 /// Mailboxes that are filled before other tasks may run.
 const MAILBOXES_PER_YIELD: usize = 256;
 
+/// The state whose changes are in the mailboxes, and its policy.
+struct Distributed {
+    view: Arc<State>,
+    policy: Arc<PolicyView>,
+}
+
+impl Distributed {
+    fn of(inner: &Inner, view: Arc<State>) -> Self {
+        Self { policy: inner.policies.in_force(&view), view }
+    }
+}
+
 /// Runs until the cluster stops.
 pub(super) async fn follow(inner: Arc<Inner>, mut batches: broadcast::Receiver<Arc<Batch>>) {
-    // The policy of the batch before.
-    let mut policy = inner.policies.in_force(&inner.cluster.view());
+    let mut last = Distributed::of(&inner, inner.cluster.view());
     loop {
         match batches.recv().await {
             Ok(first) => match collect(&inner, first, &mut batches).await {
                 Some(collected) => {
                     for changes in collected {
-                        policy = distribute(&inner, changes, policy).await;
+                        last = distribute(&inner, changes, last).await;
                     }
                 }
-                None => policy = resend_everything(&inner).await,
+                None => last = resend_everything(&inner).await,
             },
-            Err(RecvError::Lagged(_)) => policy = resend_everything(&inner).await,
+            Err(RecvError::Lagged(_)) => last = resend_everything(&inner).await,
             Err(RecvError::Closed) => return inner.end_all(StreamEnd::Stopping),
         }
     }
@@ -67,23 +79,26 @@ fn can_be_merged(batch: &Arc<Batch>) -> bool {
 }
 
 /// Batches were lost, so it is not known what changed: every client gets its full map.
-async fn resend_everything(inner: &Arc<Inner>) -> Arc<PolicyView> {
+async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
     METERS.changes_lost.increment(1);
     let view = inner.cluster.view();
     add_to_all(inner, &view, |_, mailbox| mailbox.add(0, |changes| changes.everything = true)).await;
     for session in inner.registry.missing_in(|| inner.cluster.view()) {
         inner.runtime.spawn(inner.clone().reopen(session));
     }
-    inner.policies.in_force(&view)
+    Distributed::of(inner, view)
 }
 
-/// Adds successive batches to the mailboxes. `before` is the policy before them; gives the one after them.
-async fn distribute(inner: &Arc<Inner>, changes: ChangeSet, before: Arc<PolicyView>) -> Arc<PolicyView> {
+/// Adds successive batches to the mailboxes.
+async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distributed) -> Distributed {
     let (batch, timer) = (&changes.batch, PropagationTimer::start());
-    let policy = inner.policies.in_force(&batch.view);
-    let unchanged = Arc::ptr_eq(&before, &policy);
-    if changes.concerns_clients() || !unchanged {
-        let diff = ViewDiff::new(before, policy.clone(), changes.nodes.keys().copied());
+    // A changed profile wakes all streams. A new user's is sent with the first node, and a role or a group is in no profile.
+    changes.users.retain(|user| {
+        profile(&before.view, *user).zip(profile(&batch.view, *user)).is_some_and(|(old, new)| old != new)
+    });
+    let after = Distributed::of(inner, batch.view.clone());
+    if changes.concerns_clients() || !Arc::ptr_eq(&before.policy, &after.policy) {
+        let diff = ViewDiff::new(before.policy, after.policy.clone(), changes.nodes.keys().copied());
         let nodes = batch.view.node_count();
         let add = |viewer: NodeId, mailbox: &Arc<Mailbox>| {
             mailbox.add_from_log(batch.index, &timer, nodes, |pending, full_map_index| {
@@ -112,7 +127,7 @@ async fn distribute(inner: &Arc<Inner>, changes: ChangeSet, before: Arc<PolicyVi
     for session in changes.closed {
         inner.runtime.spawn(inner.clone().reopen(session));
     }
-    policy
+    after
 }
 
 /// Calls `add` for every stream whose node exists.

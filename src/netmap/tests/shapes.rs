@@ -355,6 +355,19 @@ async fn a_renamed_user_is_a_new_profile_for_those_who_know_it() {
 }
 
 #[tokio::test]
+async fn a_new_user_costs_no_stream_anything() {
+    let tailnet = Tailnet::new(LONG).await;
+    let a = tailnet.node("a").await;
+    let _client = tailnet.join(a).await;
+    let (_, mailbox) = tailnet.hub.inner.registry.all().remove(0);
+    tailnet.user("bob").await;
+    tailnet.rename(a, "b").await;
+    mailbox.wait().await;
+    let changes = mailbox.take();
+    assert_eq!((changes.nodes.len(), changes.users.len()), (1, 0));
+}
+
+#[tokio::test]
 async fn new_dns_settings_reach_everyone() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
