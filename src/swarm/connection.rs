@@ -130,9 +130,12 @@ pub(super) enum ConnectionError {
     Timeout,
 }
 
+/// Sends requests on a connection.
+pub(super) type Sender = SendRequest<Full<Bytes>>;
+
 /// An HTTP/2 connection inside Noise. Dropping this value closes the connection.
 pub(super) struct Connection {
-    sender: SendRequest<Full<Bytes>>,
+    sender: Sender,
     task: tokio::task::AbortHandle,
 }
 
@@ -179,7 +182,7 @@ impl Connection {
     }
 
     /// Returns a handle that sends requests on this connection; `None` if the connection is closed.
-    pub fn sender(&self) -> Option<SendRequest<Full<Bytes>>> {
+    pub fn sender(&self) -> Option<Sender> {
         Some(self.sender.clone()).filter(|sender| !sender.is_closed())
     }
 }
@@ -187,7 +190,7 @@ impl Connection {
 /// Posts JSON to a path inside the Noise connection, and returns the body of the response if its
 /// status is 200.
 pub(super) async fn post(
-    mut sender: SendRequest<Full<Bytes>>,
+    mut sender: Sender,
     path: &'static str,
     body: &serde_json::Value,
 ) -> Result<Incoming, ConnectionError> {

@@ -23,6 +23,7 @@ mod quantiles;
 mod report;
 mod storm;
 mod token_watch;
+mod write_probe;
 
 pub use connection::{Server, UnfitServer};
 pub use dialer::{Dialer, DialerError, run_worker};

@@ -1,6 +1,6 @@
 //! A simulated node: it registers, keeps its map stream open, reconnects, and reports changes.
 
-use super::connection::{Connection, ConnectionError, post};
+use super::connection::{Connection, ConnectionError, Sender, Server, post};
 use super::frames::Frames;
 use super::token_watch::observe;
 use super::{Plan, Swarm, VERSION};
@@ -105,7 +105,17 @@ impl Node {
 
     /// Reports the node's current endpoint and home relay to the server.
     pub async fn report(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
-        let body = post(self.sender(swarm).await?, "/machine/map", &self.map_request(false, true)).await?;
+        self.report_on(self.sender(swarm).await?).await
+    }
+
+    /// Opens a second connection of this node. This process has it, whichever has the first one.
+    pub async fn open_another(&self, swarm: &Swarm, server: &Server) -> Result<Connection, ConnectionError> {
+        Connection::open(&swarm.plan.dialer, swarm.plan.connected, server, &self.machine).await
+    }
+
+    /// As [`Self::report`], on one of the node's connections.
+    pub async fn report_on(&self, sender: Sender) -> Result<(), ConnectionError> {
+        let body = post(sender, "/machine/map", &self.map_request(false, true)).await?;
         Limited::new(body, MAX_ANSWER)
             .collect()
             .await
@@ -195,10 +205,7 @@ impl Node {
     }
 
     /// Returns a handle that sends requests on the node's connection. Connects if there is none.
-    async fn sender(
-        &self,
-        swarm: &Swarm,
-    ) -> Result<hyper::client::conn::http2::SendRequest<http_body_util::Full<bytes::Bytes>>, ConnectionError> {
+    async fn sender(&self, swarm: &Swarm) -> Result<Sender, ConnectionError> {
         let mut connection = self.connection.lock().await;
         if let Some(sender) = connection.as_ref().and_then(Connection::sender) {
             return Ok(sender);

@@ -4,27 +4,27 @@
 
 use super::fanout::announce;
 use super::report::{Restart, Storm};
+use super::write_probe::WriteProbe;
 use super::{Progress, Swarm};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-/// The timeout of one attempt at a change, while it is not known whether any server accepts
-/// changes.
-const ATTEMPT: Duration = Duration::from_millis(500);
 /// The timeout for a change to reach all nodes, once all streams are open again.
 const EVERYONE: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(swarm: &Arc<Swarm>, command: &str, progress: &Progress) -> Storm {
     let bar = progress.start("storm", 3);
     let before: Vec<u64> = swarm.nodes().iter().map(|node| node.streams.load(Ordering::Relaxed)).collect();
+    let probe = WriteProbe::connect(swarm.clone()).await;
     swarm.offline.store(0, Ordering::Relaxed);
     swarm.counting.store(true, Ordering::Relaxed);
     let begun = Instant::now();
     let deadline = begun + swarm.plan.time_limit;
     let said = shell(command).await;
     let mut storm = Storm { command_said: said, ..Storm::default() };
-    storm.first_write_s = until(deadline, first_write(swarm)).await.map(|()| begun.elapsed().as_secs_f64());
+    let written = until(deadline, probe.first_write()).await.flatten();
+    storm.first_write_s = written.map(|written| (written - begun).as_secs_f64());
     bar.step();
     storm.all_streams_s = until(deadline, all_live(swarm)).await.map(|()| begun.elapsed().as_secs_f64());
     bar.step();
@@ -61,23 +61,8 @@ pub(super) async fn restart(swarm: &Arc<Swarm>, command: &str, progress: &Progre
     Restart { command_said: said.unwrap_or_default(), serving_s }
 }
 
-async fn until(deadline: Instant, done: impl Future<Output = ()>) -> Option<()> {
+async fn until<T>(deadline: Instant, done: impl Future<Output = T>) -> Option<T> {
     tokio::time::timeout_at(deadline.into(), done).await.ok()
-}
-
-/// Tries changes from one random node after another, until a server accepts one.
-async fn first_write(swarm: &Arc<Swarm>) {
-    loop {
-        let node = swarm.any_node();
-        if !node.live.load(Ordering::Relaxed) {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-            continue;
-        }
-        node.choose_endpoint();
-        if let Ok(Ok(())) = tokio::time::timeout(ATTEMPT, node.report(swarm)).await {
-            return;
-        }
-    }
 }
 
 async fn all_live(swarm: &Arc<Swarm>) {

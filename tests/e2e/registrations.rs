@@ -194,6 +194,18 @@ async fn the_nodes_of_a_fleet_see_their_teams_and_follow_the_policy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_swarm_measures_the_first_write_when_there_is_a_quorum_again() {
+    let mut cluster = Cluster::start(3).await;
+    let (user, servers) = (cluster.create_user(3, "alice"), [1, 2, 3].map(|id| cluster.url(id)).join(","));
+    let (dead, frozen) = (cluster.pid(1), cluster.pid(2));
+    let storm = format!("kill -KILL {dead}; kill -STOP {frozen}; (sleep 2; kill -CONT {frozen}) >/dev/null 2>&1 &");
+    let line = format!("debug swarm --user {user} -n 9 --rounds 1 --flaps 1 --settle 0s --wait 1m --servers {servers}");
+    let report = cluster.json(3, &line.split(' ').chain(["--keep", "--storm", &storm]).collect::<Vec<_>>());
+    assert!(report["storm"]["first_write_s"].as_f64().is_some_and(|seconds| seconds >= 2.0), "{report}");
+    assert!(report["storm"]["all_know_s"].is_number() && cluster.forget_if_ended(1), "{report}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_swarm_has_more_connections_than_one_process_may_have_open_files() {
     let cluster = Cluster::start_with(1, crate::support::Settings { alone: true, ..Default::default() }).await;
     let key = cluster.cli(1, &format!("preauthkeys create --reusable --user {}", cluster.create_user(1, "alice")));

@@ -228,9 +228,14 @@ impl Cluster {
         self.replica_mut(id).process().signal(name);
     }
 
+    /// Returns the process id of the running replica.
+    pub fn pid(&mut self, id: u64) -> u32 {
+        self.replica_mut(id).process().id()
+    }
+
     /// Sets how many files the running replica may have open.
     pub fn limit_open_files(&mut self, id: u64, files: u32) {
-        let pid = self.replica_mut(id).process().id().to_string();
+        let pid = self.pid(id).to_string();
         let set = std::process::Command::new("prlimit").args(["--pid", &pid, &format!("--nofile={files}:")]).status();
         assert!(set.is_ok_and(|status| status.success()), "prlimit sets {files}");
     }
