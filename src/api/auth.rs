@@ -249,7 +249,7 @@ pub async fn require_key(
 }
 
 async fn pass_on(mut request: Request, next: Next, author: RequestAuthor, principal: Principal) -> Response {
-    let origin = Origin { by: author.0.clone(), from: peer_address(request.extensions()) };
+    let origin = Origin::new(author.0.clone(), peer_address(request.extensions()));
     request.extensions_mut().insert(author);
     request.extensions_mut().insert(principal);
     request.extensions_mut().insert(origin);

@@ -255,7 +255,7 @@ async fn start(
         let owner = if key.owner.is_empty() { format!("API key {}", key.prefix) } else { key.owner.clone() };
         (None, key.role, owner)
     };
-    let origin = Origin { by: owner.clone(), from: from.into() };
+    let origin = Origin::new(owner.clone(), from);
     let begun = begin(&options.cluster, ConsoleSessionKind::Browser, role, owner, link, origin.into()).await;
     let key = begun.map_err(|error| match error {
         WriteError::Refused(refused @ Refused::SignInLinkInvalid) => {

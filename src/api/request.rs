@@ -52,7 +52,7 @@ pub async fn name_socket_user(
     next: axum::middleware::Next,
 ) -> axum::response::Response {
     let author = RequestAuthor::at_socket(request.extensions().get::<SocketUser>(), replica);
-    let origin = Origin { by: author.0.clone(), from: format!("socket of replica {replica}") };
+    let origin = Origin::new(author.0.clone(), format!("socket of replica {replica}"));
     request.extensions_mut().insert(author);
     request.extensions_mut().insert(Principal::Administrator { owner: String::new() });
     request.extensions_mut().insert(origin);

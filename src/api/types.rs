@@ -483,7 +483,7 @@ const HEADSCALE: &str = "0.29.2";
 
 impl VersionInfo {
     /// What `/version` answers. Programs made for Headscale compare it with releases of Headscale
-    /// to know what they may use, so it starts with one: `0.29.2+quorumscale.0.2.0`.
+    /// to know what they may use, so it starts with one: `0.29.2+quorumscale.0.3.0`.
     pub fn for_programs() -> Self {
         let own = Self::current();
         Self { version: format!("{HEADSCALE}+quorumscale.{}", own.version), ..own }

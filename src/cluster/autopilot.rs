@@ -76,7 +76,7 @@ impl Replica {
     }
 
     async fn record_autopilot(self: &Arc<Self>, dead: ReplicaId, silent_for: Duration) {
-        let origin = Origin { by: "autopilot".into(), from: format!("replica {}", self.id) };
+        let origin = Origin::new("autopilot", format!("replica {}", self.id));
         let deed = AdminAction {
             action: "replica.remove".into(),
             subject: format!("replica {dead}"),

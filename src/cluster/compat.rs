@@ -3,7 +3,7 @@
 use super::Unavailable;
 use super::membership::members;
 use super::replica::Replica;
-use crate::state::{Command, Proposal, ReplicaId};
+use crate::state::{Command, Proposal, ReplicaId, STRICT_ACCESS_FORMAT};
 use std::sync::Arc;
 
 /// The command format that every release knows.
@@ -27,14 +27,25 @@ impl Replica {
         }
     }
 
-    /// Removes the origin (on whose behalf the proposal is made) while some member cannot store
-    /// origins. During a rolling upgrade, writes without an origin are better than no writes.
-    pub fn settle_origin(&self, proposal: &mut Proposal) {
+    /// Sets the format of a proposal, and removes its origin while some member cannot store origins. During a rolling
+    /// upgrade, writes without an audit entry are better than no writes.
+    pub fn settle_format(&self, proposal: &mut Proposal) {
         if proposal.origin.is_some() && self.too_old_for(Proposal::ORIGIN_FORMAT).is_some() {
             tracing::debug!("{} is not recorded: a replica runs an older release", proposal.command.name());
             proposal.origin = None;
         }
         proposal.format = Proposal::format_of(&proposal.command, proposal.origin.as_ref());
+        if self.supports(STRICT_ACCESS_FORMAT) {
+            proposal.format = proposal.format.max(STRICT_ACCESS_FORMAT);
+        }
+    }
+
+    /// Returns true if the log already has a command of this format, or every other member has reported that it knows
+    /// the format.
+    pub fn supports(&self, format: u32) -> bool {
+        let view = self.feed.view();
+        let knows = |id: &ReplicaId| *id == self.id || view.replica(*id).is_some_and(|it| it.command_format >= format);
+        view.command_format() >= format || members(self.metrics().membership_config.membership()).keys().all(knows)
     }
 
     /// Returns a member that does not know this format, if there is one.

@@ -166,6 +166,12 @@ impl Cluster {
         self.replica.write(asked, command).await
     }
 
+    /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,
+    /// callers leave newer fields out until it does.
+    pub fn supports(&self, format: u32) -> bool {
+        self.replica.supports(format)
+    }
+
     /// Waits until every replica has applied everything that this one has, for at most
     /// `time_limit`: a replica that does not answer may be down for good.
     pub async fn applied_everywhere(&self, time_limit: std::time::Duration) {

@@ -95,12 +95,10 @@ impl Replica {
         }
         self.check_known(&command)?;
         let request = self.requests.begin();
-        // The leader sets the time and the deadline.
-        let (time, format) = (Time::default(), command.format());
+        // The leader sets the time, the deadline and the final format.
         let RequestContext { idempotency_key, origin } = asked;
-        let mut proposal =
-            Proposal { format, request: request.id, deadline: time, time, idempotency_key, origin, command };
-        self.settle_origin(&mut proposal);
+        let (time, format) = (Time::default(), Proposal::format_of(&command, origin.as_ref()));
+        let proposal = Proposal { format, request: request.id, deadline: time, time, idempotency_key, origin, command };
         let bytes = encode(&proposal);
         if bytes.len() > PROPOSAL_LIMIT {
             return Err(Unavailable::TooLarge(bytes.len()).into());
@@ -165,7 +163,7 @@ impl Replica {
         if let Err(Unavailable::Mixed { replica, release, command }) = self.check_known(&proposal.command) {
             return Ok(WriteAttempt::Unknown(wire::Mixed { replica: replica.0, release, command }));
         }
-        self.settle_origin(&mut proposal);
+        self.settle_format(&mut proposal);
         proposal.time = self.stamp();
         proposal.deadline = proposal.time + time_limit;
         let logged = LoggedProposal(encode(&proposal).into());

@@ -529,7 +529,7 @@ fn redirect_uri(server_url: &str) -> String {
 
 /// For the record: who it was, by the provider's word.
 fn origin(provider_id: &str, ip: IpAddr) -> RequestContext {
-    Origin { by: format!("oidc {provider_id}"), from: ip.to_string() }.into()
+    Origin::new(format!("oidc {provider_id}"), ip.to_string()).into()
 }
 
 fn is_of(view: &State, node: NodeId, user: UserId) -> bool {

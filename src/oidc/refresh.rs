@@ -76,7 +76,7 @@ impl Oidc {
 
     /// Repeats the write until there is a quorum, because the provider may have replaced the old token.
     async fn store(&self, via: &DiscoveredProvider, command: Command) {
-        let origin = Origin { by: format!("oidc {}", via.rules.issuer), from: "refresh".into() };
+        let origin = Origin::new(format!("oidc {}", via.rules.issuer), "refresh");
         while let Err(WriteError::Unavailable(_)) =
             self.environment.cluster.write_once(origin.clone().into(), command.clone()).await
         {

@@ -141,7 +141,7 @@ impl PolicyFileWatcher {
             Err(error) => return Err(PolicyFileError::Bad(error.to_string())),
         }
         let author = format!("file {} on replica {}", self.path.display(), self.cluster.id());
-        let origin = Origin { by: author.clone(), from: format!("replica {}", self.cluster.id()) };
+        let origin = Origin::new(author.clone(), format!("replica {}", self.cluster.id()));
         let command = Command::PutPolicy { text, author, expected_version: None, restores: None };
         match self.cluster.write_once(origin.into(), command).await {
             Ok(_) => {

@@ -1,6 +1,6 @@
 //! Who did what: records that the cluster keeps of changes that people make.
 
-use super::Time;
+use super::{Time, UserId};
 use serde::{Deserialize, Serialize};
 
 /// On whose behalf something is written, and where they are. For the record alone:
@@ -12,6 +12,27 @@ pub struct Origin {
     pub by: String,
     /// An IP address, or a socket.
     pub from: String,
+    /// The principal whose share of the audit log the entry counts against. Derived from the command if absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub actor: Option<Actor>,
+}
+
+impl Origin {
+    /// Creates an origin without an [`Actor`].
+    pub fn new(by: impl Into<String>, from: impl Into<String>) -> Self {
+        Self { by: by.into(), from: from.into(), actor: None }
+    }
+}
+
+/// The stable identity of a principal: the same for all sessions, links and tokens that derive from it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Actor {
+    /// An API key, an OAuth client, a user of the socket, a user with a role above member, or the cluster itself.
+    Operator(String),
+    /// A user who manages their own nodes.
+    Member(UserId),
+    /// Tagged nodes, by their tags.
+    Tagged(String),
 }
 
 /// Something that was done without a command of its own, as a change of the membership is.
@@ -41,6 +62,9 @@ pub struct AuditRecord {
     pub subject: String,
     /// What it was before or is now; may be empty. Never a secret.
     pub detail: String,
+    /// The principal whose quota the entry counts against. Entries from before 0.3.0 have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub actor: Option<Actor>,
 }
 
 /// Records are kept in two lists with a bound for each, so that machines that come and go
@@ -64,4 +88,11 @@ impl AuditList {
             Self::Machines => 5_000,
         }
     }
+}
+
+/// Finds the entries of each actor.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AuditIndex;
+
+pub(super) fn reindex(_: &mut super::index::Indexes, _: &(u64, u64), _: Option<&AuditRecord>, _: Option<&AuditRecord>) {
 }

@@ -15,7 +15,10 @@ use std::time::Duration;
 
 /// The newest format of commands that this release can apply. A kind of command
 /// or field that older releases do not know raises it: see [`Command::format`].
-pub const COMMAND_FORMAT: u32 = 9;
+pub const COMMAND_FORMAT: u32 = 10;
+
+/// The format from which the access rules of 0.3.0 apply: see [`State::has_strict_access`](super::State::has_strict_access).
+pub const STRICT_ACCESS_FORMAT: u32 = 10;
 
 /// A command on its way through the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -518,7 +521,11 @@ impl Command {
     /// would not give.
     pub fn format(&self) -> u32 {
         match self {
-            Command::PutWireguardPeers { .. } | Command::SetUserAccess { .. } | Command::EditDns { .. } => 9,
+            Command::SetUserAccess { access, token, .. } => {
+                access.format().max(token.as_ref().map_or(1, RefreshToken::format))
+            }
+            Command::EditDns { edit } => edit.format(),
+            Command::PutWireguardPeers { .. } => 9,
             Command::SetNodeAddresses { .. } | Command::ReserveAddresses { .. } | Command::ReleaseAddresses { .. } => 9,
             Command::SetNodeApproval { .. } | Command::CreatePreAuthKey { preapproved: true, .. } => 9,
             Command::ReplicaUp(replica) if replica.device_approval => 9,
@@ -538,7 +545,7 @@ impl Command {
                 8
             }
             Command::Import { content, .. } => content.format(),
-            Command::PutProviderUser(user) if user.shares_name => 8,
+            Command::PutProviderUser(user) => user.format(),
             Command::CreateOauthClient { .. }
             | Command::DeleteOauthClient { .. }
             | Command::RevokePreAuthKey { .. } => 7,
@@ -548,7 +555,7 @@ impl Command {
             Command::AdoptKey { key: AdoptedKey::OauthClient(_), .. } => 7,
             Command::Probed(_) => 6,
             Command::AdvanceCertificate { .. } => 5,
-            Command::StartBoundedLogin { .. } | Command::PutProviderUser(_) => 4,
+            Command::StartBoundedLogin { .. } => 4,
             Command::ApproveLogin { provider_expiry: Some(_), .. } => 4,
             Command::UseApiKeys(_) | Command::Note(_) | Command::AdoptKey { .. } => 3,
             Command::CreateApiKey { role, owner, .. } if !role.is_admin() || !owner.is_empty() => 3,

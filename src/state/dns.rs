@@ -204,6 +204,22 @@ impl fmt::Display for DnsName {
     }
 }
 
+impl super::State {
+    /// Returns the DNS records and name servers that administrators added.
+    pub fn dns(&self) -> &std::sync::Arc<ManagedDns> {
+        static NONE: std::sync::LazyLock<std::sync::Arc<ManagedDns>> =
+            std::sync::LazyLock::new(std::sync::Arc::default);
+        self.tables.dns.get(&()).unwrap_or(&NONE)
+    }
+}
+
+impl DnsEdit {
+    /// Returns the oldest [command format](super::Command::format) that has this edit.
+    pub(super) fn format(&self) -> u32 {
+        9
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

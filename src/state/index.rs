@@ -58,6 +58,7 @@ pub(super) struct Indexes {
     pub acme_challenge_end: OrdSet<(Time, NodeId)>,
     pub incarnation: OrdSet<(Time, u64)>,
     pub remembered_request: OrdSet<(Time, String)>,
+    pub audit: audit::AuditIndex,
 }
 
 /// For tables without indexes.

@@ -26,10 +26,12 @@ mod index;
 mod invitation;
 mod key_hash;
 mod names;
+mod node_access;
 mod oauth;
 mod outcome;
 mod provider;
 mod record;
+mod role;
 mod scope;
 mod ssh_check;
 mod state_hash;
@@ -39,6 +41,7 @@ pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
 mod time;
+mod user;
 mod user_access;
 mod view;
 mod wireguard;
@@ -49,7 +52,7 @@ pub use apply::{
     INVITATION_KEPT, LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE,
     REVOKED_KEPT,
 };
-pub use audit::{AdminAction, AuditRecord, Origin};
+pub use audit::{Actor, AdminAction, AuditRecord, Origin};
 pub use bookkeeping::LEADER_TICK_INTERVAL;
 pub use certificate::{
     Certificate, CertificateChallenge, CertificateFailure, CertificateId, CertificateOrder, CertificateStep,
@@ -57,28 +60,32 @@ pub use certificate::{
 };
 pub use change::{Batch, Change, NodeChange};
 pub use command::{
-    COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId, login_source,
+    COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,
+    STRICT_ACCESS_FORMAT, login_source,
 };
 pub use console::{ConsoleRole, ConsoleSession, ConsoleSessionKind};
-pub use dns::{DnsEdit, DnsName, DnsRecord, ManagedDns, Nameserver, RecordData};
+pub use dns::*;
 pub use id::{ApiKeyId, AuthId, AuthIdError, AuthKeyId, NodeId, ReplicaId, UserId};
 pub use import::{
     AdoptedKey, Import, Imported, LastNumbers, PackedImport, given_name_fault, label_of, user_name_fault,
 };
 pub use invitation::{Admission, Invitation, InvitationStep};
 pub use key_hash::{Argon2id, KeyHash, KeyHashError, SlowHash, key_parts, shown_part};
+pub use node_access::NodeAccess;
 pub use oauth::{KeyNote, OauthClient};
 pub use outcome::{Done, Outcome, Refused, tagged_devices};
 pub use provider::ProviderUser;
 pub use record::{
     Allocation, ApiKey, ApiKeyRole, Endpoint, LoginDecision, Node, Owner, PendingLogin, PolicyText, PreAuthKey,
     RegisterMethod, Relay, Replica, Reservation, RoleError, SecretHash, ServerKeys, SessionId, Settings, Standing, Tag,
-    TagError, User,
+    TagError,
 };
+pub use role::Role;
 pub use scope::{Scope, ScopeError};
 pub use ssh_check::{SshApproval, SshCheck, SshVerdict};
 pub use state_hash::{KindHash, StateHash};
 pub use time::Time;
-pub use user_access::{RefreshToken, Role, UserAccess};
+pub use user::User;
+pub use user_access::*;
 pub use view::{Applied, LoadError, Row, State};
 pub use wireguard::{Masquerade, Wireguard, WireguardPeer};

@@ -1,7 +1,7 @@
 //! What became of a command: for the one who asked.
 
 use super::record::*;
-use super::{NodeId, OauthClient, ReplicaId, UserId};
+use super::{NodeId, OauthClient, ReplicaId, User, UserId};
 use serde::{Deserialize, Serialize};
 
 /// A command's outcome: the same on every replica, and for every retry.
@@ -177,5 +177,6 @@ pub fn tagged_devices() -> User {
         provider_id: String::new(),
         created: super::Time(-62_135_596_800_000), // Go's zero time, as Headscale prints it
         access: Default::default(),
+        suspended: false,
     }
 }

@@ -17,3 +17,10 @@ pub struct ProviderUser {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_name: bool,
 }
+
+impl ProviderUser {
+    /// Returns the oldest [command format](super::Command::format) that can store this value.
+    pub(super) fn format(&self) -> u32 {
+        if self.shares_name { 8 } else { 4 }
+    }
+}

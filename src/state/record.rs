@@ -10,7 +10,7 @@
 //! command of a format that all members know sets it ([`Command::format`](super::Command::format)).
 //! `tests/fixtures/golden` holds the bytes that each release writes.
 
-use super::{ApiKeyId, AuthId, AuthKeyId, KeyHash, KeyNote, NodeId, ReplicaId, Time, UserAccess, UserId, Wireguard};
+use super::{ApiKeyId, AuthId, AuthKeyId, KeyHash, KeyNote, NodeId, ReplicaId, Time, UserId, Wireguard};
 use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
@@ -103,22 +103,6 @@ impl Owner {
             Self::Tags(tags) => tags.iter().all(Tag::is_plain),
         }
     }
-}
-
-/// A person. Names are unique.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct User {
-    pub id: UserId,
-    pub name: String,
-    pub display_name: String,
-    pub email: String,
-    pub profile_pic_url: String,
-    /// `oidc`, or empty for a user that an administrator made.
-    pub provider: String,
-    pub provider_id: String,
-    pub created: Time,
-    #[serde(default, skip_serializing_if = "UserAccess::is_default")]
-    pub access: UserAccess,
 }
 
 /// A BLAKE2s-256 hash of a key's secret part. Keys are 256 random bits, so a

@@ -125,7 +125,7 @@ tables! {
     17 PolicyHistory policy_history: ByKey<u64, PolicyText>, index::none, write_set::none;
     18 SshChecks ssh_checks: ByKey<AuthId, SshCheck>, index::ssh_checks, write_set::ssh_check;
     19 SshApprovals ssh_approvals: ByKey<(NodeId, NodeId), SshApproval>, index::ssh_approvals, write_set::none;
-    20 AuditTable audit: ByKey<(u64, u64), AuditRecord>, index::none, write_set::none;
+    20 AuditTable audit: ByKey<(u64, u64), AuditRecord>, audit::reindex, write_set::none;
     21 Imports imports: ByKey<(), Imported>, index::none, write_set::none;
     22 Certificates certificates: ByKey<CertificateId, Certificate>, index::none, write_set::none;
     23 OauthClients oauth_clients: ByKey<String, OauthClient>, index::none, write_set::none;

@@ -1,6 +1,6 @@
 //! Groups and roles of users.
 
-use super::Time;
+use super::{Role, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -19,38 +19,10 @@ impl UserAccess {
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
-}
 
-/// What a user may do in the console, and the autogroup that they are in. Ordered by rights.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Role {
-    #[default]
-    Member,
-    Auditor,
-    NetworkAdmin,
-    Admin,
-}
-
-impl Role {
-    /// Returns the name, which is also that of its autogroup.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Member => "member",
-            Self::Auditor => "auditor",
-            Self::NetworkAdmin => "network-admin",
-            Self::Admin => "admin",
-        }
-    }
-}
-
-impl std::str::FromStr for Role {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let mut all = [Self::Member, Self::Auditor, Self::NetworkAdmin, Self::Admin].into_iter();
-        all.find(|role| role.name().eq_ignore_ascii_case(text))
-            .ok_or_else(|| format!("{text:?} is no role: use admin, network-admin, auditor or member"))
+    /// Returns the oldest [command format](super::Command::format) that can store this value.
+    pub(super) fn format(&self) -> u32 {
+        9
     }
 }
 
@@ -64,4 +36,11 @@ pub struct RefreshToken {
     pub sealed: String,
     /// When the provider last described the user.
     pub refreshed: Time,
+}
+
+impl RefreshToken {
+    /// Returns the oldest [command format](super::Command::format) that can store this value.
+    pub(super) fn format(&self) -> u32 {
+        9
+    }
 }

@@ -10,7 +10,7 @@ use ipnet::IpNet;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 /// Everything that is replicated, at one index of the log. Cloning is cheap.
 #[derive(Clone, Debug, Default)]
@@ -127,12 +127,6 @@ impl State {
     /// Returns the tailnet's domain, which may be empty.
     pub fn base_domain(&self) -> &str {
         self.settings().map_or("", |settings| &settings.base_domain)
-    }
-
-    /// Returns the DNS records and name servers that administrators added.
-    pub fn dns(&self) -> &Arc<ManagedDns> {
-        static NONE: LazyLock<Arc<ManagedDns>> = LazyLock::new(Arc::default);
-        self.tables.dns.get(&()).unwrap_or(&NONE)
     }
 
     /// Returns the nodes that offer to be app connectors. The policy says for which domains they are.
@@ -316,12 +310,6 @@ impl State {
         self.replicas().any(|replica| replica.device_approval)
     }
 
-    /// Returns whether the node takes part in the tailnet. If not, the policy does not know it, so it has no peers.
-    pub fn is_authorized(&self, node: &Node) -> bool {
-        let is_disabled = |id| self.user(id).is_some_and(|user| user.access.disabled);
-        !node.awaits_approval && !matches!(node.owner, Owner::User(id) if is_disabled(id))
-    }
-
     /// Whether the node has a session.
     pub fn is_online(&self, node: NodeId) -> bool {
         self.sessions_of(node).next().is_some()
@@ -367,6 +355,15 @@ impl State {
     /// The highest format of the commands so far: what a replica must know to apply the log.
     pub fn command_format(&self) -> u32 {
         self.tables.clock.get(&()).map_or(1, |clock| clock.format.max(1))
+    }
+
+    /// Returns true if commands are applied by the access rules of 0.3.0.
+    ///
+    /// Older releases must be able to apply the same log with the same results, so a stricter rule for an existing
+    /// command takes effect only after the last replica is upgraded. The leader marks that point by writing
+    /// [`STRICT_ACCESS_FORMAT`] into its next proposal.
+    pub fn has_strict_access(&self) -> bool {
+        self.command_format() >= STRICT_ACCESS_FORMAT
     }
 
     /// The open sessions of one node.

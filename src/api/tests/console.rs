@@ -69,7 +69,7 @@ impl Member {
 }
 
 async fn signed_in(world: &World, user: UserId) -> String {
-    let asked = RequestContext::from(Origin { by: "oidc id/alice".into(), from: "192.0.2.1".into() });
+    let asked = RequestContext::from(Origin::new("oidc id/alice", "192.0.2.1"));
     let owner = "alice@example.com".to_owned();
     let text = sign_in_from_provider(&world.cluster, user, owner, asked).await.unwrap();
     text.to_string()

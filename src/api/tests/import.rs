@@ -38,6 +38,7 @@ fn content(noise: &PrivateKey, settings: &Settings) -> Import {
             provider_id: String::new(),
             created: Time(1),
             access: Default::default(),
+            suspended: false,
         }],
         pre_auth_keys: Vec::new(),
         api_keys: vec![key(1, "a-aaaa_aaaa-", SLOW), key(2, "abcdefg", SLOW_OLD)],

@@ -90,7 +90,7 @@ impl Replica {
             replaces: before,
         };
         let id = &invitation.id;
-        let origin = Origin { by: format!("invitation {id}"), from: from.ip().to_canonical().to_string() };
+        let origin = Origin::new(format!("invitation {id}"), from.ip().to_canonical().to_string());
         let accepted = self.write(origin.into(), Command::AdvanceInvitation { id: id.clone(), step }).await;
         accepted.map_err(|error: WriteError| error.to_string())?;
         let view = self.feed.view();

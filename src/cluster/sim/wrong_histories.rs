@@ -99,6 +99,7 @@ fn made(id: u64, name: &str) -> Outcome {
         provider_id: text(),
         created: Time(1),
         access: Default::default(),
+        suspended: false,
     }))
 }
 

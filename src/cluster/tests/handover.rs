@@ -313,7 +313,7 @@ async fn during_a_rolling_upgrade_writes_go_on_without_a_record_and_with_one_aft
             .all(|id| replicas.at(*id).view().replica(ReplicaId(old)).is_some_and(|it| it.version == "0.0.9"))
     })
     .await;
-    let origin = || RequestContext::from(crate::state::Origin { by: "root".into(), from: "here".into() });
+    let origin = || RequestContext::from(crate::state::Origin::new("root", "here"));
     for (id, name) in [(leader, "alice"), (other, "bob")] {
         replicas.at(id).write_once(origin(), user(name)).await.unwrap();
     }

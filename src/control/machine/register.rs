@@ -447,7 +447,7 @@ impl Registrar {
 
 /// For the record of registrations.
 fn origin(peer: &ClientMachine, by: String) -> RequestContext {
-    Origin { by, from: peer.ip.to_string() }.into()
+    Origin::new(by, peer.ip.to_string()).into()
 }
 
 /// The id in a URL that some replica made.

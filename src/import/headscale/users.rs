@@ -44,6 +44,7 @@ fn user(row: &Row) -> Result<User, ValueError> {
         provider_id: row.text("provider_identifier")?,
         created: row.time("created_at")?.unwrap_or_default(),
         access: Default::default(),
+        suspended: false,
     })
 }
 

@@ -33,6 +33,7 @@ pub(super) fn record(step: &mut Transaction, proposal: &Proposal, done: &Done) {
         action: clip(&action),
         subject: clip(&subject),
         detail: clip(&detail),
+        actor: None,
     };
     append(step, list, record);
 }
@@ -56,13 +57,13 @@ fn append(step: &mut Transaction, list: AuditList, record: AuditRecord) {
 }
 
 /// What a record says.
-struct AuditEvent {
+pub(super) struct AuditEvent {
     action: String,
     subject: String,
     detail: String,
 }
 
-fn event(action: &str, subject: impl Into<String>, detail: impl Into<String>) -> Option<AuditEvent> {
+pub(super) fn event(action: &str, subject: impl Into<String>, detail: impl Into<String>) -> Option<AuditEvent> {
     Some(AuditEvent { action: action.into(), subject: subject.into(), detail: detail.into() })
 }
 
@@ -205,7 +206,7 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
         Command::Note(AdminAction { action, subject, detail }) => event(action, subject, detail),
 
         Command::AdvanceInvitation { id, step: what } => invitation(step, id, what),
-        Command::EditDns { edit } => dns(step.before(), edit),
+        Command::EditDns { edit } => super::dns::describe(step.before(), edit),
 
         // The cluster's own doings, and what clients report of themselves. A login that
         // waits is recorded when somebody decides.
@@ -227,25 +228,6 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
         | Command::AdvanceCertificate { .. }
         | Command::PutAcmeChallenge { .. }
         | Command::Tick => None,
-    }
-}
-
-fn dns(before: &State, edit: &DnsEdit) -> Option<AuditEvent> {
-    let scope = |domain: &Option<DnsName>| format!("for {}", domain.as_ref().map_or("all domains", DnsName::as_str));
-    match edit {
-        DnsEdit::AddRecord(DnsRecord { name, data, public }) => event(
-            "dns.record.add",
-            name.as_str(),
-            format!("{}{} {data}", if *public { "public " } else { "" }, data.kind()),
-        ),
-        DnsEdit::RemoveRecords { name, kind, value } => {
-            event("dns.record.remove", name.as_str(), kind.iter().chain(value).cloned().collect::<Vec<_>>().join(" "))
-        }
-        DnsEdit::AddNameserver(server) => event("dns.nameserver.add", &server.address, scope(&server.domain)),
-        DnsEdit::RemoveNameservers { domain, address } => {
-            event("dns.nameserver.remove", address.as_deref().unwrap_or("all name servers"), scope(domain))
-        }
-        DnsEdit::SetDomain(domain) => event("dns.domain", before.base_domain(), format!("now {domain}")),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::super::table::{DnsTable, SettingsTable};
 use super::super::*;
+use super::audit::{AuditEvent, event};
 use super::transaction::Transaction;
 use std::sync::Arc;
 
@@ -150,4 +151,24 @@ pub(super) fn depends_on(state: &State, change: &Change, record: impl Fn(NodeId)
     let Some(node) = record(*id) else { return false };
     let is_target = || state.domain_name(&node).is_some_and(|name| targets.contains(&name));
     node.offers_app_connector() || is_record && !targets.is_empty() && is_target()
+}
+
+/// Describes an edit for the audit log.
+pub(super) fn describe(before: &State, edit: &DnsEdit) -> Option<AuditEvent> {
+    let scope = |domain: &Option<DnsName>| format!("for {}", domain.as_ref().map_or("all domains", DnsName::as_str));
+    match edit {
+        DnsEdit::AddRecord(DnsRecord { name, data, public }) => event(
+            "dns.record.add",
+            name.as_str(),
+            format!("{}{} {data}", if *public { "public " } else { "" }, data.kind()),
+        ),
+        DnsEdit::RemoveRecords { name, kind, value } => {
+            event("dns.record.remove", name.as_str(), kind.iter().chain(value).cloned().collect::<Vec<_>>().join(" "))
+        }
+        DnsEdit::AddNameserver(server) => event("dns.nameserver.add", &server.address, scope(&server.domain)),
+        DnsEdit::RemoveNameservers { domain, address } => {
+            event("dns.nameserver.remove", address.as_deref().unwrap_or("all name servers"), scope(domain))
+        }
+        DnsEdit::SetDomain(domain) => event("dns.domain", before.base_domain(), format!("now {domain}")),
+    }
 }

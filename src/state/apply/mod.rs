@@ -70,7 +70,7 @@ fn run(step: &mut Transaction, command: &Command) -> Outcome {
         Command::DeleteUser { id } => users::delete(step, *id),
         Command::PutProviderUser(user) => provider::put(step, user),
         Command::SetUserAccess { user, access, token, used_token } => {
-            users::set_access(step, *user, access, token.as_ref(), used_token.as_deref())
+            provider::set_access(step, *user, access, token.as_ref(), used_token.as_deref())
         }
 
         Command::CreatePreAuthKey { prefix, hash, owner, reusable, ephemeral, expiration, note, preapproved } => {

@@ -1,9 +1,9 @@
 //! Users that an identity provider brings.
 
-use super::super::table::Users;
+use super::super::table::{RefreshTokens, Users};
 use super::super::*;
 use super::transaction::Transaction;
-use super::users;
+use super::{console, users};
 
 /// As the records of users that came from a provider have it.
 const PROVIDER: &str = "oidc";
@@ -35,12 +35,37 @@ pub(super) fn put(step: &mut Transaction, new: &ProviderUser) -> Outcome {
         provider: PROVIDER.into(),
         provider_id: new.provider_id.clone(),
         access: known.as_ref().map(|user| user.access.clone()).unwrap_or_default(),
+        suspended: known.as_ref().is_some_and(|user| user.suspended),
         created: known.as_ref().map_or(step.now(), |user| user.created),
     };
     if known.is_none_or(|known| *known != user) {
         step.put::<Users>(id, user.clone());
     }
     Ok(Done::User(user))
+}
+
+pub(super) fn set_access(
+    step: &mut Transaction,
+    id: UserId,
+    access: &UserAccess,
+    token: Option<&RefreshToken>,
+    used_token: Option<&str>,
+) -> Outcome {
+    let user = User { access: access.clone(), ..User::clone(step.user(id).ok_or(Refused::UserNotFound)?) };
+    if used_token.is_some_and(|used| step.refresh_token(id).is_none_or(|stored| stored.sealed != used)) {
+        return Err(Refused::Stale);
+    }
+    if access.disabled {
+        step.delete::<RefreshTokens>(&id);
+        console::end_all_of(step, id);
+    } else if let Some(token) = token {
+        step.put::<RefreshTokens>(id, token.clone());
+    }
+    step.put::<Users>(id, user);
+    // They may have lost their access, or have it again.
+    let nodes: Vec<_> = step.nodes_of_user(id).map(|node| node.id).collect();
+    nodes.into_iter().for_each(|node| step.touch_node(node));
+    Ok(Done::Nothing)
 }
 
 /// The name that the provider gave, else the one from before, else the first that is free.

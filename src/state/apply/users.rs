@@ -32,6 +32,7 @@ pub(super) fn create(
         provider_id: String::new(),
         created: step.now(),
         access: Default::default(),
+        suspended: false,
     };
     step.put::<Users>(user.id, user.clone());
     Ok(Done::User(user))
@@ -46,30 +47,6 @@ pub(super) fn rename(step: &mut Transaction, id: UserId, name: &str) -> Outcome 
     }
     step.put::<Users>(id, user.clone());
     Ok(Done::User(user))
-}
-
-pub(super) fn set_access(
-    step: &mut Transaction,
-    id: UserId,
-    access: &UserAccess,
-    token: Option<&RefreshToken>,
-    used_token: Option<&str>,
-) -> Outcome {
-    let user = User { access: access.clone(), ..User::clone(step.user(id).ok_or(Refused::UserNotFound)?) };
-    if used_token.is_some_and(|used| step.refresh_token(id).is_none_or(|stored| stored.sealed != used)) {
-        return Err(Refused::Stale);
-    }
-    if access.disabled {
-        step.delete::<RefreshTokens>(&id);
-        console::end_all_of(step, id);
-    } else if let Some(token) = token {
-        step.put::<RefreshTokens>(id, token.clone());
-    }
-    step.put::<Users>(id, user);
-    // They may have lost their access, or have it again.
-    let nodes: Vec<_> = step.nodes_of_user(id).map(|node| node.id).collect();
-    nodes.into_iter().for_each(|node| step.touch_node(node));
-    Ok(Done::Nothing)
 }
 
 pub(super) fn delete(step: &mut Transaction, id: UserId) -> Outcome {

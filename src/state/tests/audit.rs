@@ -3,7 +3,7 @@
 use super::*;
 
 fn origin(by: &str) -> Option<Origin> {
-    Some(Origin { by: by.into(), from: "192.0.2.1".into() })
+    Some(Origin::new(by, "192.0.2.1"))
 }
 
 fn note(number: u64) -> Command {

@@ -53,6 +53,7 @@ fn content() -> Import {
             provider_id: "https://id.example.net/grete".into(),
             created,
             access: Default::default(),
+            suspended: false,
         }],
         pre_auth_keys: vec![PreAuthKey {
             id: AuthKeyId(3),

@@ -29,7 +29,7 @@ pub fn log() -> Vec<Proposal> {
         let sequence = log.len() as u64 + 1;
         let time = BEGIN + Duration::from_secs(sequence);
         let repeatable = matches!(command, Command::CreateUser { .. });
-        let origin = repeatable.then(|| Origin { by: "root on replica 1".into(), from: "socket of replica 1".into() });
+        let origin = repeatable.then(|| Origin::new("root on replica 1", "socket of replica 1"));
         log.push(Proposal {
             format: Proposal::format_of(&command, origin.as_ref()),
             request: RequestId { incarnation: 5, sequence, acknowledged: sequence.saturating_sub(3) },
@@ -120,6 +120,7 @@ fn import() -> Import {
             provider_id: "https://id.example.com/dora".into(),
             created: BEGIN,
             access: Default::default(),
+            suspended: false,
         }],
         pre_auth_keys: vec![PreAuthKey {
             id: AuthKeyId(5),

@@ -1,0 +1,61 @@
+//! Decides whether a node has access to the tailnet.
+
+use super::{Node, Owner, State, Time};
+
+/// Whether a node has access to the tailnet and, if not, why.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum NodeAccess {
+    Granted,
+    /// The node's key has expired. Its peers still list it, marked as expired, but cannot reach it.
+    Expired,
+    /// An admin has not approved the node, or has revoked the approval.
+    AwaitingApproval,
+    /// The node's user is disabled.
+    UserDisabled,
+}
+
+impl NodeAccess {
+    /// Returns true if the node may use the tailnet.
+    pub fn is_granted(self) -> bool {
+        self == Self::Granted
+    }
+}
+
+impl State {
+    /// Returns whether a node has access at `now`. Maps, relays, DNS, routes, SSH and certificates all decide by this.
+    pub fn node_access(&self, node: &Node, now: Time) -> NodeAccess {
+        let is_disabled = |id| self.user(id).is_some_and(|user| user.is_disabled());
+        if matches!(node.owner, Owner::User(id) if is_disabled(id)) {
+            NodeAccess::UserDisabled
+        } else if node.awaits_approval {
+            NodeAccess::AwaitingApproval
+        } else if node.is_expired(now) {
+            NodeAccess::Expired
+        } else {
+            NodeAccess::Granted
+        }
+    }
+
+    /// Returns whether a node has access, counting only expiries that have been applied. The result changes only with a
+    /// [`Change`](super::Change) of the node, so it can be cached.
+    pub fn applied_node_access(&self, node: &Node) -> NodeAccess {
+        self.node_access(node, Time(i64::MIN))
+    }
+
+    /// Returns true if the policy applies to the node, so that its peers list it. The node may still be expired.
+    pub fn is_authorized(&self, node: &Node) -> bool {
+        matches!(self.applied_node_access(node), NodeAccess::Granted | NodeAccess::Expired)
+    }
+
+    /// Returns true if the node's client should offer a login: its key has expired, or its user is disabled.
+    pub fn needs_login(&self, node: &Node, now: Time) -> bool {
+        node.is_expired(now) || self.node_access(node, now) == NodeAccess::UserDisabled
+    }
+}
+
+impl Node {
+    /// Returns true if the node's key has expired at `now`, even if the leader has not applied the expiry yet.
+    pub fn is_expired(&self, now: Time) -> bool {
+        self.expired || self.expiry.is_some_and(|expiry| expiry <= now)
+    }
+}
