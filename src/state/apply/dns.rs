@@ -133,6 +133,20 @@ fn set_domain(step: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, St
     Ok(dns)
 }
 
+/// Checks that a name is valid, and that no DNS record and no other node than `owner` has it.
+pub(super) fn check_name(state: &State, name: &str, owner: Option<NodeId>) -> Result<(), Refused> {
+    names::validate(name, state.base_domain()).map_err(Refused::InvalidName)?;
+    if state.node_by_name(name).is_some_and(|other| Some(other.id) != owner) {
+        return Err(Refused::NameTaken(name.into()));
+    }
+    if is_record_name(state, name) {
+        return Err(Refused::Conflict(format!(
+            "a DNS record has the name {name:?}: choose another name, or remove the record"
+        )));
+    }
+    Ok(())
+}
+
 /// Returns whether a record has the name that a node with this label would have.
 pub(super) fn is_record_name(state: &State, label: &str) -> bool {
     let dns = state.dns();

@@ -57,26 +57,12 @@ pub(super) fn rename(step: &mut Transaction, id: NodeId, given_name: &str) -> Ou
     if step.node(id).is_none() {
         return Err(Refused::NodeNotFound);
     }
-    check_name(step, given_name, Some(id))?;
+    super::dns::check_name(step, given_name, Some(id))?;
     step.edit_node(id, |node| {
         node.given_name = given_name.into();
         node.renamed = true;
     })?;
     Ok(Done::Node(id))
-}
-
-/// Checks that a name is valid, and that no DNS record and no other node than `owner` has it.
-pub(super) fn check_name(state: &State, name: &str, owner: Option<NodeId>) -> Result<(), Refused> {
-    names::validate(name, state.base_domain()).map_err(Refused::InvalidName)?;
-    if state.node_by_name(name).is_some_and(|other| Some(other.id) != owner) {
-        return Err(Refused::NameTaken(name.into()));
-    }
-    if super::dns::is_record_name(state, name) {
-        return Err(Refused::Conflict(format!(
-            "a DNS record has the name {name:?}: choose another name, or remove the record"
-        )));
-    }
-    Ok(())
 }
 
 /// Tagged nodes belong to their tags, and never expire.

@@ -3,7 +3,7 @@
 use super::super::*;
 use super::register::{self, AddressSeed, JoiningMachine, RegistrationTerms};
 use super::transaction::Transaction;
-use super::{nodes, routes};
+use super::{dns, routes};
 use crate::tailcfg::{CapVer, MachineKey};
 
 pub(super) fn put(
@@ -28,7 +28,7 @@ fn put_one(step: &mut Transaction, peer: &WireguardPeer, replace: bool, seed: u6
     if existing.is_some() && !replace {
         return Err(Refused::Conflict("it exists already: choose another name, or change it with --replace".into()));
     }
-    nodes::check_name(step, &peer.name, existing)?;
+    dns::check_name(step, &peer.name, existing)?;
     if let Some(other) = step.node_by_key(&peer.public_key).filter(|other| Some(other.id) != existing) {
         return Err(Refused::Conflict(format!(
             "the node {} has the same public key: each peer needs its own",
