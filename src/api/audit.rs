@@ -118,7 +118,7 @@ fn limit(text: &str) -> Result<usize, ApiError> {
 }
 
 fn shown(record: &AuditRecord) -> types::AuditRecord {
-    let AuditRecord { id, time, by, from, action, subject, detail } = record;
+    let AuditRecord { id, time, by, from, action, subject, detail, .. } = record;
     types::AuditRecord {
         action: action.clone(),
         by: by.clone(),

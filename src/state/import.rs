@@ -1,6 +1,7 @@
 //! What another server held, brought in as a whole.
 
-use super::record::{ApiKey, Node, Owner, PreAuthKey, Settings, Tag, User};
+use super::User;
+use super::record::{ApiKey, Node, Owner, PreAuthKey, Settings, Tag};
 use super::{ApiKeyId, AuthKeyId, KeyHash, OauthClient, SecretHash, Time};
 use crate::tailcfg::MachineKey;
 use base64::Engine;
