@@ -16,15 +16,11 @@ impl UserToken {
         Ok(Self(text.into()))
     }
 
-    /// The users that it may mean: by identity, e-mail or name, without an `@` at its end.
-    /// A name that a provider's user shares with a local one means the local one.
+    /// Returns the users that the token [matches](Match) best. A trailing `@` is ignored.
     pub fn candidates<'s>(&'s self, state: &'s State) -> impl Iterator<Item = &'s User> + 's {
-        let name = self.0.strip_suffix('@').unwrap_or(&self.0);
-        let has_local = state.user_by_name(name).is_some_and(|user| user.provider_id.is_empty());
-        state
-            .users()
-            .map(AsRef::as_ref)
-            .filter(move |user| means(name, has_local, (&*user.name, &*user.email, &*user.provider_id)))
+        let text = self.0.strip_suffix('@').unwrap_or(&self.0);
+        let users = state.users().map(AsRef::as_ref);
+        best_matches(users, |user: &User| Match::of(text, &user.name, &user.email, &user.provider_id)).into_iter()
     }
 
     /// The user that it means; `None`: there is none, or more than one, and then a
@@ -46,19 +42,86 @@ impl UserToken {
     }
 }
 
-/// The one user whom a text means that has no `@` at its end.
-pub(super) fn find<'p, P: std::borrow::Borrow<Person>>(name: &str, people: &'p [P]) -> Option<&'p Person> {
-    let people = || people.iter().map(std::borrow::Borrow::borrow);
-    let has_local = people().any(|person| person.name == name && person.provider_id.is_empty());
-    let means = |person: &&Person| means(name, has_local, (&*person.name, &*person.email, &*person.provider_id));
-    let mut found = people().filter(means);
-    let first = found.next();
-    first.filter(|_| found.next().is_none())
+/// Returns the user that `text` (without a trailing `@`) matches best, or `None` if there is a tie.
+pub(super) fn find<'p, P: std::borrow::Borrow<Person>>(text: &str, people: &'p [P]) -> Option<&'p Person> {
+    let people = people.iter().map(std::borrow::Borrow::borrow);
+    match best_matches(people, |person: &Person| Match::of(text, &person.name, &person.email, &person.provider_id))[..]
+    {
+        [only] => Some(only),
+        _ => None,
+    }
 }
 
-/// Whether a text means the user who has these. `has_local`: a local user has this name, so it is nobody else's.
-fn means(text: &str, has_local: bool, (name, email, provider_id): (&str, &str, &str)) -> bool {
-    (name == text && (provider_id.is_empty() || !has_local))
-        || (!email.is_empty() && email.eq_ignore_ascii_case(text))
-        || (!provider_id.is_empty() && provider_id == text)
+/// How a text in a policy matches a user, from weakest to strongest. Only the strongest matches count, so a login
+/// cannot make a name ambiguous that an admin or a verified address has already given to someone else.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Match {
+    /// The name of a provider's user. A login stores a name with an `@` only if the provider vouches for it.
+    ProviderName,
+    ProviderEmail,
+    /// The name or address of a user that an admin created.
+    Local,
+    /// The issuer and subject.
+    Identity,
+}
+
+impl Match {
+    fn of(text: &str, name: &str, email: &str, provider_id: &str) -> Option<Self> {
+        let is_email = !email.is_empty() && email.eq_ignore_ascii_case(text);
+        if provider_id.is_empty() {
+            (is_email || name == text).then_some(Self::Local)
+        } else if provider_id == text {
+            Some(Self::Identity)
+        } else if is_email {
+            Some(Self::ProviderEmail)
+        } else {
+            (name == text).then_some(Self::ProviderName)
+        }
+    }
+}
+
+fn best_matches<'u, U>(users: impl Iterator<Item = &'u U>, rate: impl Fn(&U) -> Option<Match>) -> Vec<&'u U> {
+    let matches: Vec<_> = users.filter_map(|user| Some((rate(user)?, user))).collect();
+    let best = matches.iter().map(|(strength, _)| *strength).max();
+    matches.into_iter().filter(|(strength, _)| Some(*strength) == best).map(|(_, user)| user).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::UserId;
+
+    const BOSS: &str = "boss@example.com";
+
+    /// Returns the position of the user that `text` matches. Each user is a name, an address and an identity.
+    fn matched(text: &str, users: &[[&str; 3]]) -> Option<u64> {
+        let person = |(id, user): (u64, &[&str; 3])| {
+            let [name, email, provider_id] = user.map(String::from);
+            Person { id: UserId(id), name, email, provider_id, roles: Vec::new(), groups: Vec::new() }
+        };
+        let people: Vec<Person> = (0..).zip(users).map(person).collect();
+        find(text, &people).map(|person| person.id.0)
+    }
+
+    #[test]
+    fn verified_address_beats_user_name() {
+        assert_eq!(matched(BOSS, &[[BOSS, "", "id/1"]]), Some(0));
+        assert_eq!(matched(BOSS, &[[BOSS, "", "id/1"], ["boss", "Boss@example.com", "id/2"]]), Some(1));
+    }
+
+    #[test]
+    fn login_cannot_displace_local_user() {
+        assert_eq!(matched(BOSS, &[["eve", BOSS, "id/1"], ["boss", BOSS, ""]]), Some(1));
+        assert_eq!(matched(BOSS, &[["eve", BOSS, "id/1"], [BOSS, "", ""]]), Some(1));
+    }
+
+    #[test]
+    fn identity_beats_address() {
+        assert_eq!(matched("id/a@b", &[["eve", "id/a@b", "id/1"], ["ann", "", "id/a@b"]]), Some(1));
+    }
+
+    #[test]
+    fn tie_matches_no_one() {
+        assert_eq!(matched(BOSS, &[["eve", BOSS, "id/1"], ["boss", BOSS, "id/2"]]), None);
+    }
 }
