@@ -329,8 +329,16 @@ log:
 #     enabled: false
 #     # S256 or plain.
 #     method: S256
+#   # true: the provider assigns user names, so a name like ann@example.com counts as that address
+#   # (Entra ID's UPN). false: it never does. Default: only names that are already stored count.
+#   trust_usernames: false
+#   # The claim that lists a user's groups, such as groups_direct or realm_access.roles.
+#   groups_claim: groups
+#   # true: a missing groups claim means no groups (Keycloak). false: a refresh keeps the stored groups.
+#   omits_empty_groups: false
 #   roles:
-#     # E-mail addresses and groups whose users may do everything.
+#     # Email addresses and groups whose users may do everything. Write a group with an @ in its
+#     # name as group:NAME.
 #     admin: []
 #     # Those who see everything, and change the policy, DNS, routes and addresses.
 #     network_admin: []
@@ -339,6 +347,9 @@ log:
 #   # How often the provider is asked about users with a refresh token; 0s: never.
 #   # Default: 1h if scope has offline_access, else never.
 #   refresh_interval: 1h
+#   # How long a user has to log in again when their token is refused after an outage, a leader
+#   # change or a restore.
+#   refresh_grace_period: 24h
 #   # More providers: a name, and below it the keys of this section.
 #   providers: {}
 

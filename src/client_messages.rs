@@ -3,7 +3,7 @@
 //! They are not stored. They follow from the state, so each disappears with its cause.
 
 use crate::policy::PolicyView;
-use crate::state::{Node, State, Time};
+use crate::state::{Node, Owner, State, Time};
 use crate::tailcfg::{ClientRelease, ClientVersion, DisplayMessage, Severity};
 use ipnet::IpNet;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +37,7 @@ impl MessageSettings {
         if self.enabled && !node.expired {
             warnings.extend(no_access(state, policy, node).map(|message| ("no-access", message)));
             warnings.extend(unapproved_routes(policy, node).map(|message| ("routes-not-approved", message)));
+            warnings.extend(login_required(state, node).map(|message| ("login-required", message)));
             warnings.extend(key_expiry(state, node, now).map(|message| ("key-expires-soon", message)));
         }
         let versions = self.latest_version.zip(node.hostinfo.ipn_version.parse().ok());
@@ -55,7 +56,10 @@ pub fn expiry_warning_start(state: &State, node: &Node) -> Option<Time> {
 }
 
 fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayMessage> {
-    let (title, text) = if node.awaits_approval {
+    let is_suspended = matches!(node.owner, Owner::User(id) if state.user(id).is_some_and(|user| user.suspended));
+    let (title, text) = if is_suspended {
+        ("Account disabled", "An administrator disabled your account. Ask them to enable it again.".into())
+    } else if node.awaits_approval {
         (
             "Approval pending",
             format!("Ask an administrator to approve this device: quorumscale nodes approve -i {}", node.id),
@@ -89,6 +93,16 @@ fn unapproved_routes(policy: &PolicyView, node: &Node) -> Option<DisplayMessage>
     let shown: Vec<String> = names.into_iter().take(SHOWN_ROUTES).collect();
     let text = format!("Ask an administrator to approve what this device offers: {}{more}.", shown.join(", "));
     Some(DisplayMessage { title: "Routes not approved", text, severity: Severity::Low, impacts_connectivity: false })
+}
+
+fn login_required(state: &State, node: &Node) -> Option<DisplayMessage> {
+    let deadline = state.node_login_deadline(node)?;
+    let text = format!(
+        "Your identity provider could not confirm your account, so this device may lose access after {}. Log in again: \
+         tailscale up --force-reauth",
+        deadline.to_jiff().strftime("%Y-%m-%d at %H:%M UTC")
+    );
+    Some(DisplayMessage { title: "Log in again", text, severity: Severity::Medium, impacts_connectivity: false })
 }
 
 fn key_expiry(state: &State, node: &Node, now: Time) -> Option<DisplayMessage> {

@@ -150,3 +150,27 @@ tests:
             exp_annotations:
               summary: "The last good backup of the cluster is older than two intervals."
               action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/operations.md."
+
+  - name: refreshes at the identity provider go wrong
+    interval: 5m
+    input_series:
+      - { series: 'quorumscale_oidc_mass_refusal{job="quorumscale", instance="a:9090", provider="oidc"}', values: "0x5 1x20" }
+      - { series: 'quorumscale_oidc_mass_refusal{job="quorumscale", instance="b:9090", provider="oidc"}', values: "0x5 1x20" }
+      - { series: 'quorumscale_oidc_users_stale{job="quorumscale", instance="a:9090", provider="oidc"}', values: "0x5 2x20" }
+    alert_rule_test:
+      - { eval_time: 20m, alertname: QuorumscaleIdentityProviderRefusesUsers, exp_alerts: [] }
+      - eval_time: 40m
+        alertname: QuorumscaleIdentityProviderRefusesUsers
+        exp_alerts:
+          - exp_labels: { severity: warning, provider: oidc }
+            exp_annotations:
+              summary: "Identity provider oidc refused many users at once. They keep their access."
+              action: "Check the provider and the oidc settings: \"Refresh\" in docs/groups-and-roles.md."
+      - { eval_time: 40m, alertname: QuorumscaleUsersNotRefreshed, exp_alerts: [] }
+      - eval_time: 70m
+        alertname: QuorumscaleUsersNotRefreshed
+        exp_alerts:
+          - exp_labels: { severity: warning, provider: oidc }
+            exp_annotations:
+              summary: "Identity provider oidc has not confirmed 2 users for a long time."
+              action: "Find them with \"users roles\", and disable anyone who has left. The leader's log has the reason."

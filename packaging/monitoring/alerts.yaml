@@ -118,6 +118,22 @@ groups:
           summary: "The last good backup of the cluster is older than two intervals."
           action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/operations.md."
 
+      - alert: QuorumscaleIdentityProviderRefusesUsers
+        expr: max by (provider) (quorumscale_oidc_mass_refusal{job="quorumscale"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Identity provider {{ $labels.provider }} refused many users at once. They keep their access."
+          action: "Check the provider and the oidc settings: \"Refresh\" in docs/groups-and-roles.md."
+
+      - alert: QuorumscaleUsersNotRefreshed
+        expr: max by (provider) (quorumscale_oidc_users_stale{job="quorumscale"}) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "Identity provider {{ $labels.provider }} has not confirmed {{ $value }} users for a long time."
+          action: "Find them with \"users roles\", and disable anyone who has left. The leader's log has the reason."
+
       - alert: QuorumscaleFilesRunOut
         expr: process_open_fds{job="quorumscale"} / process_max_fds{job="quorumscale"} > 0.8
         for: 5m

@@ -40,7 +40,7 @@ pub use example::TEXT as EXAMPLE;
 pub use headscale::{HeadscaleConfig, HeadscaleDatabase, HeadscalePolicy, HeadscalePostgres, load_headscale};
 pub use load::{ClientConfig, Environment, LoadError, LoadedConfig, Notice, load, load_client};
 pub use new_replica::{NewReplica, shared};
-pub use oidc::{ClientSecret, Oidc, Pkce, WhenUnavailable};
+pub use oidc::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
 pub use reference::reference;
 pub use server_url::{ServerUrl, ServerUrlError};
 

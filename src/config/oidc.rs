@@ -29,15 +29,33 @@ pub struct Oidc {
     pub use_expiry_from_token: bool,
     /// `None`: not used.
     pub pkce: Option<Pkce>,
-    /// The e-mail addresses and groups that have a role.
+    pub usernames: Usernames,
+    /// The claim that lists a user's groups: its exact name, or a path with dots into nested claims.
+    pub groups_claim: String,
+    /// Whether a missing groups claim means that the user has no groups. Otherwise their groups are unknown.
+    pub omits_empty_groups: bool,
+    /// The email addresses and groups that have a role.
     pub roles: Vec<(Role, String)>,
     /// How often the provider is asked about users who have a refresh token. `None`: such tokens are not kept.
     pub refresh_interval: Option<Duration>,
+    /// How long a user has to log in again after a refusal that may have nothing to do with their account.
+    pub refresh_grace_period: Duration,
 }
 
 impl Oidc {
     /// The name of the provider in `oidc.issuer`.
     pub const DEFAULT_NAME: &str = "oidc";
+}
+
+/// `oidc.trust_usernames`: whether a `preferred_username` that looks like an email address counts as that address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Usernames {
+    /// The provider assigns names, and users cannot change them.
+    Trusted,
+    /// Users choose their names.
+    Untrusted,
+    /// The key is not set. New names are not trusted, but users keep a name that is already stored.
+    KeepStored,
 }
 
 /// `oidc.only_start_if_oidc_is_available`.

@@ -60,7 +60,7 @@ pub fn reference() -> String {
 
 /// Keys that Headscale has not.
 fn is_own(path: &str) -> bool {
-    const OWN: [&str; 9] = [
+    const OWN: [&str; 12] = [
         "data_dir",
         "offline_grace",
         "trusted_hosts",
@@ -70,6 +70,9 @@ fn is_own(path: &str) -> bool {
         "acme_eab_hmac_key",
         "derp.server.listen_addr",
         "derp.server.hostname",
+        "oidc.trust_usernames",
+        "oidc.groups_claim",
+        "oidc.omits_empty_groups",
     ];
     OWN.contains(&path)
         || path.starts_with("dns.authoritative.")
@@ -77,7 +80,7 @@ fn is_own(path: &str) -> bool {
         || path.starts_with("cluster.")
         || path.starts_with("console.")
         || path.starts_with("devices.")
-        || ["oidc.roles.", "oidc.refresh_interval", "oidc.providers"].iter().any(|start| path.starts_with(start))
+        || ["oidc.roles.", "oidc.refresh_", "oidc.providers"].iter().any(|start| path.starts_with(start))
         || path.starts_with("limits.")
 }
 

@@ -1,7 +1,9 @@
 //! Who may come in by the provider: `allowed_groups`, `allowed_domains`, `allowed_users`.
 
 use super::claims::Claims;
+use super::user_access::{MAX_GROUP_BYTES, MAX_GROUPS};
 use crate::config::Oidc;
+use std::collections::BTreeSet;
 
 /// Somebody whom the provider knows may not come in here. The texts are for them.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -13,6 +15,14 @@ pub enum AccessDenied {
          200). An administrator can make it list only those that are assigned to this application"
     )]
     UnlistedGroups,
+    #[error(
+        "your identity provider lists {0} groups for you, but this server stores at most {MAX_GROUPS} groups with {kib} KiB \
+         of names. An administrator can configure the provider to send only the groups that this network uses",
+        kib = MAX_GROUP_BYTES >> 10
+    )]
+    TooManyGroups(usize),
+    #[error("an administrator has disabled your account on this network")]
+    Suspended,
     #[error("your e-mail address is not verified at the provider: verify it there, and log in again")]
     UnverifiedEmail,
     #[error("e-mail addresses of your domain may not join this network")]
@@ -27,6 +37,8 @@ impl AccessDenied {
         match self {
             Self::Group => "unauthorised group",
             Self::UnlistedGroups => "the provider leaves the groups out: see docs/oidc.md, \"Groups\"",
+            Self::TooManyGroups(_) => "too many groups",
+            Self::Suspended => "disabled by an administrator",
             Self::UnverifiedEmail => "unverified email",
             Self::Domain => "unauthorised domain",
             Self::User => "unauthorised user",
@@ -34,20 +46,53 @@ impl AccessDenied {
     }
 }
 
-/// All lists that are not empty must agree. Those of addresses believe none that is not verified.
+/// Checks that the claims prove that the user may log in. Every list that is not empty must allow them.
 pub(super) fn check(claims: &Claims, rules: &Oidc) -> Result<(), AccessDenied> {
-    if !rules.allowed_groups.is_empty() && !claims.groups.iter().any(|group| rules.allowed_groups.contains(group)) {
-        return Err(if claims.has_unlisted_groups { AccessDenied::UnlistedGroups } else { AccessDenied::Group });
+    if claims.has_unlisted_groups && !rules.allowed_groups.is_empty() {
+        return Err(AccessDenied::UnlistedGroups);
     }
-    if rules.allowed_domains.is_empty() && rules.allowed_users.is_empty() {
+    check_groups(claims.known_groups(rules).unwrap_or(&BTreeSet::new()), rules)?;
+    if restricts_addresses(rules) {
+        check_address(claims.trusted_email(rules).ok_or(AccessDenied::UnverifiedEmail)?, rules)?;
+    }
+    Ok(())
+}
+
+/// Checks that the claims do not prove the opposite. Unlike in [`check`], a missing claim passes: it is no reason to
+/// take access away.
+pub(super) fn check_known_claims(claims: &Claims, rules: &Oidc) -> Result<(), AccessDenied> {
+    if let Some(groups) = claims.known_groups(rules) {
+        check_groups(groups, rules)?;
+    }
+    if !restricts_addresses(rules) || claims.email.is_empty() {
         return Ok(());
     }
-    let email = claims.trusted_email(rules).ok_or(AccessDenied::UnverifiedEmail)?;
-    let domain = email.rsplit_once('@').map_or("", |(_, domain)| domain);
-    if !rules.allowed_domains.is_empty() && !rules.allowed_domains.iter().any(|one| one.eq_ignore_ascii_case(domain)) {
+    if rules.email_verified_required && claims.email_verified == Some(false) {
+        return Err(AccessDenied::UnverifiedEmail);
+    }
+    check_address(&claims.email, rules)
+}
+
+/// Returns true if `allowed_domains` or `allowed_users` is set and allows the address.
+pub(super) fn lists_address(address: &str, rules: &Oidc) -> bool {
+    restricts_addresses(rules) && check_address(address, rules).is_ok()
+}
+
+fn restricts_addresses(rules: &Oidc) -> bool {
+    !rules.allowed_domains.is_empty() || !rules.allowed_users.is_empty()
+}
+
+fn check_groups(groups: &BTreeSet<String>, rules: &Oidc) -> Result<(), AccessDenied> {
+    let is_allowed = rules.allowed_groups.is_empty() || rules.allowed_groups.iter().any(|group| groups.contains(group));
+    if is_allowed { Ok(()) } else { Err(AccessDenied::Group) }
+}
+
+fn check_address(address: &str, rules: &Oidc) -> Result<(), AccessDenied> {
+    let allows = |list: &[String], text| list.is_empty() || list.iter().any(|entry| entry.eq_ignore_ascii_case(text));
+    if !allows(&rules.allowed_domains, address.rsplit_once('@').map_or("", |(_, domain)| domain)) {
         return Err(AccessDenied::Domain);
     }
-    if !rules.allowed_users.is_empty() && !rules.allowed_users.iter().any(|one| one.eq_ignore_ascii_case(email)) {
+    if !allows(&rules.allowed_users, address) {
         return Err(AccessDenied::User);
     }
     Ok(())

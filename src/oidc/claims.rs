@@ -4,7 +4,8 @@ use super::identity::provider_id;
 use crate::config::Oidc;
 use crate::state::{ProviderUser, Time, user_name_fault};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 
 /// The longest texts that are kept: a name, and a picture's URL.
 const MAX_NAME: usize = 254;
@@ -22,9 +23,13 @@ pub(super) struct Claims {
     pub name: String,
     pub username: String,
     pub email: String,
-    pub email_verified: bool,
+    /// `None` if the claim is missing.
+    pub email_verified: Option<bool>,
     pub picture: String,
-    pub groups: Vec<String>,
+    /// `None` if the claim is missing.
+    pub groups: Option<BTreeSet<String>>,
+    /// Whether the request for user information failed, so that only the ID token's claims are known.
+    pub is_partial: bool,
     /// Whether the provider says that there are groups which it does not list, as Entra ID does where there are many.
     pub has_unlisted_groups: bool,
     /// When the token ends.
@@ -37,6 +42,7 @@ pub(super) struct ExpectedClaims<'a> {
     pub client_id: &'a str,
     /// `None` for the token of a refresh, which needs none.
     pub nonce: Option<&'a str>,
+    pub groups_claim: &'a str,
     pub now: Time,
 }
 
@@ -91,14 +97,27 @@ struct Profile {
     email_verified: Value,
     #[serde(default)]
     picture: Value,
-    #[serde(default)]
-    groups: Value,
     /// Where claims are that are not in the token (OpenID Connect Core, section 5.6.2).
     #[serde(default, rename = "_claim_names")]
     claims_elsewhere: Value,
     /// The same in tokens that have no room for that.
     #[serde(default)]
     hasgroups: Value,
+    /// The name of the groups claim is configurable, so it is one of these.
+    #[serde(flatten)]
+    other: Map<String, Value>,
+}
+
+impl Profile {
+    /// Returns the claim with this exact name, or else follows the name as a path. Namespaced claims are URLs, which
+    /// contain dots themselves.
+    fn claim(&self, name: &str) -> Option<&Value> {
+        self.other.get(name).or_else(|| {
+            let mut path = name.split('.');
+            let outermost = self.other.get(path.next()?)?;
+            path.try_fold(outermost, |value, key| value.get(key))
+        })
+    }
 }
 
 #[derive(Deserialize)]
@@ -152,22 +171,22 @@ impl Claims {
             return Err(ClaimError::Subject);
         }
         let mut claims = Self { issuer: token.iss, subject, expiry, ..Self::default() };
-        claims.take(&token.profile);
+        claims.take(&token.profile, expected.groups_claim);
         Ok(claims)
     }
 
     /// What the user-info endpoint says counts more, if it is about the same person
     /// (section 5.3.2).
-    pub fn add_user_info(&mut self, content: &[u8]) -> Result<(), ClaimError> {
+    pub fn add_user_info(&mut self, content: &[u8], groups_claim: &str) -> Result<(), ClaimError> {
         let profile: Profile = serde_json::from_slice(content).map_err(|e| ClaimError::Form(e.to_string()))?;
         if profile.sub != self.subject {
             return Err(ClaimError::Subject);
         }
-        self.take(&profile);
+        self.take(&profile, groups_claim);
         Ok(())
     }
 
-    fn take(&mut self, profile: &Profile) {
+    fn take(&mut self, profile: &Profile, groups_claim: &str) {
         let put = |field: &mut String, value: &Value| {
             if let Some(text) = value.as_str().filter(|text| !text.is_empty()) {
                 *field = text.into();
@@ -180,37 +199,68 @@ impl Claims {
         match profile.email.as_str().filter(|email| !email.is_empty()) {
             // Another address is not verified because the one before it was.
             Some(email) if !email.eq_ignore_ascii_case(&self.email) => {
-                (self.email, self.email_verified) = (email.into(), verified.unwrap_or(false));
+                (self.email, self.email_verified) = (email.into(), verified);
             }
-            _ => self.email_verified = verified.unwrap_or(self.email_verified),
+            _ => self.email_verified = verified.or(self.email_verified),
         }
-        let groups = texts(&profile.groups);
-        if !groups.is_empty() {
-            self.groups = groups;
+        // An empty list in the user information does not override the groups in the ID token.
+        if let Some(groups) = profile.claim(groups_claim).and_then(group_names)
+            && (!groups.is_empty() || self.groups.is_none())
+        {
+            self.groups = Some(groups);
         }
-        let says_so = truth(&profile.hasgroups) == Some(true) || profile.claims_elsewhere.get("groups").is_some();
-        self.has_unlisted_groups = self.groups.is_empty() && (self.has_unlisted_groups || says_so);
+        let says_so = truth(&profile.hasgroups) == Some(true) || profile.claims_elsewhere.get(groups_claim).is_some();
+        self.has_unlisted_groups =
+            self.groups.as_ref().is_none_or(BTreeSet::is_empty) && (self.has_unlisted_groups || says_so);
+    }
+
+    /// Returns the user's groups, or `None` if these claims leave them unknown.
+    pub fn known_groups(&self, rules: &Oidc) -> Option<&BTreeSet<String>> {
+        static NO_GROUPS: BTreeSet<String> = BTreeSet::new();
+        let implied = (rules.omits_empty_groups && !self.is_partial).then_some(&NO_GROUPS);
+        self.groups.as_ref().or(implied).filter(|_| !self.has_unlisted_groups)
+    }
+
+    /// Returns the user's identity: the issuer and the subject.
+    pub fn provider_id(&self) -> String {
+        provider_id(&self.issuer, &self.subject)
     }
 
     /// The address, if it is to be believed.
     pub fn trusted_email(&self, rules: &Oidc) -> Option<&str> {
-        let is_trusted = self.email_verified || !rules.email_verified_required;
+        let is_trusted = self.email_verified == Some(true) || !rules.email_verified_required;
         Some(self.email.as_str()).filter(|email| is_trusted && is_address(email))
     }
 
-    /// What the cluster keeps of them.
+    /// Returns the profile to store. Values that are invalid or too long are left out or shortened, and logged.
     pub fn to_user(&self, rules: &Oidc) -> ProviderUser {
-        let clip = |text: &str| text.chars().filter(|c| !c.is_control()).take(MAX_NAME).collect::<String>();
         let is_url = self.picture.len() <= MAX_URL
+            && !self.picture.contains(char::is_control)
             && (self.picture.starts_with("https://") || self.picture.starts_with("http://"));
-        ProviderUser {
-            provider_id: provider_id(&self.issuer, &self.subject),
+        let user = ProviderUser {
+            provider_id: self.provider_id(),
             name: Some(self.username.clone()).filter(|name| is_name(name)),
-            display_name: clip(&self.name),
+            display_name: self.name.chars().filter(|c| !c.is_control()).take(MAX_NAME).collect(),
             email: self.trusted_email(rules).map(Into::into),
             profile_pic_url: if is_url { self.picture.clone() } else { String::new() },
             shares_name: false,
+        };
+        let altered = [
+            ("preferred_username", !self.username.is_empty() && user.name.is_none()),
+            ("name", user.display_name != self.name),
+            ("email", !self.email.is_empty() && !is_address(&self.email)),
+            ("picture", user.profile_pic_url != self.picture),
+        ];
+        let claims: Vec<_> =
+            altered.into_iter().filter_map(|(claim, is_altered)| is_altered.then_some(claim)).collect();
+        if !claims.is_empty() {
+            tracing::warn!(
+                who = user.provider_id,
+                ?claims,
+                "claims are invalid or too long, and are not stored as sent"
+            );
         }
+        user
     }
 }
 
@@ -231,7 +281,7 @@ fn is_name(name: &str) -> bool {
 }
 
 /// Something before and behind one `@`, without spaces or quotes.
-fn is_address(text: &str) -> bool {
+pub(super) fn is_address(text: &str) -> bool {
     let is_plain = |c: char| !c.is_whitespace() && !c.is_control() && !matches!(c, '"' | '\\' | '<' | '>' | ',' | '@');
     let parts = text.split_once('@');
     let is_part = |part: &str| !part.is_empty() && part.chars().all(is_plain);
@@ -250,15 +300,18 @@ fn truth(value: &Value) -> Option<bool> {
     }
 }
 
-/// A list of texts, or one text.
-fn texts(value: &Value) -> Vec<String> {
-    /// More groups than anybody is in.
-    const MOST: usize = 2000;
-    match value {
-        Value::String(one) if !one.is_empty() => vec![one.clone()],
-        Value::Array(many) => many.iter().filter_map(|item| item.as_str().map(Into::into)).take(MOST).collect(),
-        _ => Vec::new(),
-    }
+/// Reads a groups claim: a list, a single name, or a map whose keys are the names (Zitadel).
+fn group_names(value: &Value) -> Option<BTreeSet<String>> {
+    let names: Vec<&str> = match value {
+        Value::String(name) => vec![name.as_str()],
+        Value::Array(names) => names.iter().map(Value::as_str).collect::<Option<_>>().or_else(|| {
+            tracing::warn!("the groups claim has entries that are not strings, which are ignored");
+            Some(names.iter().filter_map(Value::as_str).collect()).filter(|names: &Vec<_>| !names.is_empty())
+        })?,
+        Value::Object(map) => map.keys().map(String::as_str).collect(),
+        _ => return None,
+    };
+    Some(names.into_iter().filter(|name| !name.is_empty()).map(Into::into).collect())
 }
 
 /// Seconds since 1970, maybe with a fraction.
@@ -293,10 +346,34 @@ mod tests {
     }
 
     #[test]
+    fn reads_configured_groups_claim() {
+        let info = json!({
+            "sub": "7", "groups": ["all"], "groups_direct": ["a", "b"], "https://example.com/groups": "c",
+            "urn:zitadel:iam:org:project:roles": { "d": { "1": "example.com" }, "e": {} },
+            "realm_access": { "roles": ["f", 1] }, "empty": [], "null": null, "objects": [{ "id": 1 }],
+        });
+        for (claim, expected) in [
+            ("groups_direct", json!(["a", "b"])),
+            ("https://example.com/groups", json!(["c"])),
+            ("urn:zitadel:iam:org:project:roles", json!(["d", "e"])),
+            ("realm_access.roles", json!(["f"])),
+            ("empty", json!([])),
+            ("null", Value::Null),
+            ("objects", Value::Null),
+            ("realm_access.missing", Value::Null),
+        ] {
+            let mut claims = Claims { subject: "7".into(), ..Claims::default() };
+            claims.add_user_info(info.to_string().as_bytes(), claim).unwrap();
+            assert_eq!(json!(claims.groups), expected, "{claim}");
+        }
+    }
+
+    #[test]
     fn google_may_leave_out_the_scheme_and_nobody_else() {
         let user = |said: &str, issuer: &str| {
             let token = serde_json::json!({"iss": said, "aud": "qs", "exp": 2, "nonce": "n", "sub": "7"}).to_string();
-            let expected = ExpectedClaims { issuer, client_id: "qs", nonce: Some("n"), now: Time(1) };
+            let expected =
+                ExpectedClaims { issuer, client_id: "qs", nonce: Some("n"), groups_claim: "groups", now: Time(1) };
             Claims::of_id_token(token.as_bytes(), &expected).map(|claims| provider_id(&claims.issuer, &claims.subject))
         };
         let google = "https://accounts.google.com";

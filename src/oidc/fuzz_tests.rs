@@ -37,10 +37,15 @@ fn fuzz_claims() {
     let rules = rules("https://id.example.com");
     bolero::check!().with_type::<Bent>().for_each(|input| {
         let json = bent_json(&good, input).to_string();
-        let expected =
-            ExpectedClaims { issuer: "https://id.example.com", client_id: "a", nonce: Some("n"), now: Time(1_000) };
+        let expected = ExpectedClaims {
+            issuer: "https://id.example.com",
+            client_id: "a",
+            nonce: Some("n"),
+            groups_claim: "groups",
+            now: Time(1_000),
+        };
         let Ok(mut claims) = Claims::of_id_token(json.as_bytes(), &expected) else { return };
-        let _ = claims.add_user_info(json.as_bytes());
+        let _ = claims.add_user_info(json.as_bytes(), "groups");
         let _ = access_rules::check(&claims, &rules);
         let user = claims.to_user(&rules);
         assert!(user.provider_id.starts_with("https://id.example.com/") && user.provider_id.len() > 23);

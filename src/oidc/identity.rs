@@ -19,6 +19,13 @@ pub(super) fn provider_id(issuer: &str, subject: &str) -> String {
     id
 }
 
+/// Returns true if `id` is the identity of a user of this issuer.
+pub(super) fn is_from(id: &str, issuer: &str) -> bool {
+    let has_prefix = |issuer| id.strip_prefix(&provider_id(issuer, "")).is_some_and(|rest| rest.starts_with('/'));
+    // Google's tokens may name the issuer without its scheme.
+    has_prefix(issuer) || (issuer == "https://accounts.google.com" && has_prefix("accounts.google.com"))
+}
+
 /// As Go's `net/url` writes a path: what may be in one stays, unless something in it may not.
 fn escape(id: &mut String, segment: &str) {
     let always = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~$&+,:;=@".contains(&byte);

@@ -5,7 +5,7 @@ use super::claims::Claims;
 use super::error::LoginError;
 use super::provider::{Exchange, ProviderError};
 use super::seal::{LoginAttempt, StateSealer};
-use super::{DiscoveredProvider, Oidc, user_access};
+use super::{DiscoveredProvider, Oidc, excerpt, user_access};
 use crate::api::{self, owner_of_login};
 use crate::cluster::{RequestContext, Unavailable, WriteError};
 use crate::config::{self, Pkce};
@@ -198,7 +198,7 @@ impl Oidc {
     async fn finish_unrecorded(&self, returned: &CallbackParams<'_>) -> Result<CallbackOutcome, LoginError> {
         let (attempt, carried, via) = self.carried(returned)?;
         if let Some(reason) = returned.error {
-            return Err(LoginError::Denied(reason.chars().filter(|c| !c.is_control()).take(100).collect()));
+            return Err(LoginError::Denied(excerpt(reason)));
         }
         let code = returned.code.filter(|code| !code.is_empty()).ok_or(LoginError::MissingParameters)?;
         let source = SourceNetwork::of(returned.ip);
@@ -215,13 +215,16 @@ impl Oidc {
             return Err(LoginError::Used);
         }
         let (claims, refresh_token) = self.claims(via, &attempt, &carried, code).await?;
-        self.check_access(via, &claims, returned.ip).await?;
+        let access = self.check_access(via, &claims, returned.ip).await?;
         let user = self.admit(via, &claims, returned.ip).await?;
         if claims.has_unlisted_groups {
             tracing::warn!(who = user.provider_id, why = AccessDenied::UnlistedGroups.name(), "a user has no groups");
         }
         let token = self.seal_refresh_token(via, &claims.subject, &refresh_token);
-        self.store_access(&user, user_access::of(&claims, &via.rules), token, returned.ip).await?;
+        if access != user.access || token.is_some() || self.environment.cluster.view().login_deadline(user.id).is_some()
+        {
+            self.store_access(&user, access, token, None, returned.ip).await?;
+        }
         match carried.purpose {
             LoginPurpose::Registration(id) => self.ask_to_confirm(via, id, user, &claims).await,
             LoginPurpose::SshSession(id) => self.approve_session(&id, &user, returned.ip).await,
@@ -290,16 +293,33 @@ impl Oidc {
         })
     }
 
-    /// A known user who is refused loses their groups and their role.
-    async fn check_access(&self, via: &DiscoveredProvider, claims: &Claims, ip: IpAddr) -> Result<(), LoginError> {
-        let Err(why) = access_rules::check(claims, &via.rules) else { return Ok(()) };
-        let who = claims.to_user(&via.rules).provider_id;
-        tracing::warn!(who, why = why.name(), "somebody may not join by the OpenID provider");
-        if let Some(user) = self.environment.cluster.view().user_by_provider_id(&who) {
-            self.store_access(user, UserAccess { disabled: user.access.disabled, ..UserAccess::default() }, None, ip)
-                .await?;
+    /// Returns the access that the login grants. A known user whose claims violate the `allowed_*` lists is disabled.
+    async fn check_access(
+        &self,
+        via: &DiscoveredProvider,
+        claims: &Claims,
+        ip: IpAddr,
+    ) -> Result<UserAccess, LoginError> {
+        let (who, view) = (claims.provider_id(), self.environment.cluster.linearizable().await?);
+        let known = view.user_by_provider_id(&who);
+        let checked = match known {
+            Some(user) if user.suspended => Err(AccessDenied::Suspended),
+            _ => access_rules::check(claims, &via.rules).and_then(|()| user_access::at_login(claims, &via.rules)),
+        };
+        let Err(why) = &checked else { return Ok(checked?) };
+        tracing::warn!(who, why = why.name(), "the user may not log in");
+        if let Some(user) = known {
+            let disabled = user.access.disabled || access_rules::check_known_claims(claims, &via.rules).is_err();
+            // As in a successful login, a missing groups claim grants no groups.
+            let claims = Claims { groups: Some(claims.groups.clone().unwrap_or_default()), ..claims.clone() };
+            let access = UserAccess { disabled, ..user_access::at_refresh(&claims, &via.rules, user) };
+            // Passing the stored token keeps a grace period running: only a successful login ends it.
+            let used_token = view.refresh_token(user.id).filter(|_| !disabled).map(|token| token.sealed.clone());
+            if access != user.access {
+                self.store_access(user, access, None, used_token, ip).await?;
+            }
         }
-        Err(why.into())
+        Ok(checked?)
     }
 
     async fn store_access(
@@ -307,12 +327,10 @@ impl Oidc {
         user: &User,
         access: UserAccess,
         token: Option<RefreshToken>,
+        used_token: Option<String>,
         ip: IpAddr,
     ) -> Result<(), WriteError> {
-        if access == user.access && token.is_none() {
-            return Ok(());
-        }
-        let command = Command::SetUserAccess { user: user.id, access, token, used_token: None };
+        let command = Command::SetUserAccess { user: user.id, access, token, used_token };
         match self.environment.cluster.write_once(origin(&user.provider_id, ip), command).await {
             // While the cluster is upgraded, people log in without groups.
             Ok(_) | Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => Ok(()),
@@ -322,9 +340,13 @@ impl Oidc {
 
     /// The user that they are, as the provider describes them now.
     async fn admit(&self, via: &DiscoveredProvider, claims: &Claims, ip: IpAddr) -> Result<User, LoginError> {
-        let new = claims.to_user(&via.rules);
+        let mut new = claims.to_user(&via.rules);
         let cluster = &self.environment.cluster;
+        let releases = self.addresses(via, &cluster.view()).settle(&mut new);
         let asked = || origin(&new.provider_id, ip);
+        for release in releases {
+            cluster.write_once(asked(), Command::PutProviderUser(release)).await?;
+        }
         let namesake = new.name.as_ref().and_then(|name| cluster.view().user_by_name(name).cloned());
         let shares_name = namesake.is_some_and(|user| user.provider_id.is_empty());
         let sharing = Command::PutProviderUser(ProviderUser { shares_name, ..new.clone() });
@@ -420,7 +442,11 @@ impl Oidc {
         let decide = |view: &Arc<State>| {
             before = view.clone();
             let user = view.user(asserted.user).filter(|user| user.provider_id == asserted.provider_id);
-            let user = user.ok_or(Refused::UserNotFound)?.id;
+            let user = match user.ok_or(Refused::UserNotFound)? {
+                user if user.suspended => return Err(AccessDenied::Suspended.into()),
+                user if user.is_disabled() => return Err(LoginError::Gone),
+                user => user.id,
+            };
             let login = self.login(view, &asserted.id)?;
             let policy = self.environment.policies.in_force(view);
             let owner = owner_of_login(&policy, view, user, &login)?;

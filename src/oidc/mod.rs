@@ -13,12 +13,18 @@
 //! | `seal`, `used` | what the browser carries, and what binds it to the browser; once |
 //! | `provider` | discovery, codes for tokens, keys, user information |
 //! | `jws`, `claims` | whether a token is signed, and meant for this login |
-//! | `access_rules`, `identity` | who may come in, and who that is |
-//! | `user_access`, `refresh` | their groups and role, at each login and periodically |
+//! | `access_rules`, `identity` | who may log in, and which user they are |
+//! | `addresses` | which user an email address belongs to |
+//! | `user_access` | a user's groups and role |
+//! | `refresh`, `refusals` | periodic checks with refresh tokens, and what a refusal means |
+//! | `refresh_health` | warnings and metrics about these checks |
+//! | `stored_names` | applies `trust_usernames` to names from earlier releases |
 
 mod access_rules;
+mod addresses;
 mod claims;
 mod error;
+mod excerpt;
 #[cfg(test)]
 mod fuzz_tests;
 mod identity;
@@ -26,7 +32,10 @@ mod jws;
 mod login;
 mod provider;
 mod refresh;
+mod refresh_health;
+mod refusals;
 mod seal;
+mod stored_names;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -43,6 +52,9 @@ use crate::config::{self, ClientSecret, WhenUnavailable};
 use crate::limits::{FailureLimiter, Limits};
 use crate::policy::CompiledPolicies;
 use crate::sensitive::Sensitive;
+use crate::state::State;
+use addresses::Addresses;
+use excerpt::excerpt;
 use provider::{Provider, ProviderClient};
 use seal::StateSealer;
 use std::path::PathBuf;
@@ -126,7 +138,12 @@ impl DiscoveredProvider {
     }
 
     fn client(&self) -> ProviderClient<'_> {
-        ProviderClient { id: &self.rules.client_id, secret: &self.secret, pkce: self.rules.pkce }
+        ProviderClient {
+            id: &self.rules.client_id,
+            secret: &self.secret,
+            pkce: self.rules.pkce,
+            groups_claim: &self.rules.groups_claim,
+        }
     }
 }
 
@@ -149,12 +166,20 @@ impl Oidc {
             let (oidc, stopped) = (oidc.clone(), stop.clone());
             crate::supervisor::spawn_until(stop, async move {
                 let via = &oidc.providers[number];
-                stopped
-                    .run_until_cancelled(futures::future::join(via.provider.follow(), oidc.refresh_users(via)))
-                    .await;
+                let tasks =
+                    futures::future::join3(via.provider.follow(), oidc.refresh_users(via), oidc.review_names(via));
+                stopped.run_until_cancelled(tasks).await;
             });
         }
+        let (reporter, stopped) = (oidc.clone(), stop.clone());
+        crate::supervisor::spawn_until(stop, async move {
+            stopped.run_until_cancelled(reporter.report_refresh_health()).await;
+        });
         oidc
+    }
+
+    fn addresses<'a>(&'a self, via: &'a DiscoveredProvider, state: &'a State) -> Addresses<'a> {
+        Addresses { state, provider: &via.rules, all_providers: self.providers.iter().map(|it| &it.rules).collect() }
     }
 
     /// Returns whether people have to choose a provider.

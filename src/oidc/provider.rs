@@ -1,6 +1,7 @@
 //! The provider: found by its issuer (OpenID Connect Discovery), and asked about logins.
 
 use super::claims::{ClaimError, Claims, ExpectedClaims};
+use super::excerpt;
 use super::jws::{KeySet, TokenError};
 use crate::config::Pkce;
 use crate::http_client::{HttpClient, HttpError, HttpRequest, RequestLimits};
@@ -28,11 +29,14 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
 /// Of one request: the largest answers are a profile with a picture in it, and the keys of a large provider.
 const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(10), body: 1 << 20 };
+/// No one waits for a refresh, and giving up on a slow response loses the rotated token in it.
+const REFRESH_LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(30), ..LIMITS };
 
 /// A provider, there or not.
 pub(super) struct Provider {
     issuer: String,
     http: HttpClient,
+    refresh_http: HttpClient,
     metadata: ArcSwapOption<Metadata>,
     keys: Mutex<CachedKeys>,
 }
@@ -68,22 +72,27 @@ pub(super) struct Metadata {
 /// A login cannot be finished with the provider.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ProviderError {
-    #[error("the provider cannot be reached: {0}")]
+    #[error("the provider cannot be reached: {}", excerpt(.0))]
     Unreachable(#[from] HttpError),
     #[error("the provider has not been found yet")]
     NotFound,
-    #[error("the provider answers {status} at {what}: {reason}")]
+    #[error("the provider answers {status} at {what}: {}", excerpt(.reason))]
     Answer { what: &'static str, status: u16, reason: String },
     /// The code of the login, or this server's own secret.
-    #[error("the provider refused the login: {0}")]
+    #[error("the provider refused the request: {}", excerpt(.0))]
     Refused(String),
-    #[error("the provider's token cannot be taken: {0}")]
+    #[error("the provider's token is not valid: {}", excerpt(.0))]
     Token(#[from] TokenError),
-    #[error("the provider's token cannot be taken: {0}")]
+    #[error("the provider's token is not valid: {}", excerpt(.0))]
     Claims(#[from] ClaimError),
 }
 
 impl ProviderError {
+    /// Returns true if the provider rejected the code or refresh token itself (RFC 6749, section 5.2).
+    pub fn is_invalid_grant(&self) -> bool {
+        matches!(self, Self::Refused(reason) if reason.starts_with("invalid_grant"))
+    }
+
     /// Whether the same question may have an answer in a moment.
     fn may_pass(&self) -> bool {
         match self {
@@ -99,6 +108,7 @@ pub(super) struct ProviderClient<'a> {
     pub id: &'a str,
     pub secret: &'a Sensitive<String>,
     pub pkce: Option<Pkce>,
+    pub groups_claim: &'a str,
 }
 
 /// The end of one login.
@@ -125,6 +135,7 @@ impl Provider {
         Self {
             issuer: issuer.into(),
             http: HttpClient::new(LIMITS),
+            refresh_http: HttpClient::new(REFRESH_LIMITS),
             metadata: ArcSwapOption::empty(),
             keys: Mutex::default(),
         }
@@ -209,7 +220,7 @@ impl Provider {
             ("redirect_uri", exchange.redirect_uri),
         ];
         grant.extend(client.pkce.map(|_| ("code_verifier", exchange.verifier)));
-        let tokens = self.redeem(&metadata, client, &grant).await?;
+        let tokens = redeem(&self.http, &metadata, client, &grant).await?;
         if tokens.id_token.is_empty() {
             return Err(ProviderError::Refused("it gave no id token".into()));
         }
@@ -218,16 +229,18 @@ impl Provider {
             issuer: &self.issuer,
             client_id: client.id,
             nonce: Some(exchange.nonce),
+            groups_claim: client.groups_claim,
             now: exchange.now,
         };
-        let claims = self.complete(&metadata, &tokens, Claims::of_id_token(&content, &expected)?).await?;
+        let claims = self.complete(&metadata, client, &tokens, Claims::of_id_token(&content, &expected)?).await?;
         Ok((claims, tokens.refresh_token))
     }
 
     /// Exchanges a refresh token for new tokens.
     pub async fn refresh(&self, client: &ProviderClient<'_>, token: &str) -> Result<Tokens, ProviderError> {
         let metadata = self.metadata().ok_or(ProviderError::NotFound)?;
-        self.redeem(&metadata, client, &[("grant_type", "refresh_token"), ("refresh_token", token)]).await
+        redeem(&self.refresh_http, &metadata, client, &[("grant_type", "refresh_token"), ("refresh_token", token)])
+            .await
     }
 
     /// Returns what the tokens of a refresh say about `subject`. They may lack an id token (OpenID Connect Core, section 12.2).
@@ -240,7 +253,13 @@ impl Provider {
     ) -> Result<Claims, ProviderError> {
         let metadata = self.metadata().ok_or(ProviderError::NotFound)?;
         let claims = if !tokens.id_token.is_empty() {
-            let expected = ExpectedClaims { issuer: &self.issuer, client_id: client.id, nonce: None, now };
+            let expected = ExpectedClaims {
+                issuer: &self.issuer,
+                client_id: client.id,
+                nonce: None,
+                groups_claim: client.groups_claim,
+                now,
+            };
             Claims::of_id_token(&self.verify(&metadata, &tokens.id_token).await?, &expected)?
         } else if metadata.userinfo_endpoint.is_some() && !tokens.access_token.is_empty() {
             Claims { issuer: self.issuer.clone(), subject: subject.into(), ..Claims::default() }
@@ -250,57 +269,26 @@ impl Provider {
         if claims.subject != subject {
             return Err(ClaimError::Subject.into());
         }
-        self.complete(&metadata, tokens, claims).await
+        self.complete(&metadata, client, tokens, claims).await
     }
 
     /// Adds the user information to the claims of an id token.
     async fn complete(
         &self,
         metadata: &Metadata,
+        client: &ProviderClient<'_>,
         tokens: &Tokens,
         mut claims: Claims,
     ) -> Result<Claims, ProviderError> {
-        match self.add_user_info(metadata, &tokens.access_token, &mut claims).await {
+        match self.add_user_info(metadata, client, &tokens.access_token, &mut claims).await {
             Ok(()) => Ok(claims),
             // Somebody would become a user without an address or a group, whom the policy does not know.
             Err(error) if error.may_pass() || claims.email.is_empty() => Err(error),
             Err(error) => {
                 tracing::warn!(issuer = self.issuer, %error, "nothing more is known of whoever logs in than the token says");
-                Ok(claims)
+                Ok(Claims { is_partial: true, ..claims })
             }
         }
-    }
-
-    async fn redeem(
-        &self,
-        metadata: &Metadata,
-        client: &ProviderClient<'_>,
-        grant: &[(&str, &str)],
-    ) -> Result<Tokens, ProviderError> {
-        // A public client has no secret to send.
-        let mut by_header = metadata.takes_basic() && !client.secret.is_empty();
-        let reply = loop {
-            let (form, authorization) = token_request(client, grant, by_header);
-            let authorization = authorization.as_ref().map(|text| text.as_str());
-            let ask = HttpRequest { url: &metadata.token_endpoint, authorization, form: Some(&form) };
-            let reply = self.http.ask(ask).await?;
-            // What a provider takes in general, it may not take from this client, and each says that in its own way.
-            // About the code it speaks only if it knows the client.
-            let is_refused = reply.status.is_client_error() && !oauth_error(&reply.body).starts_with("invalid_grant");
-            if !by_header || !is_refused {
-                break reply;
-            }
-            by_header = false;
-        };
-        if reply.status.is_server_error() {
-            let reason = String::from("it has a fault of its own");
-            return Err(ProviderError::Answer { what: "its tokens", status: reply.status.as_u16(), reason });
-        }
-        if !reply.status.is_success() {
-            return Err(ProviderError::Refused(oauth_error(&reply.body)));
-        }
-        serde_json::from_slice(&reply.body)
-            .map_err(|e| ProviderError::Refused(format!("its answer has no tokens: {e}")))
     }
 
     /// With the keys that are known, and once more with those that the provider has now.
@@ -344,13 +332,14 @@ impl Provider {
     async fn add_user_info(
         &self,
         metadata: &Metadata,
+        client: &ProviderClient<'_>,
         access_token: &Sensitive<String>,
         claims: &mut Claims,
     ) -> Result<(), ProviderError> {
         let (Some(url), false) = (&metadata.userinfo_endpoint, access_token.is_empty()) else { return Ok(()) };
         let authorization = Sensitive::new(format!("Bearer {}", **access_token));
         let body = self.get("its user information", url, Some(&authorization)).await?;
-        Ok(claims.add_user_info(&body)?)
+        Ok(claims.add_user_info(&body, client.groups_claim)?)
     }
 
     async fn get(
@@ -380,6 +369,40 @@ impl Metadata {
         let algorithms = &self.id_token_signing_alg_values_supported;
         if algorithms.is_empty() { algorithm == "RS256" } else { algorithms.iter().any(|one| one == algorithm) }
     }
+}
+
+/// Sends a grant to the token endpoint.
+async fn redeem(
+    http: &HttpClient,
+    metadata: &Metadata,
+    client: &ProviderClient<'_>,
+    grant: &[(&str, &str)],
+) -> Result<Tokens, ProviderError> {
+    // A public client has no secret to send.
+    let mut by_header = metadata.takes_basic() && !client.secret.is_empty();
+    let reply = loop {
+        let (form, authorization) = token_request(client, grant, by_header);
+        let authorization = authorization.as_ref().map(|text| text.as_str());
+        let ask = HttpRequest { url: &metadata.token_endpoint, authorization, form: Some(&form) };
+        let reply = http.ask(ask).await?;
+        // What a provider takes in general, it may not take from this client, and each says that in its own way.
+        // About the code it speaks only if it knows the client.
+        let is_refused = reply.status.is_client_error() && !oauth_error(&reply.body).starts_with("invalid_grant");
+        if !by_header || !is_refused {
+            break reply;
+        }
+        by_header = false;
+    };
+    if reply.status.is_server_error() {
+        let reason = String::from("it has a fault of its own");
+        return Err(ProviderError::Answer { what: "its tokens", status: reply.status.as_u16(), reason });
+    }
+    if !reply.status.is_success() {
+        return Err(ProviderError::Refused(oauth_error(&reply.body)));
+    }
+    serde_json::from_slice(&reply.body)
+        // The parser's message may quote a token.
+        .map_err(|_| ProviderError::Refused("the response is not a JSON object with tokens".into()))
 }
 
 /// The form, and the header that says who asks, if the form does not.
@@ -418,7 +441,7 @@ fn oauth_error(body: &[u8]) -> String {
     }
     let refusal: TokenEndpointError = serde_json::from_slice(body).unwrap_or_default();
     let text = format!("{} {}", refusal.error, refusal.error_description);
-    text.trim().chars().filter(|c| !c.is_control()).take(200).collect()
+    text.trim().into()
 }
 
 fn secret<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Sensitive<String>, D::Error> {

@@ -1,103 +1,312 @@
-//! The leader asks the providers about users periodically, with their refresh tokens.
+//! The leader periodically checks users at their provider with their refresh tokens.
 
+use super::claims::Claims;
 use super::provider::ProviderError;
-use super::{DiscoveredProvider, Oidc, access_rules, user_access};
-use crate::cluster::WriteError;
+use super::refusals::{Breaker, Circumstances, Refusal, is_mass_refusal};
+use super::{DiscoveredProvider, Oidc, access_rules, seal, user_access};
+use crate::cluster::{Cluster, Unavailable, WriteError};
 use crate::sensitive::Sensitive;
-use crate::state::{Command, Origin, RefreshToken, UserAccess, UserId};
+use crate::state::{Command, Origin, RefreshToken, STRICT_ACCESS_FORMAT, State, Time, User, UserAccess, UserId};
 use futures::StreamExt;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 
-/// How often the leader looks for users who are due. Failed refreshes are repeated as often.
+/// How often the leader looks for users who are due. Failed refreshes are retried at the same rate.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// Requests to one provider at a time.
+/// Concurrent requests to one provider.
 const CONCURRENCY: usize = 4;
 const WRITE_RETRY: Duration = Duration::from_secs(1);
+/// A token that is refreshed this much too late may have expired in the meantime.
+const OVERDUE: Duration = Duration::from_secs(10 * 60);
+/// How many users are checked before a refusal is acted on. Users come due one by one, so without checking some early,
+/// a mass refusal would look like a series of single ones.
+const SAMPLE_SIZE: usize = 10;
+
+/// Refreshes the users of one provider for one term as the leader.
+pub(super) struct Refresher<'a> {
+    oidc: &'a Oidc,
+    via: &'a DiscoveredProvider,
+    interval: Duration,
+    leadership: watch::Receiver<bool>,
+    /// Tokens that the provider may have replaced or expired without our knowledge: those from before this term, which
+    /// includes a restored backup, and those whose last refresh failed.
+    doubtful: BTreeMap<UserId, Arc<RefreshToken>>,
+}
+
+/// The result of refreshing one user.
+enum Attempt {
+    Confirmed,
+    /// There was no usable response. The user keeps their access.
+    Failed,
+    Refused(Box<RefusedUser>),
+    /// The user logged in, or was disabled or deleted, in the meantime.
+    Superseded,
+}
+
+struct RefusedUser {
+    token: RefreshToken,
+    refusal: Refusal,
+    reason: String,
+    /// Present if the provider accepted the token.
+    claims: Option<Claims>,
+}
 
 impl Oidc {
-    /// Refreshes the users of a provider while this replica leads.
+    /// Refreshes the users of a provider whenever this replica leads.
     pub(super) async fn refresh_users(&self, via: &DiscoveredProvider) {
         let Some(interval) = via.rules.refresh_interval else { return };
-        let cluster = &self.environment.cluster;
-        loop {
-            tokio::time::sleep(interval.clamp(Duration::from_secs(1), POLL_INTERVAL)).await;
-            let is_due =
-                |token: &RefreshToken| token.issuer == via.rules.issuer && token.refreshed + interval <= self.now();
-            let due: Vec<UserId> =
-                cluster.view().refresh_tokens().filter(|(_, token)| is_due(token)).map(|(user, _)| user).collect();
-            futures::stream::iter(due)
-                .for_each_concurrent(CONCURRENCY, |user| async move {
-                    if cluster.is_leader()
-                        && let Some(command) = self.refresh(via, user).await
-                    {
-                        self.store(via, command).await;
-                    }
-                })
-                .await;
+        let mut leadership = self.environment.cluster.leadership();
+        while leadership.wait_for(|leads| *leads).await.is_ok() {
+            let Ok(mut refresher) = Refresher::start(self, via, interval).await else {
+                tokio::time::sleep(WRITE_RETRY).await;
+                continue;
+            };
+            while refresher.wait_for_next_round().await {
+                refresher.run_round().await;
+            }
         }
     }
 
-    /// Returns what is to be stored. If the provider fails, the user keeps their access: its outage must not become one of
-    /// the tailnet.
-    async fn refresh(&self, via: &DiscoveredProvider, user: UserId) -> Option<Command> {
-        // Some providers accept a token only once, so it has to be the newest one.
-        let view = self.environment.cluster.linearizable().await.ok()?;
-        let (stored, known) = (view.refresh_token(user)?, &view.user(user)?.access);
-        let secret = Sensitive::new(self.refresh_tokens.open::<String>(&stored.sealed)?.1);
-        let command = |access, token| {
-            Some(Command::SetUserAccess { user, access, token, used_token: Some(stored.sealed.clone()) })
-        };
-        let disable = |why: &str| {
-            tracing::warn!(%user, why, "a user is disabled until their next login");
-            count("disabled");
-            command(UserAccess { disabled: true, ..UserAccess::default() }, None)
-        };
-        let fail = |error: ProviderError| {
-            tracing::warn!(%user, issuer = via.rules.issuer, %error, "a user could not be refreshed, and keeps their access");
-            count("failed");
-        };
-        let tokens = match via.provider.refresh(&via.client(), &secret).await {
-            Err(ProviderError::Refused(why)) if why.starts_with("invalid_grant") => return disable(&why),
-            other => other.map_err(fail).ok()?,
-        };
-        let next = if tokens.refresh_token.is_empty() { &secret } else { &tokens.refresh_token };
-        let token = self.seal_refresh_token(via, &stored.subject, next)?;
-        match via.provider.refreshed_claims(&via.client(), &tokens, &stored.subject, self.now()).await.map_err(fail) {
-            Ok(claims) => match access_rules::check(&claims, &via.rules) {
-                Err(denied) => disable(denied.name()),
-                Ok(()) => {
-                    count("confirmed");
-                    command(user_access::of(&claims, &via.rules), Some(token))
-                }
-            },
-            Err(()) => command(known.clone(), Some(RefreshToken { refreshed: stored.refreshed, ..token })),
-        }
-    }
-
-    /// Repeats the write until there is a quorum, because the provider may have replaced the old token.
-    async fn store(&self, via: &DiscoveredProvider, command: Command) {
-        let origin = Origin::new(format!("oidc {}", via.rules.issuer), "refresh");
-        while let Err(WriteError::Unavailable(_)) =
-            self.environment.cluster.write_once(origin.clone().into(), command.clone()).await
-        {
-            tokio::time::sleep(WRITE_RETRY).await;
-        }
-    }
-
-    /// Returns `None` if there is no token, or the provider's users are not refreshed.
+    /// Encrypts a token for storage. Returns `None` if there is no token or the provider's users are not refreshed.
     pub(super) fn seal_refresh_token(
         &self,
         via: &DiscoveredProvider,
         subject: &str,
         token: &str,
     ) -> Option<RefreshToken> {
-        (via.rules.refresh_interval.is_some() && !token.is_empty()).then(|| RefreshToken {
+        if via.rules.refresh_interval.is_none() || token.is_empty() {
+            return None;
+        }
+        let sealed = self.refresh_tokens.seal(&token).1;
+        if sealed.len() > seal::LONGEST {
+            tracing::warn!(issuer = via.rules.issuer, bytes = token.len(), "a refresh token is too large to store");
+            return None;
+        }
+        Some(RefreshToken {
             issuer: via.rules.issuer.clone(),
             subject: subject.into(),
-            sealed: self.refresh_tokens.seal(&token).1,
+            sealed,
             refreshed: self.now(),
+            client_id: self.environment.cluster.supports(STRICT_ACCESS_FORMAT).then(|| via.rules.client_id.clone()),
+            grace: None,
         })
     }
+}
+
+impl<'a> Refresher<'a> {
+    /// Begins a term. Call it when this replica has become the leader.
+    pub async fn start(oidc: &'a Oidc, via: &'a DiscoveredProvider, interval: Duration) -> Result<Self, Unavailable> {
+        let leadership = oidc.environment.cluster.leadership();
+        let view = oidc.environment.cluster.linearizable().await?;
+        let doubtful = tokens_of(&view, via).map(|(user, token)| (user, token.clone())).collect();
+        Ok(Self { oidc, via, interval, leadership, doubtful })
+    }
+
+    /// Returns false as soon as the term is over. A round is never cancelled, because that could lose a rotated token.
+    async fn wait_for_next_round(&mut self) -> bool {
+        let pause = self.interval.clamp(Duration::from_secs(1), POLL_INTERVAL);
+        tokio::time::timeout(pause, self.leadership.changed()).await.is_err() && self.is_current()
+    }
+
+    fn is_current(&self) -> bool {
+        self.cluster().is_leader() && self.leadership.has_changed().is_ok_and(|changed| !changed)
+    }
+
+    fn cluster(&self) -> &Cluster {
+        &self.oidc.environment.cluster
+    }
+
+    /// Refreshes the users who are due, and then acts on the refusals.
+    pub async fn run_round(&mut self) {
+        let (view, now) = (self.cluster().view(), self.oidc.now());
+        self.doubtful.retain(|user, token| view.refresh_token(*user).is_some_and(|it| it.sealed == token.sealed));
+        let (due, mut others): (Vec<_>, Vec<_>) = tokens_of(&view, self.via).partition(|(_, it)| self.is_due(it, now));
+        let mut attempts = self.refresh_all(due.iter().map(|(user, _)| *user).collect()).await;
+
+        let (refused, confirmed) = tally(&attempts);
+        if refused > 0 {
+            others.retain(|(_, token)| token.grace.is_none());
+            others.sort_by_key(|(_, token)| token.refreshed);
+            let sample = others.iter().take(SAMPLE_SIZE.saturating_sub(refused + confirmed));
+            attempts.extend(self.refresh_all(sample.map(|(user, _)| *user).collect()).await);
+        }
+        // The next leader has the last word on an incomplete round.
+        if !self.is_current() {
+            return;
+        }
+
+        let (refused, confirmed) = tally(&attempts);
+        let circumstances = Circumstances {
+            now: self.oidc.now(),
+            grace_period: self.via.rules.refresh_grace_period,
+            breaker: Breaker::of(&tokens_of(&self.cluster().view(), self.via).map(|(_, it)| &**it).collect::<Vec<_>>()),
+            mass_refusal: is_mass_refusal(refused, confirmed),
+        };
+        for (user, attempt) in attempts {
+            match attempt {
+                Attempt::Confirmed => count("confirmed"),
+                Attempt::Failed => self.note_failure(user),
+                Attempt::Refused(refused) => self.apply_refusal(user, *refused, circumstances).await,
+                Attempt::Superseded => {}
+            }
+        }
+    }
+
+    /// Refused tokens are retried too, so that users recover without a login when the cause is fixed.
+    fn is_due(&self, token: &RefreshToken, now: Time) -> bool {
+        match token.grace {
+            None => token.refreshed + self.interval <= now,
+            Some(grace) => {
+                grace.last_refused + self.interval <= now
+                    || (grace.last_refused < grace.deadline && grace.deadline <= now)
+            }
+        }
+    }
+
+    async fn refresh_all(&self, users: Vec<UserId>) -> Vec<(UserId, Attempt)> {
+        let attempts = futures::stream::iter(users).map(|user| async move { (user, self.refresh(user).await) });
+        attempts.buffer_unordered(CONCURRENCY).collect().await
+    }
+
+    async fn refresh(&self, user: UserId) -> Attempt {
+        let Self { oidc, via, .. } = *self;
+        let fail = |error: &dyn std::fmt::Display| {
+            tracing::warn!(%user, issuer = via.rules.issuer, %error, "a user could not be refreshed, and keeps their access");
+            Attempt::Failed
+        };
+        if !self.is_current() {
+            return Attempt::Superseded;
+        }
+        // Some providers accept a token only once, so it has to be the newest one.
+        let view = match self.cluster().linearizable().await {
+            Ok(view) => view,
+            Err(error) => return fail(&error),
+        };
+        let Some(mut stored) = view.refresh_token(user).map(|token| RefreshToken::clone(token)) else {
+            return Attempt::Superseded;
+        };
+        let Some(secret) = oidc.refresh_tokens.open::<String>(&stored.sealed).map(|(_, it)| Sensitive::new(it)) else {
+            return fail(&"the stored token cannot be decrypted");
+        };
+        let tokens = match via.provider.refresh(&via.client(), &secret).await {
+            Ok(tokens) => tokens,
+            Err(error) => {
+                let Some(refusal) = self.classify(user, &stored, &error) else { return fail(&error) };
+                let reason = error.to_string();
+                return Attempt::Refused(Box::new(RefusedUser { token: stored, refusal, reason, claims: None }));
+            }
+        };
+
+        let is_rotated = !tokens.refresh_token.is_empty() && tokens.refresh_token != secret;
+        let next = if is_rotated { &tokens.refresh_token } else { &secret };
+        let Some(next) = oidc.seal_refresh_token(via, &stored.subject, next) else {
+            return fail(&"the new token is too large");
+        };
+        if is_rotated {
+            // The old token is no longer valid, and everything below can fail or take long.
+            let rotated = RefreshToken { sealed: next.sealed.clone(), ..stored.clone() };
+            self.store(user, &stored, Some(rotated.clone()), |known| known.access.clone()).await;
+            stored = rotated;
+        }
+        let claims = match via.provider.refreshed_claims(&via.client(), &tokens, &stored.subject, oidc.now()).await {
+            Ok(claims) => claims,
+            Err(error) => return fail(&error),
+        };
+        if let Err(denied) = access_rules::check_known_claims(&claims, &via.rules) {
+            let (refusal, reason) = (Refusal::Claims, denied.name().into());
+            return Attempt::Refused(Box::new(RefusedUser { token: stored, refusal, reason, claims: Some(claims) }));
+        }
+        self.store(user, &stored, Some(next), |known| user_access::at_refresh(&claims, &via.rules, known)).await;
+        Attempt::Confirmed
+    }
+
+    /// Returns `None` if the error is not about this token, such as an outage or a wrong client secret.
+    fn classify(&self, user: UserId, token: &RefreshToken, error: &ProviderError) -> Option<Refusal> {
+        // Providers disagree about the error code for another client's token.
+        let is_other_client = token.client_id.as_ref().is_some_and(|id| *id != self.via.rules.client_id);
+        if is_other_client && matches!(error, ProviderError::Refused(_)) {
+            return Some(Refusal::DoubtfulToken);
+        }
+        let is_doubtful = self.doubtful.get(&user).is_some_and(|doubtful| doubtful.sealed == token.sealed)
+            || token.refreshed + self.interval + OVERDUE < self.oidc.now();
+        error.is_invalid_grant().then_some(if is_doubtful { Refusal::DoubtfulToken } else { Refusal::Token })
+    }
+
+    fn note_failure(&mut self, user: UserId) {
+        count("failed");
+        if let Some(token) = self.cluster().view().refresh_token(user) {
+            self.doubtful.insert(user, token.clone());
+        }
+    }
+
+    async fn apply_refusal(&mut self, user: UserId, refused: RefusedUser, circumstances: Circumstances) {
+        let RefusedUser { token, refusal, reason, claims } = refused;
+        let Some(grace) = circumstances.grace(&token, refusal) else {
+            // The groups and the role stay, so that `users enable` restores them.
+            let access = |known: &User| match &claims {
+                Some(claims) => user_access::at_refresh(claims, &self.via.rules, known),
+                None => known.access.clone(),
+            };
+            if self.store(user, &token, None, |known| UserAccess { disabled: true, ..access(known) }).await {
+                tracing::warn!(%user, reason, "a user is disabled until their next login");
+                count("disabled");
+            }
+            return;
+        };
+        if !self.cluster().supports(STRICT_ACCESS_FORMAT) {
+            tracing::warn!(%user, reason, "a refused user keeps their access until all replicas are upgraded");
+            return self.note_failure(user);
+        }
+        count("deferred");
+        let next = RefreshToken { grace: Some(grace), ..token.clone() };
+        if self.store(user, &token, Some(next), |known| known.access.clone()).await && token.grace.is_none() {
+            let (deadline, mass_refusal) = (grace.deadline, grace.mass_refusal);
+            tracing::warn!(%user, reason, %deadline, mass_refusal, "a refused user keeps their access, and is asked to log in again");
+        }
+    }
+
+    /// Writes a user's access and token, unless a login has replaced the token `used`. Returns whether it did. Retries
+    /// until there is a quorum, because `token` may be the only valid one.
+    async fn store(
+        &self,
+        user: UserId,
+        used: &RefreshToken,
+        token: Option<RefreshToken>,
+        access: impl Fn(&User) -> UserAccess,
+    ) -> bool {
+        let origin = Origin::new(format!("oidc {}", self.via.rules.issuer), "refresh");
+        loop {
+            let Some(access) = self.cluster().view().user(user).map(|known| access(known)) else { return false };
+            let command =
+                Command::SetUserAccess { user, access, token: token.clone(), used_token: Some(used.sealed.clone()) };
+            match self.cluster().write_once(origin.clone().into(), command).await {
+                Err(WriteError::Unavailable(error))
+                    if !matches!(error, Unavailable::TooLarge(_) | Unavailable::Mixed { .. }) =>
+                {
+                    tokio::time::sleep(WRITE_RETRY).await;
+                }
+                written => return written.is_ok(),
+            }
+        }
+    }
+}
+
+/// Returns the stored tokens of one provider's users, except those whom an admin has disabled.
+pub(super) fn tokens_of<'s>(
+    state: &'s State,
+    via: &'s DiscoveredProvider,
+) -> impl Iterator<Item = (UserId, &'s Arc<RefreshToken>)> {
+    let is_enabled = |id: UserId| state.user(id).is_some_and(|user| !user.is_disabled());
+    state.refresh_tokens().filter(move |(user, token)| token.issuer == via.rules.issuer && is_enabled(*user))
+}
+
+/// Counts the new refusals and the confirmations. A user who is refused again is no evidence about the provider.
+fn tally(attempts: &[(UserId, Attempt)]) -> (usize, usize) {
+    let refused =
+        attempts.iter().filter(|(_, it)| matches!(it, Attempt::Refused(refused) if refused.token.grace.is_none()));
+    (refused.count(), attempts.iter().filter(|(_, it)| matches!(it, Attempt::Confirmed)).count())
 }
 
 fn count(outcome: &'static str) {

@@ -18,7 +18,7 @@ use serde::de::DeserializeOwned;
 /// The bytes of a random number that no two attempts have.
 const ATTEMPT_BYTES: usize = 24;
 /// No longer text is tried. The longest are refresh tokens, with some kilobytes.
-const LONGEST: usize = 32 << 10;
+pub(super) const LONGEST: usize = 32 << 10;
 
 /// Seals for one purpose; what is sealed for one opens for no other.
 #[derive(Clone)]

@@ -47,10 +47,27 @@ struct Said {
     /// How it refuses secrets that are not in forms.
     refusal: &'static str,
     says_so: bool,
+    /// The subject of each valid refresh token. A token is valid once.
+    refresh_tokens: BTreeMap<String, String>,
+    /// By subject: the claims that a refresh returns.
+    accounts: BTreeMap<String, Value>,
+    issues_refresh_tokens: bool,
+    /// The error code for a refresh token that is not valid.
+    refresh_error: &'static str,
+    loses_responses: bool,
+}
+
+impl Said {
+    fn issue_refresh_token(&mut self, subject: &str) -> Option<String> {
+        let token = self.issues_refresh_tokens.then(|| hex::encode(rand::random::<[u8; 16]>()))?;
+        self.refresh_tokens.insert(token.clone(), subject.into());
+        Some(token)
+    }
 }
 
 #[derive(Clone)]
 struct Code {
+    subject: String,
     id_token: String,
     challenge: Option<(String, String)>,
     redirect_uri: String,
@@ -73,6 +90,11 @@ impl Fake {
             post_only: false,
             refusal: "invalid_client",
             says_so: true,
+            refresh_tokens: BTreeMap::new(),
+            accounts: BTreeMap::new(),
+            issues_refresh_tokens: true,
+            refresh_error: "invalid_grant",
+            loses_responses: false,
         };
         let shared = Arc::new(Shared { issuer: issuer.clone(), said: Mutex::new(said) });
         let router = Router::new()
@@ -124,7 +146,9 @@ impl Fake {
         let challenge = asked.get("code_challenge").map(|c| (c.clone(), asked["code_challenge_method"].clone()));
         let code = format!("code-{}", said.codes.len());
         let redirect_uri = asked["redirect_uri"].clone();
-        said.codes.insert(code.clone(), Code { id_token, challenge, redirect_uri });
+        let subject = claims["sub"].as_str().unwrap_or_default().to_owned();
+        said.accounts.insert(subject.clone(), person);
+        said.codes.insert(code.clone(), Code { subject, id_token, challenge, redirect_uri });
         form_urlencoded::Serializer::new(String::new())
             .append_pair("code", &code)
             .append_pair("state", &asked["state"])
@@ -158,6 +182,29 @@ impl Fake {
     pub fn takes_secrets_in_forms_alone(&self, says_so: bool, refusal: &'static str) {
         let mut said = self.said();
         (said.post_only, said.says_so, said.refusal) = (true, says_so, refusal);
+    }
+
+    /// Sets the claims that refreshes return for the user in `claims["sub"]`.
+    pub fn set_account(&self, claims: Value) {
+        self.said().accounts.insert(claims["sub"].as_str().unwrap().into(), claims);
+    }
+
+    /// Invalidates a user's refresh tokens.
+    pub fn revoke(&self, subject: &str) {
+        self.said().refresh_tokens.retain(|_, owner| owner != subject);
+    }
+
+    pub fn set_refresh_error(&self, code: &'static str) {
+        self.said().refresh_error = code;
+    }
+
+    pub fn stop_issuing_refresh_tokens(&self) {
+        self.said().issues_refresh_tokens = false;
+    }
+
+    /// While set, a refresh uses up its token but the client gets a gateway timeout.
+    pub fn lose_responses(&self, loses: bool) {
+        self.said().loses_responses = loses;
     }
 
     /// How often somebody came with a code.
@@ -225,6 +272,18 @@ async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(fo
     if !is_known {
         return refuse(said.refusal);
     }
+    if let Some(used) = form.get("refresh_token") {
+        let Some(subject) = said.refresh_tokens.remove(used) else { return refuse(said.refresh_error) };
+        let next = said.issue_refresh_token(&subject);
+        if said.loses_responses {
+            return StatusCode::GATEWAY_TIMEOUT.into_response();
+        }
+        let mut claims = json!({ "iss": shared.issuer, "aud": CLIENT, "exp": now() + 300 });
+        claims.as_object_mut().unwrap().extend(said.accounts[&subject].as_object().unwrap().clone());
+        let (id_token, access_token) = (sign(&said.key, &said.key_id, &claims), format!("access {subject}"));
+        return Json(json!({ "id_token": id_token, "access_token": access_token, "refresh_token": next }))
+            .into_response();
+    }
     let Some(code) = said.codes.get(&form["code"]).cloned() else { return refuse("invalid_grant") };
     if !said.forgetful {
         said.codes.get_mut(&form["code"]).unwrap().redirect_uri = "(used)".into();
@@ -240,14 +299,18 @@ async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(fo
     if !is_whole || code.redirect_uri != form["redirect_uri"] {
         return refuse("invalid_grant");
     }
-    Json(json!({ "id_token": code.id_token, "access_token": "access", "token_type": "Bearer" })).into_response()
+    let refresh_token = said.issue_refresh_token(&code.subject);
+    Json(json!({ "id_token": code.id_token, "access_token": "access", "refresh_token": refresh_token, "token_type": "Bearer" })).into_response()
 }
 
 async fn user_info(State(shared): State<Arc<Shared>>, headers: HeaderMap) -> Response {
     let said = shared.said.lock().unwrap();
+    let Some(refreshed) = headers["authorization"].to_str().unwrap().strip_prefix("Bearer access") else {
+        return StatusCode::UNAUTHORIZED.into_response();
+    };
     match &said.user_info {
-        _ if headers["authorization"] != "Bearer access" => StatusCode::UNAUTHORIZED.into_response(),
-        None => Json(json!({ "sub": said.subject })).into_response(),
+        None if refreshed.is_empty() => Json(json!({ "sub": said.subject })).into_response(),
+        None => Json(json!({ "sub": refreshed.trim() })).into_response(),
         Some(Ok(info)) => Json(info).into_response(),
         Some(Err(status)) => status.into_response(),
     }

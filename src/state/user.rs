@@ -27,4 +27,15 @@ impl User {
     pub fn is_disabled(&self) -> bool {
         self.suspended || self.access.disabled
     }
+
+    /// Returns true if a provider's user has a name that looks like an email address but is not their verified one.
+    pub fn has_unverified_address_as_name(&self) -> bool {
+        !self.provider_id.is_empty() && self.name.contains('@') && !self.name.eq_ignore_ascii_case(&self.email)
+    }
+
+    /// Returns true if the user comes from an identity provider and has this address as their email address or name.
+    pub fn holds_provider_address(&self, address: &str) -> bool {
+        let is_held = self.email.eq_ignore_ascii_case(address) || self.name.eq_ignore_ascii_case(address);
+        is_held && !self.provider_id.is_empty() && !address.is_empty()
+    }
 }

@@ -1,6 +1,6 @@
 //! Groups and roles of users.
 
-use super::{Role, Time};
+use super::{Node, Owner, Role, STRICT_ACCESS_FORMAT, State, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -36,11 +36,47 @@ pub struct RefreshToken {
     pub sealed: String,
     /// When the provider last described the user.
     pub refreshed: Time,
+    /// The `oidc.client_id` that the token was issued to. Releases before 0.3.0 did not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_id: Option<String>,
+    /// Set while the provider refuses the user but the user keeps their access.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grace: Option<GracePeriod>,
 }
 
 impl RefreshToken {
     /// Returns the oldest [command format](super::Command::format) that can store this value.
     pub(super) fn format(&self) -> u32 {
-        9
+        if self.client_id.is_some() || self.grace.is_some() { STRICT_ACCESS_FORMAT } else { 9 }
+    }
+}
+
+/// The time that a user gets to log in again after a refusal that may have nothing to do with their account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GracePeriod {
+    /// When the provider first refused the user.
+    pub started: Time,
+    /// A refusal after this time disables the user.
+    pub deadline: Time,
+    /// When the provider last refused the user.
+    pub last_refused: Time,
+    /// Whether the provider refused many users at the same time.
+    pub mass_refusal: bool,
+}
+
+impl State {
+    /// Returns the time by which a user has to log in again, if they are in a [`GracePeriod`]. The time may be in the
+    /// past: no one is disabled while the provider is down or refuses most users.
+    pub fn login_deadline(&self, user: UserId) -> Option<Time> {
+        let grace = self.refresh_token(user)?.grace?;
+        (!self.user(user)?.is_disabled()).then_some(grace.deadline)
+    }
+
+    /// Returns the [login deadline](Self::login_deadline) of the node's user. Tagged nodes have none.
+    pub fn node_login_deadline(&self, node: &Node) -> Option<Time> {
+        match node.owner {
+            Owner::User(user) => self.login_deadline(user),
+            Owner::Tags(_) => None,
+        }
     }
 }

@@ -8,7 +8,9 @@ use super::error::{self, error_page};
 use super::login::{facts, left, now, registered_text, show_decided};
 use super::page::Page;
 use super::{ClientIp, Options};
-use crate::oidc::{CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginPurpose, RegisteredMachine};
+use crate::oidc::{
+    AccessDenied, CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginPurpose, RegisteredMachine,
+};
 use crate::state::{AuthId, Refused};
 use axum::Router;
 use axum::body::Body;
@@ -205,6 +207,7 @@ fn refusal(error: &LoginError) -> Response {
                         is not lost: open the link again in a moment.";
             return error_page(StatusCode::SERVICE_UNAVAILABLE, text);
         }
+        LoginError::NotAllowed(AccessDenied::Suspended) => (StatusCode::FORBIDDEN, ASK_TO_ENABLE.to_owned()),
         LoginError::NotAllowed(_) => (
             StatusCode::UNAUTHORIZED,
             "If you should be let in, ask an administrator of this network; or log in at the provider with another \
@@ -223,12 +226,14 @@ fn refusal(error: &LoginError) -> Response {
     error_page(status, &sentences(&error.to_string(), &remedy))
 }
 
+const ASK_TO_ENABLE: &str = "Logging in again will not help: ask an administrator to enable it.";
 const TO_CONSOLE: &str = "To the console";
 
 /// The same for somebody who wanted to sign in to the console.
 fn console_refusal(error: &LoginError) -> Response {
     const AGAIN: &str = "Sign in again.";
     let (status, remedy) = match error {
+        LoginError::NotAllowed(AccessDenied::Suspended) => (StatusCode::FORBIDDEN, ASK_TO_ENABLE),
         LoginError::NotAllowed(_) => (
             StatusCode::UNAUTHORIZED,
             "If you should be let in, ask an administrator of this network; or log in at the provider with another \

@@ -1,6 +1,8 @@
 //! Groups and roles from identity providers, in policies and in the console.
 
-use crate::support::{Chromium, Cluster, Provider, Settings, Tailscaled, eventually, eventually_some};
+use crate::support::{
+    Browser, Chromium, Cluster, Provider, Reply, Settings, Tailscaled, eventually, eventually_some, request,
+};
 use std::time::Duration;
 
 const WITHIN: Duration = Duration::from_secs(60);
@@ -43,6 +45,13 @@ async fn log_in(url: &str, choice: Option<&str>, account: &str) -> Chromium {
     browser.fill("input[name=login]", account).await;
     browser.press("Log in").await;
     browser
+}
+
+/// Signs in to the console without a real browser, and returns the response to the callback.
+async fn sign_in(cluster: &Cluster, id: u64, provider: &Provider, account: &str) -> Reply {
+    let mut browser = Browser::default();
+    let callback = provider.log_in(&mut browser, &format!("{}/console/login", cluster.url(id)), account).await;
+    browser.ask("GET", &callback, "").await
 }
 
 async fn server(cluster: &Cluster, name: &str) -> Tailscaled {
@@ -167,4 +176,27 @@ async fn a_second_provider_has_its_own_users_groups_and_roles() {
     assert_eq!([&users[0]["role"], &users[0]["groups"][0]], ["admin", "group:bosses@oidc"]);
     assert_eq!([&users[1]["role"], &users[1]["groups"][0]], ["member", "group:bosses@partner"]);
     assert!(users[1]["refreshedAt"].is_null(), "a token that was not asked for is not kept");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mass_refusal_warning_survives_failover() {
+    const USERS: [&str; 4] = ["ann", "bob", "cat", "dan"];
+    let provider = Provider::start().await;
+    let mut cluster = start(3, provider.config(GROUPS)).await;
+    for account in USERS {
+        assert_eq!(sign_in(&cluster, 1, &provider, account).await.status, 302);
+    }
+    let warns = |cluster: &Cluster, id| {
+        cluster.status(id).is_some_and(|it| it["warnings"].to_string().contains("users at once"))
+    };
+    provider.change("all", "disabled").await;
+    eventually("the warning", WITHIN, || warns(&cluster, 1)).await;
+    let at = cluster.kill_leader().await;
+    eventually("the next leader's warning", WITHIN, || warns(&cluster, at)).await;
+    let metrics = request("GET", &format!("http://{}:9090/metrics", cluster.address(at)), &[], b"").await.unwrap().body;
+    assert!(metrics.contains("quorumscale_oidc_mass_refusal{provider=\"oidc\"} 1"), "{metrics}");
+    assert!(!cluster.cli(at, "audit list").contains("user.disable"));
+
+    provider.change("all", "").await;
+    eventually("users recover without a login", WITHIN, || !warns(&cluster, at)).await;
 }

@@ -6,7 +6,7 @@ import crypto from "node:crypto";
 import http from "node:http";
 import Provider from "oidc-provider";
 
-// What a test has changed by POST /people/ID?groups=a,b or ?disabled.
+// What a test has changed by POST /people/ID?groups=a,b or ?disabled. POST /people/all?disabled disables everyone.
 const changes = new Map();
 
 const server = http.createServer();
@@ -42,7 +42,7 @@ function make(issuer) {
     features: { devInteractions: { enabled: false } },
     interactions: { url: (_, interaction) => `/interaction/${interaction.uid}` },
     pkce: { required: () => false },
-    findAccount: (_, id) => (changes.get(id)?.has("disabled") ? undefined : { accountId: id, claims: () => person(id) }),
+    findAccount: (_, id) => ([id, "all"].some((key) => changes.get(key)?.has("disabled")) ? undefined : { accountId: id, claims: () => person(id) }),
     loadExistingGrant: async (ctx) => {
       const grant = new ctx.oidc.provider.Grant({ clientId: ctx.oidc.client.clientId, accountId: ctx.oidc.session.accountId });
       grant.addOIDCScope("openid email profile groups");

@@ -39,7 +39,7 @@ impl Provider {
         config(&self.issuer, more)
     }
 
-    /// Changes an account: `groups=a,b`, or `disabled`.
+    /// Changes an account: `groups=a,b`, or `disabled`. The account `all` can be disabled to disable everyone at once.
     pub async fn change(&self, account: &str, change: &str) {
         super::request("POST", &format!("{}/people/{account}?{change}", self.issuer), &[], b"")
             .await

@@ -3,13 +3,14 @@
 use crate::config::keys;
 use crate::config::reader::Reader;
 use crate::config::tree::Value;
-use crate::config::{ClientSecret, Oidc, Pkce, WhenUnavailable};
+use crate::config::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
 use crate::policy::is_provider_name;
 use crate::sensitive::Sensitive;
 use crate::state::Role;
 use std::time::Duration;
 
 const PROVIDERS: &str = "oidc.providers";
+const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
 /// What a login itself sends to the provider: nobody may set it to something else.
 const OWN_PARAMETERS: [&str; 10] = [
@@ -63,6 +64,15 @@ pub(super) fn providers(reader: &mut Reader) -> Vec<Oidc> {
             Some(new) => all.push(new),
         }
     }
+    if all.len() > 1 {
+        let is_open = |provider: &&Oidc| provider.allowed_domains.is_empty() && provider.allowed_users.is_empty();
+        for Oidc { name, .. } in all.iter().filter(is_open).filter(|provider| provider.name != Oidc::DEFAULT_NAME) {
+            reader.warn(format!(
+                "{PROVIDERS}.{name} has no allowed_domains or allowed_users, so its users can get the access of any \
+                 address in the policy that another provider has not claimed: set one of the two"
+            ));
+        }
+    }
     all
 }
 
@@ -109,6 +119,14 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
     let pkce = pkce(reader);
     let roles = roles(reader);
     let refresh_interval = refresh_interval(reader, &scope, &extra_params);
+    let refresh_grace_period = reader.duration("oidc.refresh_grace_period").unwrap_or(DEFAULT_GRACE_PERIOD);
+    let groups_claim = reader.non_empty("oidc.groups_claim").unwrap_or_else(|| "groups".into());
+    let omits_empty_groups = reader.boolean("oidc.omits_empty_groups").unwrap_or(false);
+    let usernames = match reader.boolean("oidc.trust_usernames") {
+        Some(true) => Usernames::Trusted,
+        Some(false) => Usernames::Untrusted,
+        None => Usernames::KeepStored,
+    };
     let Some(issuer) = issuer else {
         let idle: Vec<_> = keys::KEYS.iter().map(|key| key.path).filter(|path| path.starts_with("oidc.")).collect();
         let idle: Vec<_> = idle.into_iter().filter(|path| *path != PROVIDERS && reader.is_set(path)).collect();
@@ -130,6 +148,10 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
         name: name.into(),
         roles,
         refresh_interval,
+        refresh_grace_period,
+        groups_claim,
+        omits_empty_groups,
+        usernames,
         issuer,
         when_unavailable,
         client_id: client_id.unwrap_or_default(),

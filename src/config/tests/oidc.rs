@@ -1,7 +1,7 @@
 //! `oidc`.
 
 use super::*;
-use crate::config::{ClientSecret, Pkce, WhenUnavailable};
+use crate::config::{ClientSecret, Pkce, Usernames, WhenUnavailable};
 
 fn oidc(more: &str) -> String {
     format!("oidc:\n  issuer: https://id.example.com\n  client_id: qs\n  client_secret: hunter2\n{more}")
@@ -118,4 +118,30 @@ fn a_fault_of_a_further_provider_names_it() {
         let error = refused(&oidc(&format!("  providers:\n    {provider}\n")));
         assert!(error.contains(expected), "{error}");
     }
+}
+
+#[test]
+fn claim_settings_are_per_provider() {
+    let text = oidc(
+        "  trust_usernames: true\n  groups_claim: groups_direct\n  omits_empty_groups: true\n  refresh_grace_period: 2h\n  \
+         providers:\n    b: {issuer: https://b.example, client_id: i, client_secret: s}\n",
+    );
+    let config = loaded(&text);
+    let settings = |n: usize| {
+        let oidc = &config.oidc[n];
+        (oidc.usernames, oidc.groups_claim.as_str(), oidc.omits_empty_groups, oidc.refresh_grace_period.as_secs())
+    };
+    assert_eq!(settings(0), (Usernames::Trusted, "groups_direct", true, 7200));
+    assert_eq!(settings(1), (Usernames::KeepStored, "groups", false, 86_400));
+}
+
+#[test]
+fn warns_about_unrestricted_second_provider() {
+    let with = |more: &str| {
+        warnings(&oidc(&format!(
+            "  providers:\n    b: {{issuer: https://b.example, client_id: i, client_secret: s{more}}}\n"
+        )))
+    };
+    assert!(with("")[0].starts_with("oidc.providers.b has no allowed_domains"), "{:?}", with(""));
+    assert!(with(", allowed_domains: [b.example]").is_empty());
 }

@@ -30,6 +30,14 @@ pub fn read(database: &Database, report: &mut ImportReport) -> Result<Vec<User>,
              through the same provider (the section oidc)"
         ));
     }
+    let unverified = named.iter().filter(|user| user.has_unverified_address_as_name()).count();
+    if unverified > 0 {
+        report.note(format!(
+            "{unverified} of them have a user name that looks like an email address but is not their verified one. The \
+             policy still matches these names. Set oidc.trust_usernames to true if the provider assigns them, or to \
+             false if users choose them"
+        ));
+    }
     Ok(named)
 }
 

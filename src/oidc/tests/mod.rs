@@ -1,14 +1,16 @@
 //! Logins as browsers go through them, with several replicas on one state and a provider
 //! that may say anything.
 
+mod addresses;
 mod console;
 mod flow;
 mod provider;
+mod refresh;
 mod users;
 
 use super::testing::{CLIENT, Fake, SECRET, now};
 use super::*;
-use crate::config::Pkce;
+use crate::config::{Pkce, Usernames};
 use crate::state::*;
 use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use crate::web;
@@ -29,7 +31,10 @@ struct World {
     cluster: Cluster,
     fake: Fake,
     sites: Vec<Router>,
-    _stop: tokio_util::sync::DropGuard,
+    /// The first replica's.
+    oidc: Arc<super::Oidc>,
+    /// Stops the background tasks when it is dropped.
+    tasks: Option<tokio_util::sync::DropGuard>,
 }
 
 #[derive(Debug)]
@@ -118,6 +123,10 @@ pub(super) fn rules(issuer: &str) -> config::Oidc {
         .map(|(role, entry)| (role, entry.into()))
         .into(),
         refresh_interval: None,
+        refresh_grace_period: Duration::from_secs(24 * 3600),
+        usernames: Usernames::KeepStored,
+        groups_claim: "groups".into(),
+        omits_empty_groups: false,
         when_unavailable: WhenUnavailable::Serve,
         client_id: CLIENT.into(),
         client_secret: ClientSecret::Text(SECRET.parse().unwrap()),
@@ -154,13 +163,14 @@ impl World {
         });
         let rules = change(rules(&fake.issuer));
         let stop = CancellationToken::new();
-        let mut sites = Vec::new();
+        let (mut sites, mut first) = (Vec::new(), None);
         for n in 1..=3 {
             let server_url = format!("https://vpn{n}.example.com");
             let policies = Arc::new(CompiledPolicies::default());
             let environment =
                 Environment { cluster: cluster.clone(), policies, server_url: server_url.clone(), limits };
             let oidc = super::Oidc::start(vec![DiscoveredProvider::look(&rules).await.unwrap()], environment, &stop);
+            first.get_or_insert_with(|| oidc.clone());
             let names = (1..=3).map(|n| format!("vpn{n}.example.com"));
             let hosts = web::KnownHosts::new(cluster.clone(), names);
             let options = web::Options {
@@ -173,7 +183,7 @@ impl World {
             };
             sites.push(web::common(web::router(options), web::TrustedProxies::default()));
         }
-        Self { cluster, fake, sites, _stop: stop.drop_guard() }
+        Self { cluster, fake, sites, oidc: first.unwrap(), tasks: Some(stop.drop_guard()) }
     }
 
     /// Until all replicas have found the provider.
@@ -236,6 +246,20 @@ impl World {
         let begun = browser.get(self.site(1), &format!("/register/{id}")).await;
         let query = self.fake.login_with(begun.location(), person, alter);
         browser.come_back(self.site(1), &query).await
+    }
+
+    /// Signs in to the console with the provider's default claims for `subject` and these changes.
+    async fn sign_in(&self, subject: &str, changes: Value) -> Answer {
+        let mut browser = Browser::default();
+        let begun = browser.get(self.site(1), "/console/login").await;
+        let query = self.fake.login(begun.location(), self.account(subject, &changes));
+        browser.come_back(self.site(1), &query).await
+    }
+
+    fn account(&self, subject: &str, changes: &Value) -> Value {
+        let mut claims = self.fake.person(subject);
+        claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        claims
     }
 
     fn node(&self, id: &AuthId) -> Option<Arc<Node>> {

@@ -26,11 +26,12 @@ pub(super) fn put(step: &mut Transaction, new: &ProviderUser) -> Outcome {
         })),
     };
     let name = choose_name(step, id, new, known.as_deref());
+    let email = choose_email(step, new, known.as_deref());
     let user = User {
         id,
         name,
         display_name: new.display_name.clone(),
-        email: new.email.clone().or(known.as_ref().map(|user| user.email.clone())).unwrap_or_default(),
+        email,
         profile_pic_url: new.profile_pic_url.clone(),
         provider: PROVIDER.into(),
         provider_id: new.provider_id.clone(),
@@ -60,12 +61,28 @@ pub(super) fn set_access(
         console::end_all_of(step, id);
     } else if let Some(token) = token {
         step.put::<RefreshTokens>(id, token.clone());
+    } else if used_token.is_none() && step.refresh_token(id).is_some_and(|stored| stored.grace.is_some()) {
+        // Some providers issue a refresh token only at the first login. The refused one must not outlive this login.
+        step.delete::<RefreshTokens>(&id);
     }
     step.put::<Users>(id, user);
     // They may have lost their access, or have it again.
     let nodes: Vec<_> = step.nodes_of_user(id).map(|node| node.id).collect();
     nodes.into_iter().for_each(|node| step.touch_node(node));
     Ok(Done::Nothing)
+}
+
+/// Returns the address that the provider gave, or else the stored one. A user does not get an address that another user
+/// of a provider has, even if both log in at the same moment: a policy could no longer tell them apart.
+fn choose_email(txn: &Transaction, new: &ProviderUser, known: Option<&User>) -> String {
+    let stored = known.map_or("", |user| &user.email);
+    let Some(email) = &new.email else { return stored.into() };
+    let is_rival = |user: &User| user.provider_id != new.provider_id && user.holds_provider_address(email);
+    let is_new = !email.eq_ignore_ascii_case(stored);
+    if is_new && txn.has_strict_access() && txn.users().any(|user| is_rival(user)) {
+        return String::new();
+    }
+    email.clone()
 }
 
 /// The name that the provider gave, else the one from before, else the first that is free.

@@ -121,3 +121,25 @@ fn what_the_provider_said_ends_the_key_unless_the_machine_asked_for_an_end() {
         assert_eq!(world.get(id).register_method, RegisterMethod::Oidc);
     }
 }
+
+#[test]
+fn address_has_one_provider_user() {
+    let mut world = World::new();
+    world.person(person("1", Some("boss"), Some("boss@example.com")));
+    assert_eq!(world.person(person("2", Some("eve"), Some("BOSS@example.com"))).email, "");
+    assert_eq!(world.person(person("1", Some("boss"), Some("Boss@example.com"))).email, "Boss@example.com");
+}
+
+#[test]
+fn new_token_fields_need_format_10() {
+    let format = |token| {
+        Command::SetUserAccess { user: UserId(1), access: UserAccess::default(), token: Some(token), used_token: None }
+            .format()
+    };
+    let [issuer, subject, sealed] = ["https://id.example.com", "1", "c2VhbGVk"].map(String::from);
+    let token = RefreshToken { issuer, subject, sealed, refreshed: Time(1), client_id: None, grace: None };
+    let grace = GracePeriod { started: Time(2), deadline: Time(3), last_refused: Time(2), mass_refusal: false };
+    assert_eq!(format(RefreshToken { grace: Some(grace), ..token.clone() }), 10);
+    assert_eq!(format(RefreshToken { client_id: Some("quorumscale".into()), ..token.clone() }), 10);
+    assert_eq!(format(token), 9);
+}

@@ -471,6 +471,8 @@ fn after(command: &Command) -> Option<Command> {
                 subject: "1".into(),
                 sealed: "c2VhbGVk".into(),
                 refreshed: Time(1),
+                client_id: None,
+                grace: None,
             }),
             used_token: None,
         },

@@ -1,0 +1,101 @@
+//! Reports problems with refreshes in `cluster status` and in the metrics.
+
+use super::refresh::tokens_of;
+use super::refusals::Breaker;
+use super::{DiscoveredProvider, Oidc};
+use crate::state::{RefreshToken, State, Time};
+use metrics::{describe_counter, describe_gauge, gauge};
+use std::time::Duration;
+
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+/// A user is stale after this many intervals without a successful refresh, or when one is a day late.
+const STALE_INTERVALS: u32 = 24;
+const STALE_DELAY: Duration = Duration::from_secs(24 * 3600);
+
+/// The state of one provider's refreshes.
+#[derive(Debug)]
+pub(super) struct RefreshHealth<'a> {
+    provider: &'a str,
+    breaker: Breaker,
+    in_grace: usize,
+    /// Users whose refreshes have been failing for a long time without a clear refusal.
+    stale: usize,
+    stale_after: Duration,
+}
+
+impl<'a> RefreshHealth<'a> {
+    /// Returns `None` if the provider's users are not refreshed.
+    pub fn of(state: &State, via: &'a DiscoveredProvider, now: Time) -> Option<Self> {
+        let interval = via.rules.refresh_interval?;
+        let stale_after = interval.saturating_mul(STALE_INTERVALS).min(interval.saturating_add(STALE_DELAY));
+        let tokens: Vec<&RefreshToken> = tokens_of(state, via).map(|(_, token)| &**token).collect();
+        let is_stale = |token: &RefreshToken| token.grace.is_none() && token.refreshed + stale_after < now;
+        Some(Self {
+            provider: &via.rules.name,
+            breaker: Breaker::of(&tokens),
+            in_grace: tokens.iter().filter(|token| token.grace.is_some()).count(),
+            stale: tokens.iter().filter(|token| is_stale(token)).count(),
+            stale_after,
+        })
+    }
+
+    pub fn warnings(&self) -> Vec<String> {
+        let Self { provider, stale, .. } = self;
+        let mut warnings = Vec::new();
+        if self.breaker.is_open() {
+            warnings.push(format!(
+                "identity provider {provider:?} refused {} users at once, so they were not disabled but asked to log in \
+                 again. Check the provider and the oidc settings; \"quorumscale users roles\" lists the users",
+                self.breaker.refused
+            ));
+        }
+        if *stale > 0 {
+            warnings.push(format!(
+                "identity provider {provider:?} has not confirmed {stale} {} for more than {:#}, and they keep their \
+                 access. The leader's log has the reason; run \"quorumscale users disable\" for anyone who has left",
+                if *stale == 1 { "user" } else { "users" },
+                jiff::SignedDuration::try_from(self.stale_after).unwrap_or(jiff::SignedDuration::MAX),
+            ));
+        }
+        warnings
+    }
+
+    fn set_gauges(&self) {
+        let labels = [("provider", self.provider.to_owned())];
+        gauge!("quorumscale_oidc_mass_refusal", &labels).set(u8::from(self.breaker.is_open()));
+        gauge!("quorumscale_oidc_users_in_grace", &labels).set(self.in_grace as f64);
+        gauge!("quorumscale_oidc_users_stale", &labels).set(self.stale as f64);
+    }
+}
+
+impl Oidc {
+    /// Keeps the gauges current on every replica, and the warning on the leader so that it is shown once.
+    pub(super) async fn report_refresh_health(&self) {
+        describe_counter!(
+            "quorumscale_oidc_refreshes_total",
+            "Refreshes of users at their identity provider, by outcome: confirmed, failed, deferred, disabled."
+        );
+        describe_gauge!(
+            "quorumscale_oidc_mass_refusal",
+            "1: the provider refused many users at once, who keep their access."
+        );
+        describe_gauge!(
+            "quorumscale_oidc_users_in_grace",
+            "Refused users who keep their access and have to log in again."
+        );
+        describe_gauge!("quorumscale_oidc_users_stale", "Users whose refreshes have been failing for a long time.");
+        let cluster = &self.environment.cluster;
+        loop {
+            let mut warnings = Vec::new();
+            for health in self.providers.iter().filter_map(|via| RefreshHealth::of(&cluster.view(), via, self.now())) {
+                health.set_gauges();
+                warnings.extend(health.warnings());
+            }
+            cluster.set_note(
+                "oidc refresh",
+                (cluster.is_leader() && !warnings.is_empty()).then(|| warnings.join(". Also, ")),
+            );
+            tokio::time::sleep(REPORT_INTERVAL).await;
+        }
+    }
+}

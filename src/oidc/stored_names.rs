@@ -1,0 +1,57 @@
+//! Applies `oidc.trust_usernames` to the names that an earlier release or an import stored.
+
+use super::identity::is_from;
+use super::{DiscoveredProvider, Oidc};
+use crate::cluster::WriteError;
+use crate::config::Usernames;
+use crate::state::{Command, Origin, User};
+use std::time::Duration;
+
+/// An import, or a replica with an older release, can add such names at any time.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
+
+impl Oidc {
+    /// Looks for names that resemble unverified addresses while this replica leads. Replaces them if names are not
+    /// trusted, because their users may never log in again, and logs them if the key is not set.
+    pub(super) async fn review_names(&self, via: &DiscoveredProvider) {
+        if via.rules.usernames == Usernames::Trusted {
+            return;
+        }
+        let cluster = &self.environment.cluster;
+        let mut has_warned = false;
+        loop {
+            tokio::time::sleep(REVIEW_INTERVAL).await;
+            if !cluster.is_leader() {
+                continue;
+            }
+            if via.rules.usernames == Usernames::Untrusted {
+                if let Err(error) = self.replace_unverified_names(via).await {
+                    tracing::warn!(%error, "failed to replace a user name that looks like an address");
+                }
+            } else if !has_warned && let Some(user) = cluster.view().users().find(|user| needs_review(user, via)) {
+                has_warned = true;
+                tracing::warn!(
+                    provider = via.rules.name,
+                    example = user.name,
+                    "the policy matches user names that look like addresses but are not verified. Set \
+                     oidc.trust_usernames to true if the provider assigns them, or to false if users choose them"
+                );
+            }
+        }
+    }
+
+    pub(super) async fn replace_unverified_names(&self, via: &DiscoveredProvider) -> Result<(), WriteError> {
+        let cluster = &self.environment.cluster;
+        let view = cluster.view();
+        for user in view.users().filter(|user| needs_review(user, via)) {
+            let origin = Origin::new(format!("oidc {}", via.rules.issuer), "trust_usernames");
+            let name = self.addresses(via, &view).numbered_name(user);
+            cluster.write_once(origin.into(), Command::RenameUser { id: user.id, name }).await?;
+        }
+        Ok(())
+    }
+}
+
+fn needs_review(user: &User, via: &DiscoveredProvider) -> bool {
+    user.has_unverified_address_as_name() && is_from(&user.provider_id, &via.rules.issuer)
+}
