@@ -1,10 +1,13 @@
 //! How a policy names sources and destinations.
 
-use super::parse::IpSet;
-use super::posture::Posture;
+use super::ipset::IpSet;
+use super::posture::{Posture, Postures};
+#[cfg(test)]
 use super::tailnet::{Device, Person, Tailnet};
 use super::users::UserToken;
-use crate::state::{Tag, UserId};
+use crate::state::Tag;
+#[cfg(test)]
+use crate::state::UserId;
 use ipnet::IpNet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -24,6 +27,8 @@ pub(super) enum Alias {
     Net(IpNet),
     /// A prefix that an `ipset` has from `autogroup:internet`: behind exit nodes too.
     Beyond(IpNet),
+    /// An `ipset` that is not empty. [`Alias::members`] has its prefixes.
+    Set(Arc<IpSet>),
     /// `user:*@domain`: all users with an e-mail address there.
     UsersOf(String),
     /// `autogroup:member`
@@ -49,10 +54,10 @@ pub(super) struct Names {
     pub groups: BTreeMap<String, Vec<UserToken>>,
     pub tags: BTreeSet<String>,
     pub hosts: BTreeMap<String, IpNet>,
-    pub ipsets: BTreeMap<String, IpSet>,
+    pub ipsets: BTreeMap<String, Arc<IpSet>>,
     pub postures: BTreeMap<String, Arc<Posture>>,
     /// Of rules that name none.
-    pub default_postures: Vec<Arc<Posture>>,
+    pub default_postures: Postures,
 }
 
 /// Why a text is no alias here.
@@ -72,14 +77,13 @@ pub(super) fn not_found(kind: &str, text: &str) -> String {
 }
 
 impl Names {
-    /// As [`Names::alias`], or the prefixes of an `ipset`.
-    pub fn aliases(&self, text: &str) -> Result<Vec<Alias>, AliasError> {
+    /// As [`Names::alias`], but also accepts an `ipset`. Returns `None` for an empty one.
+    pub fn alias_or_set(&self, text: &str) -> Result<Option<Alias>, AliasError> {
         if !text.starts_with("ipset:") {
-            return Ok(vec![self.alias(text)?]);
+            return self.alias(text).map(Some);
         }
         let set = self.ipsets.get(text).ok_or(AliasError::NotFound("ipset"))?;
-        let plain = set.plain.prefixes().into_iter().map(Alias::Net);
-        Ok(plain.chain(set.internet.prefixes().into_iter().map(Alias::Beyond)).collect())
+        Ok((set.len() > 0).then(|| Alias::Set(set.clone())))
     }
 
     /// Reads an alias, whatever it may be used for.
@@ -149,6 +153,24 @@ pub(super) fn network(text: &str) -> Option<IpNet> {
 }
 
 impl Alias {
+    /// Returns the prefixes of an `ipset`, and any other alias as it is.
+    pub fn members(&self) -> &[Alias] {
+        match self {
+            Self::Set(set) => set.members(),
+            other => std::slice::from_ref(other),
+        }
+    }
+
+    /// Returns the bytes of text that a copy of the alias has.
+    pub fn name_len(&self) -> usize {
+        match self {
+            Self::User(token) => token.as_str().len(),
+            Self::Tag(tag) => tag.as_str().len(),
+            Self::Group(name) | Self::Host(name, _) | Self::UsersOf(name) => name.len(),
+            _ => 0,
+        }
+    }
+
     /// The addresses that it stands for by itself.
     pub fn net(&self) -> Option<IpNet> {
         match self {
@@ -161,7 +183,11 @@ impl Alias {
     pub fn is_personal(&self) -> bool {
         matches!(self, Self::User(_) | Self::Group(_) | Self::UsersOf(_) | Self::Role(_) | Self::Member)
     }
+}
 
+/// The direct definition of an alias, which tests compare selectors with.
+#[cfg(test)]
+impl Alias {
     /// The users whose personal devices it means; `None`: it does not mean users.
     pub fn users(&self, names: &Names, tailnet: &Tailnet) -> Option<BTreeSet<UserId>> {
         let people = &tailnet.people;

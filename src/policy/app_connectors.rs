@@ -12,7 +12,7 @@ pub(super) const APP_CONNECTORS: &str = "tailscale.com/app-connectors";
 impl Policy {
     /// Returns whether the node is a connector of any app.
     pub(super) fn is_connector(&self, node: &Node) -> bool {
-        self.apps_of(node).next().is_some()
+        node.offers_app_connector() && self.apps_of(node).next().is_some()
     }
 
     fn apps_of<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a Value> {

@@ -1,11 +1,7 @@
 //! Node attributes.
 
 use super::alias::Alias;
-use super::posture::MachineAttributes;
-use super::ranges::Range;
-use super::tailnet::{Device, Tailnet};
 use super::{Policy, PolicyError};
-use crate::state::{NodeId, Owner};
 use ipnet::Ipv4Net;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -65,28 +61,16 @@ impl Policy {
         self.attrs.iter().any(|entry| !entry.pools.is_empty())
     }
 
-    /// Where a new node of this owner gets its IPv4 address, in order; empty: anywhere.
-    pub(super) fn ip_pools(&self, tailnet: &Tailnet, owner: &Owner) -> Vec<Ipv4Net> {
-        // It has no address yet, so no target that is one fits it.
-        let (ips, routes, facts) = (Vec::new(), Vec::new(), MachineAttributes::default());
-        let device = Device { id: NodeId(0), owner: owner.clone(), ips, routes, exit: false, facts, connector: false };
-        let is_target = |alias: &Alias| match alias {
-            Alias::Any => true,
-            _ => alias.owns(alias.users(&self.names, tailnet).as_ref(), &device),
-        };
+    /// Returns the pools for a new node's IPv4 address, in order; empty: anywhere. `is_target` tests a name against the node.
+    pub(super) fn ip_pools(&self, is_target: impl Fn(&Alias) -> bool + Copy) -> Vec<Ipv4Net> {
         let entries = self.attrs.iter().filter(|entry| !entry.pools.is_empty());
         entries.filter(|entry| entry.targets.iter().any(is_target)).flat_map(|entry| entry.pools.clone()).collect()
     }
 
-    /// The attributes that the policy gives to a device.
-    pub(super) fn attributes(&self, tailnet: &Tailnet, device: &Device) -> Attributes {
+    /// Returns the attributes of a device. `is_target` tests a name against the device.
+    pub(super) fn attributes(&self, is_target: impl Fn(&Alias) -> bool + Copy) -> Attributes {
         let mut attributes = Attributes::new();
         for entry in &self.attrs {
-            let is_target = |alias: &Alias| match alias {
-                Alias::Any => true,
-                Alias::Host(_, net) | Alias::Net(net) | Alias::Beyond(net) => device.is_in(&Range::from(*net)),
-                _ => alias.owns(alias.users(&self.names, tailnet).as_ref(), device),
-            };
             if entry.targets.iter().any(is_target) {
                 for name in &entry.attributes {
                     attributes.entry(name.clone()).or_default();

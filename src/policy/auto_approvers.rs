@@ -5,13 +5,14 @@ use super::document_rules::Approver;
 use super::tailnet::Tailnet;
 use crate::state::{Owner, UserId};
 use ipnet::IpNet;
+use std::collections::BTreeSet;
 
 impl Policy {
     /// Whether a node with this owner may have this route: one that is part of a prefix
     /// which the owner may have, or an exit route. The prefixes `0.0.0.0/0` and `::/0` cover other routes only for app
     /// connectors, whose routes are not known in advance.
     pub(super) fn approves(&self, tailnet: &Tailnet, owner: &Owner, route: IpNet, is_connector: bool) -> bool {
-        let Some(approvers) = &self.approvers else { return false };
+        let mut seen_groups = BTreeSet::new();
         let is_user =
             |user: Option<UserId>| matches!((owner, user), (Owner::User(owner), Some(user)) if *owner == user);
         let is_one = |approver: &Approver| match approver {
@@ -31,13 +32,23 @@ impl Policy {
                 .any(|person| is_user(Some(person.id)) && person.roles.iter().any(|other| other == role)),
             Approver::Tag(tag) => matches!(owner, Owner::Tags(tags) if tags.contains(tag)),
         };
+        let is_new = |approver: &&Approver| match approver {
+            Approver::Group(group) => seen_groups.insert(group.clone()),
+            _ => true,
+        };
+        self.approvers_of(route, is_connector).into_iter().filter(is_new).any(is_one)
+    }
+
+    /// Returns the entries of `autoApprovers` that apply to a route.
+    pub(super) fn approvers_of(&self, route: IpNet, is_connector: bool) -> Vec<&Approver> {
+        let Some(approvers) = &self.approvers else { return Vec::new() };
         if route.prefix_len() == 0 {
-            return approvers.exit.iter().any(is_one);
+            return approvers.exit.iter().collect();
         }
         let covering = approvers
             .routes
             .iter()
             .filter(|(prefix, _)| (is_connector || prefix.prefix_len() > 0) && prefix.contains(&route));
-        covering.flat_map(|(_, approvers)| approvers).any(is_one)
+        covering.flat_map(|(_, approvers)| approvers).collect()
     }
 }

@@ -40,6 +40,11 @@ impl BitSet {
         self.0.iter().map(|word| word.count_ones() as usize).sum()
     }
 
+    /// Returns the memory that the set uses.
+    pub fn bytes(&self) -> usize {
+        size_of_val(self.0.as_slice())
+    }
+
     /// Adds all numbers of the other set.
     pub fn add(&mut self, other: &Self) {
         if self.0.len() < other.0.len() {

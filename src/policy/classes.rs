@@ -4,6 +4,7 @@
 //! that joins a class which is there adds its addresses to the lists of the sources
 //! that the class is one of, and nothing is compiled.
 
+mod budgeted;
 mod reclassify;
 mod stamped;
 
@@ -93,7 +94,10 @@ struct StaleClasses {
 impl Classes {
     /// No devices.
     fn new(policy: &Policy) -> Self {
-        let program = Program::new(policy);
+        Self::without_devices(Program::new(policy))
+    }
+
+    fn without_devices(program: Program) -> Self {
         let sources = program.sources.iter().map(|_| Arc::default()).collect();
         Self {
             program: Arc::new(program),
@@ -376,7 +380,7 @@ impl Classes {
     }
 
     /// The selectors that hold for a device.
-    fn bits_of(&self, device: &Device) -> BitSet {
+    pub fn bits_of(&self, device: &Device) -> BitSet {
         let mut bits = device.user().and_then(|user| self.user_bits.get(&user)).cloned().unwrap_or_default();
         self.program.selectors.of_device(device, &mut bits);
         bits

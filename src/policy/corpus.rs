@@ -99,7 +99,7 @@ fn answer(policy: &str, tailnet: &Tailnet, domains: &BTreeSet<String>) -> Result
     let policy = Policy::parse(policy)?;
     policy.check_pools()?;
     policy.check_domains(domains)?;
-    policy.run_tests(tailnet)?;
+    policy.run_tests(tailnet, &super::Budget::of(&crate::state::State::default()))?;
     Ok(PolicyView::new(Arc::new(policy), tailnet.clone()))
 }
 

@@ -1,7 +1,7 @@
 //! Rules as a document has them, read but not yet applied to a tailnet.
 
 use super::alias::Alias;
-use super::posture::{MachineAttributes, Posture};
+use super::posture::{MachineAttributes, Postures};
 use super::users::UserToken;
 use crate::state::Tag;
 use ipnet::{IpNet, Ipv4Net};
@@ -25,16 +25,17 @@ impl Ports {
 pub(super) struct Rule {
     /// The section and the place in it, from 0.
     pub number: (&'static str, usize),
-    pub sources: Vec<Alias>,
+    /// Shared by rules with the same `src`, so that it is compiled once.
+    pub sources: Arc<[Alias]>,
     pub access: Vec<Access>,
     /// Capabilities of applications, with their values as JSON.
     pub app: BTreeMap<String, serde_json::Value>,
     /// Whom the capabilities are for.
     pub app_destinations: Vec<Alias>,
     /// Only through routers with one of these tags, where it is not empty.
-    pub via: Vec<Tag>,
+    pub via: Arc<[Tag]>,
     /// Only from machines of one of these postures, where it is not empty.
-    pub postures: Vec<Arc<Posture>>,
+    pub postures: Postures,
 }
 
 /// What may be reached with one protocol.
@@ -42,7 +43,7 @@ pub(super) struct Rule {
 pub(super) struct Access {
     /// The IP protocol; `None`: TCP, UDP and ICMP.
     pub protocol: Option<u8>,
-    pub destinations: Vec<(Alias, Vec<Ports>)>,
+    pub destinations: Vec<(Alias, Arc<[Ports]>)>,
 }
 
 /// One entry of `ssh`.
@@ -54,7 +55,7 @@ pub(super) struct SshRule {
     pub users: Vec<SshUser>,
     pub accept_env: Vec<String>,
     /// As in [`Rule`].
-    pub postures: Vec<Arc<Posture>>,
+    pub postures: Postures,
 }
 
 /// How long an approval holds.
@@ -128,4 +129,18 @@ pub(super) enum Approver {
     Tagged,
     /// `autogroup:admin` and its like.
     Role(String),
+}
+
+impl Approver {
+    /// Returns the alias for the same nodes.
+    pub fn alias(&self) -> Alias {
+        match self {
+            Self::User(token) => Alias::User(token.clone()),
+            Self::Group(group) => Alias::Group(group.clone()),
+            Self::Tag(tag) => Alias::Tag(tag.clone()),
+            Self::Member => Alias::Member,
+            Self::Tagged => Alias::Tagged,
+            Self::Role(role) => Alias::Role(role.clone()),
+        }
+    }
 }

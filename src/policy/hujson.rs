@@ -1,6 +1,7 @@
 //! HuJSON: JSON with comments and trailing commas, and nothing looser.
 
 use super::PolicyError;
+use super::faults::{Faults, shortened};
 use crate::text_file;
 use jsonc_parser::ast::{Object, Value};
 use jsonc_parser::common::Ranged;
@@ -65,6 +66,15 @@ impl<'a> Document<'a> {
 
     /// An error at this place of the text.
     pub fn error(&self, place: &impl Ranged, what: impl std::fmt::Display) -> PolicyError {
+        self.located(place, &shortened(what.to_string()))
+    }
+
+    /// Returns one error for several faults, the first of which is at `place`.
+    pub fn errors(&self, place: &impl Ranged, faults: &Faults) -> PolicyError {
+        self.located(place, &faults.join("; "))
+    }
+
+    fn located(&self, place: &impl Ranged, what: &str) -> PolicyError {
         let before = self.text.get(..place.range().start).unwrap_or(self.text);
         let line = before.matches('\n').count() + 1;
         let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;

@@ -1,12 +1,44 @@
 //! Sets of addresses: prefixes, put together and taken away from each other.
 
+use super::alias::Alias;
 use super::ranges::Range;
 use ipnet::{IpNet, Ipv4Subnets, Ipv6Subnets};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::sync::OnceLock;
 
 /// How many ranges one set may have: each is one or several entries in the filters of
 /// the nodes that it concerns.
 pub(super) const MAX_RANGES: usize = 1000;
+
+/// An entry of `ipsets`. All rules that name it share one copy.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct IpSet {
+    /// What was added as addresses, prefixes and hosts.
+    pub plain: AddressSet,
+    /// What is left of `autogroup:internet`: behind exit nodes.
+    pub internet: AddressSet,
+    /// Computed on first use, because one range can have hundreds of prefixes.
+    members: OnceLock<Vec<Alias>>,
+}
+
+impl IpSet {
+    pub fn new(plain: AddressSet, internet: AddressSet) -> Self {
+        Self { plain, internet, members: OnceLock::new() }
+    }
+
+    /// Returns the number of ranges.
+    pub fn len(&self) -> usize {
+        self.plain.len() + self.internet.len()
+    }
+
+    /// Returns an alias for each prefix.
+    pub fn members(&self) -> &[Alias] {
+        self.members.get_or_init(|| {
+            let plain = self.plain.prefixes().into_iter().map(Alias::Net);
+            plain.chain(self.internet.prefixes().into_iter().map(Alias::Beyond)).collect()
+        })
+    }
+}
 
 /// Addresses, as ranges that are in order and do not touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,45 +50,55 @@ pub(super) struct AddressSet {
 impl AddressSet {
     /// Adds all addresses of another set.
     pub fn add(&mut self, other: &Self) {
-        self.combine(other, |here, there| here || there);
+        if !other.ranges.is_empty() {
+            self.ranges.extend(&other.ranges);
+            self.merge();
+        }
+    }
+
+    /// Sorts the ranges and joins those that overlap or touch.
+    fn merge(&mut self) {
+        self.ranges.sort();
+        self.ranges.dedup_by(|next, kept| {
+            let touches = next.0 == kept.0 && next.1 <= kept.2.saturating_add(1);
+            if touches {
+                kept.2 = kept.2.max(next.2);
+            }
+            touches
+        });
+        self.ranges.shrink_to_fit();
     }
 
     /// Takes all addresses of another set away.
     pub fn remove(&mut self, other: &Self) {
-        self.combine(other, |here, there| here && !there);
+        let mut left = Vec::new();
+        let mut holes = other.ranges.as_slice();
+        for &(v6, first, last) in &self.ranges {
+            while holes.first().is_some_and(|hole| (hole.0, hole.2) < (v6, first)) {
+                holes = &holes[1..];
+            }
+            // `None`: a hole ends at the highest address.
+            let mut next = Some(first);
+            for &(_, from, to) in holes.iter().take_while(|hole| (hole.0, hole.1) <= (v6, last)) {
+                left.extend(next.filter(|next| *next < from).map(|next| (v6, next, from - 1)));
+                next = to.checked_add(1);
+            }
+            left.extend(next.filter(|next| *next <= last).map(|next| (v6, next, last)));
+        }
+        left.shrink_to_fit();
+        self.ranges = left;
     }
 
-    /// Keeps the addresses for which `keep` says so, told whether they are here and
-    /// whether they are in the other set. One pass over both.
-    fn combine(&mut self, other: &Self, keep: fn(bool, bool) -> bool) {
-        let mut ranges = Vec::new();
-        for v6 in [false, true] {
-            // Where something begins (the address) or is over (the one after it; `None`: never).
-            let of = |set: &Self, which: u8| -> Vec<(Option<u128>, u8, bool)> {
-                let family = set.ranges.iter().filter(|range| range.0 == v6);
-                let ends = family.flat_map(|&(_, first, last)| [(Some(first), true), (last.checked_add(1), false)]);
-                ends.map(|(at, begins)| (at, which, begins)).collect()
-            };
-            let mut points = of(self, 0);
-            points.extend(of(other, 1));
-            points.sort_by_key(|(at, ..)| at.map_or((1, 0), |at| (0, at)));
-            let (mut inside, mut open) = ([false; 2], None);
-            for (number, &(at, which, begins)) in points.iter().enumerate() {
-                inside[usize::from(which)] = begins;
-                if points.get(number + 1).is_some_and(|next| next.0 == at) {
-                    continue;
-                }
-                match (keep(inside[0], inside[1]), open) {
-                    (true, None) => open = at,
-                    (false, Some(first)) => {
-                        ranges.push((v6, first, at.map_or(u128::MAX, |after| after - 1)));
-                        open = None;
-                    }
-                    _ => {}
-                }
-            }
-        }
-        self.ranges = ranges;
+    /// Returns true if the set has the address.
+    pub fn contains(&self, ip: IpAddr) -> bool {
+        let (v6, bits, _) = bounds(ip.into());
+        let next = self.ranges.partition_point(|range| (range.0, range.2) < (v6, bits));
+        self.ranges.get(next).is_some_and(|range| (range.0, range.1) <= (v6, bits))
+    }
+
+    /// Returns true if the set has all addresses of a family.
+    pub fn has_whole_family(&self) -> bool {
+        self.ranges.first() == Some(&(false, 0, u32::MAX.into())) || self.ranges.last() == Some(&(true, 0, u128::MAX))
     }
 
     /// The ranges, in order.
@@ -85,10 +127,8 @@ impl AddressSet {
 
 impl FromIterator<Range> for AddressSet {
     fn from_iter<I: IntoIterator<Item = Range>>(ranges: I) -> Self {
-        let mut all = Self::default();
-        for range in ranges {
-            all.add(&Self { ranges: vec![bounds(range)] });
-        }
+        let mut all = Self { ranges: ranges.into_iter().map(bounds).collect() };
+        all.merge();
         all
     }
 }
@@ -130,6 +170,31 @@ mod tests {
         assert_eq!(shown(&set), ["10.0.0.0/24"]);
         set.remove(&net("0.0.0.0/0"));
         assert!(shown(&set).is_empty());
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn operations_match_a_plain_set(
+            operations in proptest::collection::vec(
+                (proptest::bool::ANY, proptest::collection::vec((proptest::bool::ANY, 0u128..40, 0u128..6), 0..4)),
+                0..8,
+            ),
+        ) {
+            // IPv6 ranges are at the end of the address space, where arithmetic could overflow.
+            let ip = |v6, n: u128| address(v6, if v6 { u128::MAX - 44 + n } else { n });
+            let (mut set, mut plain) = (AddressSet::default(), std::collections::BTreeSet::new());
+            for (adds, ranges) in operations {
+                let part = ranges.iter().map(|&(v6, n, more)| Range { first: ip(v6, n), last: ip(v6, n + more) }).collect();
+                if adds { set.add(&part) } else { set.remove(&part) }
+                for ip in ranges.iter().flat_map(|&(v6, n, more)| (n..=n + more).map(move |n| ip(v6, n))) {
+                    if adds { plain.insert(ip) } else { plain.remove(&ip) };
+                }
+            }
+            assert_eq!(set, plain.iter().copied().map(Range::from).collect());
+            for ip in [false, true].into_iter().flat_map(|v6| (0..45).map(move |n| ip(v6, n))) {
+                assert_eq!(set.contains(ip), plain.contains(&ip), "{ip}");
+            }
+        }
     }
 
     #[test]

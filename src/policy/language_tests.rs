@@ -127,8 +127,9 @@ fn sets_of_addresses_are_put_together_in_order() {
     )
     .expect("a policy");
     let rule = &policy.rules.expect("rules")[0];
-    let nets =
-        |aliases: &[Alias]| aliases.iter().map(|alias| alias.net().expect("one").to_string()).collect::<Vec<_>>();
+    let nets = |aliases: &[Alias]| {
+        aliases.iter().flat_map(Alias::members).map(|alias| alias.net().expect("one").to_string()).collect::<Vec<_>>()
+    };
     assert_eq!(nets(&rule.sources), ["10.0.0.4/31", "10.0.0.6/32", "192.168.1.1/32"]);
     let to: Vec<Alias> = rule.access[0].destinations.iter().map(|(alias, _)| alias.clone()).collect();
     assert_eq!(nets(&to), ["10.0.0.0/30", "10.0.0.4/31", "10.0.0.6/32"]);

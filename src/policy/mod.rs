@@ -5,15 +5,19 @@
 //! parts, `alias` the names in them). `program` says its rules in terms of what they
 //! ask of a device (`selector`), and `classes` keeps the devices of a `tailnet` in
 //! classes that these cannot tell apart; `wire_filter` and `wire_ssh` say what a class
-//! is told in the client's terms. `examine` runs the policy's own tests, with what
-//! `answer` says of single addresses. [`comparison`] says who gains and who loses access by another text.
-//! [`CompiledPolicies`] keeps the policy that is in force.
+//! is told in the client's terms. `policy_tests` runs the policy's own tests, using
+//! `reachability` for single addresses. [`comparison`] reports who gains and loses access with another text.
+//! [`CompiledPolicies`] keeps the current policy.
+//!
+//! Two limits protect a replica from expensive input: `parse` limits the expanded size of a new text, and a [`Budget`]
+//! limits the work of each check, comparison and explanation. Neither applies to loading a stored policy.
 
 mod alias;
 mod app_connectors;
 mod attrs;
 mod auto_approvers;
 mod bit_set;
+mod budget;
 mod classes;
 pub mod comparison;
 mod compiled_policies;
@@ -22,10 +26,14 @@ mod corpus;
 mod diff;
 mod document_rules;
 pub mod explain;
+mod faults;
 mod hujson;
 mod ipset;
 #[cfg(test)]
 mod language_tests;
+#[cfg(test)]
+mod limit_tests;
+mod membership;
 mod parse;
 mod peer_access;
 mod peer_visibility;
@@ -37,6 +45,7 @@ mod reachability;
 #[cfg(test)]
 mod reference;
 mod selector;
+mod selector_set;
 mod source;
 mod ssh;
 mod tailnet;
@@ -51,6 +60,7 @@ mod wire_filter;
 mod wire_ssh;
 
 pub use attrs::Attributes;
+pub use budget::{Budget, Cancellation};
 pub use compiled_policies::CompiledPolicies;
 pub use diff::{ClassDiff, ViewDiff};
 pub use peer_visibility::PeerVisibility;
@@ -63,6 +73,7 @@ use crate::state::{Role, State, Tag, UserId};
 use alias::{Alias, Names};
 use document_rules::{Approver, Approvers, NodeAttr, PolicyTest, Rule, SshRule, SshTest, SshUser};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use tailnet::Tailnet;
 use users::UserToken;
 
@@ -70,7 +81,7 @@ use users::UserToken;
 /// everybody may reach everything, and no tags.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
-    names: Names,
+    names: Arc<Names>,
     tag_owners: BTreeMap<Tag, Vec<TagGranter>>,
     /// `None`: neither `acls` nor `grants` is there, and everything is allowed.
     rules: Option<Vec<Rule>>,
@@ -81,6 +92,10 @@ pub struct Policy {
     ssh_tests: Vec<SshTest>,
     randomize_client_port: bool,
     disable_ipv4: bool,
+    /// Whether any rule has a source posture.
+    has_postures: bool,
+    /// The expanded size in entries (see `parse::expansion`).
+    size: usize,
     /// Nobody sees anybody: for when there is a policy, but it cannot be read.
     closed: bool,
 }
@@ -129,6 +144,7 @@ impl Policy {
         let is_user = |token: &UserToken| token.resolve(state).is_some_and(|named| named.id == user);
         // Tags may own each other in a circle: each is looked at once.
         let (mut seen, mut todo) = (BTreeSet::from([tag]), vec![tag]);
+        let mut seen_groups = BTreeSet::new();
         while let Some(tag) = todo.pop() {
             for owner in self.tag_owners.get(tag).into_iter().flatten() {
                 let owns = match owner {
@@ -136,7 +152,7 @@ impl Policy {
                     TagGranter::Member => true,
                     TagGranter::Role(role) => access.role.name() == role,
                     TagGranter::Group(group) => match self.names.groups.get(group) {
-                        Some(members) => members.iter().any(is_user),
+                        Some(members) => seen_groups.insert(group) && members.iter().any(is_user),
                         None => access.groups.contains(group),
                     },
                     TagGranter::Tag(other) => {
@@ -177,10 +193,15 @@ impl Policy {
     /// as it says: it does not parse, names a user in a way that fits several, has
     /// parts that this server does not act on, or fails its own tests.
     pub fn check(text: &str, state: &State) -> Result<Self, PolicyError> {
-        let policy = Self::check_first(text, state)?;
+        Self::check_within(text, state, &Budget::of(state))
+    }
+
+    /// As [`Policy::check`], with the caller's budget.
+    pub fn check_within(text: &str, state: &State, budget: &Budget) -> Result<Self, PolicyError> {
+        let policy = Self::check_text(text, state, budget)?;
         policy.check_domains(&state.users().filter_map(|user| alias::domain_of(&user.email)).collect())?;
         if policy.has_tests() {
-            policy.run_tests(&Tailnet::of(state, &policy))?;
+            policy.run_tests(&Tailnet::of(state, &policy), budget)?;
         }
         Ok(policy)
     }
@@ -188,13 +209,17 @@ impl Policy {
     /// As [`Policy::check`], for the first policy of a cluster, whose users may be yet to come: domains that none of
     /// them has, and tests that fail, are no fault then.
     pub fn check_first(text: &str, state: &State) -> Result<Self, PolicyError> {
+        Self::check_text(text, state, &Budget::of(state))
+    }
+
+    fn check_text(text: &str, state: &State, budget: &Budget) -> Result<Self, PolicyError> {
         if text.len() > MAX_TEXT {
             return Err(PolicyError::new(format!("the text has {} bytes; at most {MAX_TEXT} are taken", text.len())));
         }
-        let policy = Self::parse(text)?;
+        let policy = Self::parse_submitted(text, state)?;
         policy.check_supported()?;
         policy.check_pools()?;
-        policy.check_users(state)?;
+        policy.check_users(state, budget)?;
         Ok(policy)
     }
 
@@ -238,8 +263,7 @@ impl Policy {
 
     /// Whether a rule asks what machine its source is.
     fn asks_postures(&self) -> bool {
-        let rules = self.rules.iter().flatten().map(|rule| &rule.postures);
-        rules.chain(self.ssh.iter().map(|rule| &rule.postures)).any(|postures| !postures.is_empty())
+        self.has_postures
     }
 
     /// All names in rules and node attributes.
@@ -264,16 +288,16 @@ impl Policy {
         });
         for domain in domains.chain(logins) {
             if !own.contains(domain) {
-                return Err(PolicyError::new(format!(
+                return Err(PolicyError::new(faults::shortened(format!(
                     "{domain} is not associated with this Tailnet and cannot be used in user:*@<domain> expressions"
-                )));
+                ))));
             }
         }
         Ok(())
     }
 
     /// Refuses a policy that names a user in a way that fits several.
-    fn check_users(&self, state: &State) -> Result<(), PolicyError> {
+    fn check_users(&self, state: &State, budget: &Budget) -> Result<(), PolicyError> {
         let in_owners = self.tag_owners.values().flatten().filter_map(|owner| match owner {
             TagGranter::User(token) => Some(token),
             _ => None,
@@ -285,9 +309,16 @@ impl Policy {
         // A search among all users for each name would be quadratic, so only texts that several users have are searched.
         let mut index = user_index::UserIndex::default();
         state.users().for_each(|user| _ = index.set(user.id, Some(tailnet::Person::of(user))));
+        let (user_count, mut searched) = (state.users().count(), BTreeSet::new());
         let tokens = self.names.groups.values().flatten().chain(in_owners).chain(in_rules);
         for token in tokens.filter(|token| index.is_shared(token.as_str().strip_suffix('@').unwrap_or(token.as_str())))
         {
+            if !searched.insert(token.as_str()) {
+                continue;
+            }
+            budget.spend(user_count * 4).map_err(|over| {
+                over.during(&format!("looking up {:?}", token.as_str()), "spell each user's name in only one way")
+            })?;
             let users: Vec<_> = token.candidates(state).map(|user| format!("{} (id {})", user.name, user.id)).collect();
             if users.len() > 1 {
                 let (token, users) = (token.as_str(), users.join(", "));

@@ -39,7 +39,7 @@ impl PolicyView {
             });
             open.extend(
                 reached
-                    .flat_map(|destination| &destination.ports)
+                    .flat_map(|destination| destination.ports.iter())
                     .map(|Ports { first, last }| (*protocol, *first, *last)),
             );
         }

@@ -4,6 +4,7 @@
 use crate::state::Node;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Attributes that clients report, as policies name them.
 pub(super) const ATTRIBUTES: [&str; 6] = [
@@ -17,6 +18,22 @@ pub(super) const ATTRIBUTES: [&str; 6] = [
 
 /// Conditions that must all hold.
 pub(super) type Posture = Vec<Condition>;
+
+/// Postures of which one must hold. An empty list accepts every device.
+pub(super) type Postures = Arc<[Arc<Posture>]>;
+
+/// Returns the number of comparisons that evaluate the postures. A long value counts as several.
+pub(super) fn weight(postures: &[Arc<Posture>]) -> usize {
+    let of_condition = |condition: &Condition| match &condition.test {
+        AttributeTest::IsSet | AttributeTest::NotSet => 1,
+        AttributeTest::In(values) | AttributeTest::NotIn(values) => values.iter().map(AttributeValue::weight).sum(),
+        AttributeTest::Below(value)
+        | AttributeTest::AtMost(value)
+        | AttributeTest::AtLeast(value)
+        | AttributeTest::Above(value) => value.weight(),
+    };
+    postures.iter().flat_map(|posture| posture.iter()).map(of_condition).sum()
+}
 
 /// One condition, `node:os == 'macos'`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,7 +66,7 @@ pub(super) enum AttributeValue {
 }
 
 /// What is known of one machine.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct MachineAttributes(pub BTreeMap<String, AttributeValue>);
 
 impl MachineAttributes {
@@ -68,6 +85,11 @@ impl MachineAttributes {
         add("node:tsAutoUpdate", Some(AttributeValue::Bool(reported["AllowsUpdate"].as_bool().unwrap_or(false))));
         add("node:tsStateEncrypted", reported["StateEncrypted"].as_bool().map(AttributeValue::Bool));
         Self(facts)
+    }
+
+    /// Returns the relative cost of comparing the longest attribute.
+    pub fn weight(&self) -> usize {
+        self.0.values().map(AttributeValue::weight).max().unwrap_or(1)
     }
 
     /// Whether all conditions hold. Of an attribute that is not known only `NOT SET` does.
@@ -96,6 +118,13 @@ fn release_track(version: &str) -> Option<&'static str> {
 }
 
 impl AttributeValue {
+    fn weight(&self) -> usize {
+        match self {
+            Self::Text(text) | Self::Number(text) => 1 + text.len() / 32,
+            Self::Bool(_) => 1,
+        }
+    }
+
     fn equals(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Text(a), Self::Text(b)) => a == b || is_version(a) && is_version(b) && versions(a, b).is_eq(),

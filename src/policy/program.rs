@@ -5,11 +5,12 @@ use super::Policy;
 use super::alias::{Alias, Names};
 use super::bit_set::BitSet;
 use super::document_rules::{Ports, Rule, SshRule, SshUser};
-use super::posture::Posture;
+use super::posture::Postures;
 use super::ranges::{INTERNET, Range};
 use super::selector::{Selector, Selectors};
+use super::selector_set::SelectorSet;
 use crate::state::{Tag, UserId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Capabilities whose grant gives the destination one on the source in return.
@@ -23,8 +24,10 @@ pub(super) const COMPANIONS: [(&str, &str); 2] = [
 pub(super) struct Program {
     pub selectors: Selectors,
     /// Each set of sources that a rule has, once.
-    pub sources: Vec<SourceSpec>,
+    pub sources: Vec<Arc<SourceSpec>>,
     pub lines: Vec<CompiledRule>,
+    /// The position in `sources` for each entry of `acls` and `grants`.
+    pub rule_sources: Vec<usize>,
     /// Those that ask come first, as in the document otherwise.
     pub ssh: Vec<CompiledSshRule>,
     index: SelectorIndex,
@@ -93,9 +96,9 @@ pub(super) struct SourceSpec {
     pub any: bool,
     pub ranges: BTreeSet<Range>,
     /// Devices for which one of these holds, with their addresses.
-    pub owners: BitSet,
+    pub owners: SelectorSet,
     /// Devices that have, or route to, an address of `ranges`.
-    pub places: BitSet,
+    pub places: SelectorSet,
 }
 
 /// One rule for packets or capabilities.
@@ -114,7 +117,7 @@ pub(super) enum SourceMatch {
     Sources(usize),
     /// Each user's own devices, for users of whose devices one of these holds; `None`: for all;
     /// of those the ones with one of these postures, where there are any.
-    Own(Option<BitSet>, Vec<Arc<Posture>>),
+    Own(Option<SelectorSet>, Postures),
 }
 
 #[derive(Debug, PartialEq)]
@@ -129,9 +132,9 @@ pub(super) enum RuleEffect {
 #[derive(Clone, Debug)]
 pub(super) struct Destination {
     pub to: DestinationMatch,
-    pub ports: Vec<Ports>,
+    pub ports: Arc<[Ports]>,
     /// A device is part of it when one of these holds; `None`: every device is.
-    pub here: Option<BitSet>,
+    pub here: Option<SelectorSet>,
     /// [`Selector::Exit`], where exit nodes let packets for it through. They are no part of it: nobody is told of
     /// them for its sake.
     pub passes: Option<usize>,
@@ -143,7 +146,7 @@ pub(super) struct Destination {
 
 impl Destination {
     /// All devices, or those for which one of `here` holds.
-    fn at(to: DestinationMatch, ports: Vec<Ports>, here: Option<BitSet>) -> Self {
+    fn at(to: DestinationMatch, ports: Arc<[Ports]>, here: Option<SelectorSet>) -> Self {
         Self { to, ports, here, passes: None, via: Arc::default(), beyond: false }
     }
 
@@ -179,7 +182,7 @@ impl DestinationMatch {
 pub(super) struct CompiledSshRule {
     pub source: usize,
     /// Devices of others; the user's own are in `own`.
-    pub destinations: BitSet,
+    pub destinations: SelectorSet,
     /// Whether there are destinations but the user's own.
     pub to_others: bool,
     /// `autogroup:self`
@@ -191,7 +194,13 @@ pub(super) struct CompiledSshRule {
 
 impl Program {
     pub fn new(policy: &Policy) -> Self {
-        let mut builder = Builder { names: &policy.names, program: Self::default(), known: BTreeMap::new() };
+        let mut builder = Builder {
+            names: &policy.names,
+            program: Self::default(),
+            known: BTreeMap::new(),
+            shared_sources: HashMap::new(),
+            places: HashMap::new(),
+        };
         match &policy.rules {
             _ if policy.closed => {}
             None => builder.everything(),
@@ -231,6 +240,7 @@ impl Program {
             self.index.lines_at_all.iter().copied().chain(of(&self.index.lines_at, bits)).collect();
         lines.sort_unstable();
         lines.dedup();
+        lines.shrink_to_fit();
         let ssh = self.ssh.iter().filter(|line| line.destinations.meets(bits) || line.is_for_own(self, bits));
         let is_part = |line: &&usize| self.lines[**line].targets.iter().any(|aim| aim.is_at(bits));
         let source = |line: &usize| self.lines[*line].source();
@@ -277,12 +287,14 @@ fn of<'i>(index: &'i [Vec<usize>], bits: &'i BitSet) -> impl Iterator<Item = usi
 impl SelectorIndex {
     fn new(program: &Program) -> Self {
         let mut index = Self::default();
-        let add = |list: &mut Vec<Vec<usize>>, bits: &BitSet, number: usize| {
-            for bit in bits.iter() {
+        let add = |list: &mut Vec<Vec<usize>>, selectors: &mut dyn Iterator<Item = usize>, number: usize| {
+            for bit in selectors {
                 if list.len() <= bit {
                     list.resize_with(bit + 1, Vec::new);
                 }
-                list[bit].push(number);
+                if list[bit].last() != Some(&number) {
+                    list[bit].push(number);
+                }
             }
         };
         for (number, line) in program.lines.iter().enumerate() {
@@ -293,18 +305,18 @@ impl SelectorIndex {
             for aim in &line.targets {
                 match &aim.here {
                     None => index.lines_at_all.push(number),
-                    Some(here) => add(&mut index.lines_at, here, number),
+                    Some(here) => add(&mut index.lines_at, &mut here.iter(), number),
                 }
-                add(&mut index.lines_at, &aim.passes.into_iter().collect(), number);
+                add(&mut index.lines_at, &mut aim.passes.into_iter(), number);
             }
         }
         for (number, source) in program.sources.iter().enumerate() {
             if source.everywhere || source.any {
                 index.sources_of_all.push(number);
             }
-            add(&mut index.sources_of, &source.owners, number);
-            add(&mut index.sources_of, &source.places, number);
-            add(&mut index.fed_by, &source.owners, number);
+            add(&mut index.sources_of, &mut source.owners.iter(), number);
+            add(&mut index.sources_of, &mut source.places.iter(), number);
+            add(&mut index.fed_by, &mut source.owners.iter(), number);
         }
         index
     }
@@ -313,25 +325,33 @@ impl SelectorIndex {
 struct Builder<'p> {
     names: &'p Names,
     program: Program,
-    known: BTreeMap<SourceSpec, usize>,
+    known: BTreeMap<Arc<SourceSpec>, usize>,
+    /// The numbers of source lists that rules share, by list and posture list.
+    shared_sources: HashMap<(*const [Alias], Option<usize>), usize>,
+    /// The results of [`Builder::at`].
+    places: HashMap<Range, SelectorSet>,
 }
 
 impl Builder<'_> {
     /// Everybody may reach everything.
     fn everything(&mut self) {
-        let from = SourceMatch::Sources(self.source(&[Alias::Any], &[]));
-        let targets = vec![Destination::at(DestinationMatch::Everything, vec![Ports::ALL], None)];
+        let from = SourceMatch::Sources(self.source(&[Alias::Any], None));
+        let targets = vec![Destination::at(DestinationMatch::Everything, [Ports::ALL].into(), None)];
         self.program.lines.push(CompiledRule { from, gives: RuleEffect::Packets(None), targets, kept_empty: false });
     }
 
     fn rule(&mut self, rule: &Rule) {
-        let source = self.source(&rule.sources, &rule.postures);
+        let postures = self.posture_list(&rule.postures);
+        let key = (Arc::as_ptr(&rule.sources), postures);
+        let source = self.shared_sources.get(&key).copied().unwrap_or_else(|| self.source(&rule.sources, postures));
+        self.shared_sources.insert(key, source);
+        self.program.rule_sources.push(source);
         for access in &rule.access {
-            let destinations = || access.destinations.iter().map(|(alias, ports)| (alias, ports.as_slice()));
+            let destinations = || access.destinations.iter().map(|(alias, ports)| (alias, ports.clone()));
             let targets = self.targets(destinations(), &rule.via);
             self.line(SourceMatch::Sources(source), RuleEffect::Packets(access.protocol), targets, false);
             let own = destinations().filter(|(alias, _)| **alias == Alias::SelfOwned);
-            let ports: Vec<Ports> = own.flat_map(|(_, ports)| ports.to_vec()).collect();
+            let ports: Arc<[Ports]> = own.flat_map(|(_, ports)| ports.to_vec()).collect();
             if !ports.is_empty() {
                 self.own(rule, RuleEffect::Packets(access.protocol), ports);
             }
@@ -348,24 +368,24 @@ impl Builder<'_> {
         let back: Vec<Arc<str>> =
             companions.map(|(_, companion)| json(&BTreeMap::from([(*companion, ())])).into()).collect();
         if !rule.sources.is_empty() {
-            let targets = self.targets(rule.app_destinations.iter().map(|alias| (alias, [].as_slice())), &rule.via);
+            let targets = self.targets(rule.app_destinations.iter().map(|alias| (alias, Arc::default())), &rule.via);
             self.line(SourceMatch::Sources(source), RuleEffect::Capabilities(map.clone()), targets, true);
         }
         if rule.app_destinations.contains(&Alias::SelfOwned) {
             for map in std::iter::once(&map).chain(&back) {
-                self.own(rule, RuleEffect::Capabilities(map.clone()), Vec::new());
+                self.own(rule, RuleEffect::Capabilities(map.clone()), Arc::default());
             }
         }
         if back.is_empty() {
             return;
         }
-        let from = self.source(&rule.app_destinations, &[]);
+        let from = self.source(&rule.app_destinations, None);
         let targets = if rule.postures.is_empty() {
-            self.targets(rule.sources.iter().map(|alias| (alias, [].as_slice())), &[])
+            self.targets(rule.sources.iter().map(|alias| (alias, Arc::default())), &Arc::default())
         } else {
             // Back to the machines that the rule lets in.
             let here = self.program.sources[source].owners.clone();
-            vec![Destination::at(DestinationMatch::Devices, Vec::new(), Some(here))]
+            vec![Destination::at(DestinationMatch::Devices, Arc::default(), Some(here))]
         };
         for map in back {
             self.line(SourceMatch::Sources(from), RuleEffect::Capabilities(map), targets.clone(), false);
@@ -373,11 +393,11 @@ impl Builder<'_> {
     }
 
     /// From each user's devices to the user's own.
-    fn own(&mut self, rule: &Rule, gives: RuleEffect, ports: Vec<Ports>) {
+    fn own(&mut self, rule: &Rule, gives: RuleEffect, ports: Arc<[Ports]>) {
         let sources = &rule.sources;
         let everybody = sources.iter().any(|alias| matches!(alias, Alias::Any | Alias::Member));
         let users = sources.iter().filter(|alias| alias.is_personal());
-        let of: BitSet = users.filter_map(|alias| self.program.selectors.of_owner(alias, self.names)).collect();
+        let of: SelectorSet = users.filter_map(|alias| self.program.selectors.of_owner(alias, self.names)).collect();
         let targets = vec![Destination::at(DestinationMatch::Devices, ports, None)];
         self.line(SourceMatch::Own((!everybody).then_some(of), rule.postures.clone()), gives, targets, false);
     }
@@ -388,13 +408,19 @@ impl Builder<'_> {
         }
     }
 
-    fn source(&mut self, aliases: &[Alias], postures: &[Arc<Posture>]) -> usize {
+    fn posture_list(&mut self, postures: &Postures) -> Option<usize> {
+        (!postures.is_empty()).then(|| self.program.selectors.posture_list(postures))
+    }
+
+    fn source(&mut self, aliases: &[Alias], posture_list: Option<usize>) -> usize {
+        let aliases = aliases.iter().flat_map(Alias::members);
         let mut spec = SourceSpec::default();
-        if !postures.is_empty() {
-            // Addresses of machines only: of others nothing is known.
-            aliases.iter().for_each(|alias| spec.owners.add(&self.postured(alias, postures)));
+        if let Some(list) = posture_list {
+            // Only nodes report a posture, so other addresses never match.
+            spec.owners = aliases.filter_map(|alias| self.postured(alias, list)).collect();
             return self.intern(spec);
         }
+        let (mut owners, mut places) = (Vec::new(), Vec::new());
         for alias in aliases {
             match alias {
                 Alias::Any => spec.any = true,
@@ -402,21 +428,20 @@ impl Builder<'_> {
                 Alias::Host(_, net) | Alias::Net(net) | Alias::Beyond(net) => {
                     let range = Range::from(*net);
                     spec.ranges.insert(range);
-                    spec.places.add(&self.at(range));
+                    places.extend(self.at(range).iter());
                 }
-                _ => self.owners(alias).into_iter().for_each(|number| spec.owners.set(number)),
+                _ => owners.extend(self.owners(alias)),
             }
         }
-        self.intern(spec)
+        self.intern(SourceSpec { owners: owners.into_iter().collect(), places: places.into_iter().collect(), ..spec })
     }
 
     fn intern(&mut self, spec: SourceSpec) -> usize {
-        let next = self.program.sources.len();
-        let number = *self.known.entry(spec.clone()).or_insert(next);
-        if number == next {
-            self.program.sources.push(spec);
-        }
-        number
+        let sources = &mut self.program.sources;
+        *self.known.entry(Arc::new(spec)).or_insert_with_key(|spec| {
+            sources.push(spec.clone());
+            sources.len() - 1
+        })
     }
 
     fn owners(&mut self, alias: &Alias) -> Option<usize> {
@@ -425,16 +450,13 @@ impl Builder<'_> {
 
     /// Devices that an alias means by their owner or address, as far as their machines
     /// have one of these postures.
-    fn postured(&mut self, alias: &Alias, postures: &[Arc<Posture>]) -> BitSet {
+    fn postured(&mut self, alias: &Alias, posture_list: usize) -> Option<usize> {
         let inner = match (alias, alias.net()) {
             (Alias::Any | Alias::DangerAll, _) => None,
             (_, Some(net)) => Some(self.selector(Selector::In(Range::from(net)))),
-            _ => match self.owners(alias) {
-                Some(number) => Some(number),
-                None => return BitSet::default(),
-            },
+            _ => Some(self.owners(alias)?),
         };
-        BitSet::from_iter([self.selector(Selector::Postured(inner, postures.to_vec()))])
+        Some(self.selector(Selector::Postured(inner, posture_list)))
     }
 
     fn selector(&mut self, selector: Selector) -> usize {
@@ -442,31 +464,35 @@ impl Builder<'_> {
     }
 
     /// Devices that have, or route to, an address of the range.
-    fn at(&mut self, range: Range) -> BitSet {
-        [self.selector(Selector::In(range)), self.selector(Selector::RoutesTo(range))].into_iter().collect()
+    fn at(&mut self, range: Range) -> SelectorSet {
+        let (selectors, names) = (&mut self.program.selectors, self.names);
+        let both = [Selector::In(range), Selector::RoutesTo(range)];
+        let number = || both.into_iter().map(|selector| selectors.number(selector, names)).collect();
+        self.places.entry(range).or_insert_with(number).clone()
     }
 
     /// Destinations but for `autogroup:self`, which is another one for each user.
     fn targets<'a>(
         &mut self,
-        aliases: impl Iterator<Item = (&'a Alias, &'a [Ports])>,
-        via: &[Tag],
+        aliases: impl Iterator<Item = (&'a Alias, Arc<[Ports]>)>,
+        via: &Arc<[Tag]>,
     ) -> Vec<Destination> {
         let mut targets = Vec::new();
-        for (alias, ports) in aliases {
+        let members = aliases.flat_map(|(alias, ports)| alias.members().iter().map(move |one| (one, ports.clone())));
+        for (alias, ports) in members {
             let beyond = matches!(alias, Alias::Beyond(_));
             let (to, here) = match alias {
                 Alias::SelfOwned => continue,
                 Alias::Any | Alias::DangerAll => (DestinationMatch::Everything, None),
                 Alias::Internet => {
                     let exit = self.selector(Selector::Exit);
-                    (DestinationMatch::Internet, Some(BitSet::from_iter([exit])))
+                    (DestinationMatch::Internet, Some(SelectorSet::from_iter([exit])))
                 }
                 Alias::Host(_, net) | Alias::Net(net) | Alias::Beyond(net) => {
                     let range = Range::from(*net);
                     let mut here = self.at(range);
                     if beyond {
-                        here.set(self.selector(Selector::Exit));
+                        here = here.iter().chain([self.selector(Selector::Exit)]).collect();
                     }
                     (DestinationMatch::Range(range), Some(here))
                 }
@@ -476,33 +502,35 @@ impl Builder<'_> {
             // Capabilities, which have no ports, are for the devices themselves.
             let passes =
                 (via.is_empty() && !ports.is_empty() && to.is_on_internet()).then(|| self.selector(Selector::Exit));
-            targets.push(Destination { to, ports: ports.to_vec(), here, passes, via: via.into(), beyond });
+            targets.push(Destination { to, ports, here, passes, via: via.clone(), beyond });
         }
+        targets.shrink_to_fit();
         targets
     }
 
     /// The routers with one of these tags through which packets for `to` go.
-    fn routers(&mut self, to: &DestinationMatch, via: &[Tag], beyond: bool) -> BitSet {
-        let mut routers = BitSet::default();
+    fn routers(&mut self, to: &DestinationMatch, via: &Arc<[Tag]>, beyond: bool) -> SelectorSet {
+        let mut routers = Vec::new();
         if let DestinationMatch::Range(range) = to {
-            routers.set(self.selector(Selector::Router(via.to_vec(), Some(*range))));
+            routers.push(self.selector(Selector::Router(via.clone(), Some(*range))));
         }
         if beyond || matches!(to, DestinationMatch::Internet) {
-            routers.set(self.selector(Selector::Router(via.to_vec(), None)));
+            routers.push(self.selector(Selector::Router(via.clone(), None)));
         }
-        routers
+        routers.into_iter().collect()
     }
 
     fn ssh(&mut self, rule: &SshRule) {
-        let owners = |builder: &mut Self, aliases: &[Alias]| -> BitSet {
+        let owners = |builder: &mut Self, aliases: &[Alias]| -> SelectorSet {
             aliases.iter().filter_map(|alias| builder.owners(alias)).collect()
         };
         let domain = |user: &SshUser| match user {
             SshUser::LocalPart(domain) => Some(domain.clone()),
             _ => None,
         };
+        let postures = self.posture_list(&rule.postures);
         let line = CompiledSshRule {
-            source: self.source(&rule.sources, &rule.postures),
+            source: self.source(&rule.sources, postures),
             destinations: owners(self, &rule.destinations),
             to_others: rule.destinations.iter().any(|alias| *alias != Alias::SelfOwned),
             to_self: rule.destinations.contains(&Alias::SelfOwned),

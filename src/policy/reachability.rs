@@ -1,8 +1,10 @@
 //! Whether packets from one address get to another, and which rules let them.
 
+use super::budget::{Budget, OverBudget};
 use super::classes::{Classes, ClassifiedDevice};
+use super::posture::{self, Postures};
 use super::program::{ClassTraits, CompiledRule, Destination, DestinationMatch, RuleEffect, SourceMatch};
-use super::ranges::{INTERNET, TAILNET};
+use super::ranges::{INTERNET, Range, TAILNET};
 use std::collections::HashMap;
 use std::net::IpAddr;
 
@@ -10,6 +12,10 @@ use std::net::IpAddr;
 pub(super) struct Reachability<'c> {
     classes: &'c Classes,
     devices: HashMap<IpAddr, &'c ClassifiedDevice>,
+    /// The subnets that `*` includes as a source.
+    beyond: Vec<Range>,
+    /// The cost of looking at every destination.
+    scan_steps: usize,
 }
 
 /// What a packet is, besides where it comes from and goes to.
@@ -27,64 +33,90 @@ impl<'c> Reachability<'c> {
     pub fn new(classes: &'c Classes) -> Self {
         let placed = || classes.nodes().filter_map(|(node, _)| classes.placed(node));
         let devices = placed().flat_map(|placed| placed.device.ips.iter().map(|ip| (*ip, &**placed))).collect();
-        Self { classes, devices }
+        let targets = classes.program.lines.iter().flat_map(|line| &line.targets);
+        let scan_steps = targets.map(|aim| 2 + aim.ports.len() / 4).sum();
+        Self { classes, devices, beyond: classes.beyond().copied().collect(), scan_steps }
     }
 
-    /// The lines that let such packets through, in the order of the document.
-    pub fn lines(&self, from: IpAddr, to: IpAddr, packet: Packet<'_>) -> impl Iterator<Item = &'c CompiledRule> {
+    /// Returns the lines that let packets in at an address, from any source.
+    pub fn lines_to(&self, to: IpAddr, packet: Packet<'_>, budget: &Budget) -> Result<Vec<usize>, OverBudget> {
+        budget.spend(self.scan_steps)?;
+        let shape = self.shape(to);
+        let is_open = |line: &CompiledRule| {
+            let RuleEffect::Packets(protocol) = line.gives else { return false };
+            let usual = || packet.protocols.iter().any(|number| USUAL.contains(number));
+            let has_port =
+                |aim: &Destination| aim.ports.iter().any(|ports| (ports.first..=ports.last).contains(&packet.port));
+            protocol.map_or_else(usual, |protocol| packet.protocols.contains(&protocol))
+                && line.targets.iter().any(|aim| is_at(aim, to, shape) && has_port(aim))
+        };
         let lines = self.classes.program.lines.iter().enumerate();
-        let there = lines.filter(move |(number, line)| self.lets_through(*number, line, from, to, packet));
-        there.map(|(_, line)| line)
+        Ok(lines.filter(|(_, line)| is_open(line)).map(|(number, _)| number).collect())
     }
 
-    fn lets_through(&self, number: usize, line: &CompiledRule, from: IpAddr, to: IpAddr, packet: Packet) -> bool {
-        let RuleEffect::Packets(protocol) = line.gives else { return false };
-        let usual = || packet.protocols.iter().any(|number| USUAL.contains(number));
-        let has_port =
-            |aim: &&Destination| aim.ports.iter().any(|ports| (ports.first..=ports.last).contains(&packet.port));
-        let mut targets = line.targets.iter().filter(has_port);
-        protocol.map_or_else(usual, |protocol| packet.protocols.contains(&protocol))
-            && match &line.from {
+    /// Returns true if one of `lines`, which are a result of [`Self::lines_to`], accepts packets from an address.
+    pub fn reaches(&self, from: IpAddr, to: IpAddr, lines: &[usize], budget: &Budget) -> Result<bool, OverBudget> {
+        budget.spend(8)?;
+        let shape = self.shape(from);
+        for number in lines {
+            let accepts = match &self.classes.program.lines[*number].from {
                 SourceMatch::Own(_, postures) => {
-                    let has_posture =
-                        || self.devices.get(&from).is_some_and(|placed| placed.device.has_posture(postures));
-                    targets.next().is_some() && self.are_own(number, from, to) && (postures.is_empty() || has_posture())
+                    budget.spend(4)?;
+                    self.are_own(*number, from, to) && self.has_posture(from, postures, budget)?
                 }
-                SourceMatch::Sources(source) => self.contains(*source, from) && targets.any(|aim| self.is_at(aim, to)),
+                SourceMatch::Sources(source) => self.contains(*source, from, shape, budget)?,
+            };
+            if accepts {
+                return Ok(true);
             }
+        }
+        Ok(false)
+    }
+
+    fn has_posture(&self, ip: IpAddr, postures: &Postures, budget: &Budget) -> Result<bool, OverBudget> {
+        let Some(placed) = self.devices.get(&ip) else { return Ok(false) };
+        budget.spend(10 * posture::weight(postures) * placed.device.facts.weight())?;
+        Ok(postures.is_empty() || placed.device.has_posture(postures))
     }
 
     /// Whether a set of sources has the address.
-    fn contains(&self, source: usize, ip: IpAddr) -> bool {
+    fn contains(
+        &self,
+        source: usize,
+        ip: IpAddr,
+        shape: Option<&ClassTraits>,
+        budget: &Budget,
+    ) -> Result<bool, OverBudget> {
         let spec = &self.classes.program.sources[source];
-        let any = || TAILNET.iter().chain(self.classes.beyond()).any(|range| range.contains(ip));
-        spec.everywhere
-            || spec.any && any()
-            || spec.ranges.iter().any(|range| range.contains(ip))
-            || self.devices.get(&ip).is_some_and(|placed| spec.owners.meets(&self.shape(placed).bits))
+        if shape.is_some_and(|shape| spec.any || shape.feeds.has(source)) {
+            return Ok(true);
+        }
+        budget.spend(1 + spec.ranges.len() + if spec.any { self.beyond.len() } else { 0 })?;
+        let any = || TAILNET.iter().chain(&self.beyond).any(|range| range.contains(ip));
+        Ok(spec.everywhere || spec.any && any() || spec.ranges.iter().any(|range| range.contains(ip)))
     }
 
     /// Whether both are addresses of one user's devices, whom the line is about.
     fn are_own(&self, line: usize, from: IpAddr, to: IpAddr) -> bool {
-        let shape = |ip: &IpAddr| self.devices.get(ip).map(|placed| self.shape(placed));
-        match (shape(&from), shape(&to)) {
-            (Some(from), Some(to)) => from.own.is_some() && from.own == to.own && from.own_lines.contains(&line),
+        match (self.shape(from), self.shape(to)) {
+            (Some(from), Some(to)) => {
+                from.own.is_some() && from.own == to.own && from.own_lines.binary_search(&line).is_ok()
+            }
             _ => false,
         }
     }
 
-    fn is_at(&self, aim: &Destination, ip: IpAddr) -> bool {
-        match &aim.to {
-            DestinationMatch::Everything => true,
-            DestinationMatch::Range(range) => range.contains(ip),
-            DestinationMatch::Internet => INTERNET.iter().any(|range| range.contains(ip)),
-            DestinationMatch::Devices => {
-                self.devices.get(&ip).is_some_and(|placed| aim.is_at(&self.shape(placed).bits))
-            }
-        }
+    fn shape(&self, ip: IpAddr) -> Option<&'c ClassTraits> {
+        self.devices.get(&ip).map(|placed| &*self.classes.class(placed.class).shape)
     }
+}
 
-    fn shape(&self, placed: &ClassifiedDevice) -> &'c ClassTraits {
-        &self.classes.class(placed.class).shape
+/// Returns true if a destination includes an address. `shape` is the class of the device with that address.
+fn is_at(aim: &Destination, ip: IpAddr, shape: Option<&ClassTraits>) -> bool {
+    match &aim.to {
+        DestinationMatch::Everything => true,
+        DestinationMatch::Range(range) => range.contains(ip),
+        DestinationMatch::Internet => INTERNET.iter().any(|range| range.contains(ip)),
+        DestinationMatch::Devices => shape.is_some_and(|shape| aim.is_at(&shape.bits)),
     }
 }

@@ -3,7 +3,7 @@
 use super::Policy;
 use super::alias::{Alias, Names, domain_of};
 use super::bit_set::BitSet;
-use super::posture::Posture;
+use super::posture::{self, Postures};
 use super::ranges::Range;
 use super::tailnet::{Device, Person};
 use super::users::UserToken;
@@ -35,10 +35,10 @@ pub(super) enum Selector {
     RoutesTo(Range),
     /// It is an exit node or an app connector.
     Exit,
-    /// This one holds (`None`: any device will do), and its machine has one of the postures.
-    Postured(Option<usize>, Vec<Arc<Posture>>),
+    /// This selector holds (`None`: any device will do), and the device has a posture of this [`Selectors::posture_list`].
+    Postured(Option<usize>, usize),
     /// It has one of the tags, and routes to a part of the range; no range: it is an exit node.
-    Router(Vec<Tag>, Option<Range>),
+    Router(Arc<[Tag]>, Option<Range>),
 }
 
 /// All selectors of one policy, numbered, and how those that hold for a device are
@@ -53,11 +53,39 @@ pub(super) struct Selectors {
     by_tag: HashMap<Tag, usize>,
     /// Those that ask for addresses and routes.
     places: Vec<(usize, Selector)>,
+    posture_numbers: BTreeMap<Postures, usize>,
+    posture_lists: Vec<Postures>,
+    /// The steps that numbering the selectors took.
+    pub steps: usize,
 }
 
+/// The cost of inserting into or searching one of the maps.
+const LOOKUP_STEPS: usize = 50;
+
 impl Selectors {
+    /// Returns the number of a list of postures. Each list is evaluated once per device.
+    pub fn posture_list(&mut self, postures: &Postures) -> usize {
+        self.steps += posture::weight(postures);
+        *self.posture_numbers.entry(postures.clone()).or_insert_with(|| {
+            self.posture_lists.push(postures.clone());
+            self.posture_lists.len() - 1
+        })
+    }
+
+    /// Returns the steps that [`Selectors::of_device`] takes for a device without routes, apart from postures.
+    pub fn steps_per_device(&self) -> usize {
+        let tags = |selector: &Selector| if let Selector::Router(tags, _) = selector { tags.len() } else { 0 };
+        self.places.len() / 2 + self.places.iter().map(|(_, selector)| tags(selector)).sum::<usize>()
+    }
+
+    /// Returns the comparisons that evaluate all postures for one device.
+    pub fn posture_weight(&self) -> usize {
+        self.posture_lists.iter().map(|list| posture::weight(list)).sum()
+    }
+
     /// The number of a selector.
     pub fn number(&mut self, selector: Selector, names: &Names) -> usize {
+        self.steps += LOOKUP_STEPS;
         if let Some(known) = self.numbers.get(&selector) {
             return *known;
         }
@@ -86,9 +114,11 @@ impl Selectors {
     }
 
     fn name_user(&mut self, name: &str, number: usize) {
+        self.steps += 2 * LOOKUP_STEPS + name.len();
         self.names.entry(name.to_ascii_lowercase()).or_default().insert(name.into());
         let there = self.by_name.entry(name.into()).or_default();
-        if !there.contains(&number) {
+        // Numbers only grow, so a repetition is always the last one.
+        if there.last() != Some(&number) {
             there.push(number);
         }
     }
@@ -100,18 +130,24 @@ impl Selectors {
 
     /// The selector of an alias that means devices by their owner or tags.
     pub fn of_owner(&mut self, alias: &Alias, names: &Names) -> Option<usize> {
-        let selector = match alias {
-            Alias::User(token) => Selector::User(name_of(token).into()),
-            Alias::Group(group) if !names.groups.contains_key(group) => Selector::ProviderGroup(group.clone()),
-            Alias::Group(group) => Selector::Group(group.clone()),
-            Alias::UsersOf(domain) => Selector::Domain(domain.clone()),
-            Alias::Role(role) => Selector::Role(role.clone()),
-            Alias::Member => Selector::Member,
-            Alias::Tagged => Selector::Tagged,
-            Alias::Tag(tag) => Selector::Tag(tag.clone()),
-            _ => return None,
-        };
-        Some(self.number(selector, names))
+        self.steps += alias.name_len();
+        Some(self.number(owner_selector(alias, names)?, names))
+    }
+
+    /// Numbers the selector for the devices that an alias means by owner, tag or their own address.
+    pub fn add_name(&mut self, alias: &Alias, names: &Names) {
+        self.steps += alias.name_len();
+        if let Some(selector) = name_selector(alias, names) {
+            self.number(selector, names);
+        }
+    }
+
+    /// Returns a test for whether an alias includes a device with given bits. The alias must have been passed to
+    /// [`Selectors::add_name`].
+    pub fn includes(&self, alias: &Alias, names: &Names) -> impl Fn(&BitSet) -> bool + use<> {
+        let is_any = *alias == Alias::Any;
+        let number = name_selector(alias, names).and_then(|selector| self.numbers.get(&selector).copied());
+        move |bits| is_any || number.is_some_and(|number| bits.has(number))
     }
 
     /// What holds for the devices of a user. `named`: the texts that name this user
@@ -139,14 +175,16 @@ impl Selectors {
             }
         };
         self.numbers.get(&kind).into_iter().for_each(|number| bits.set(*number));
+        let mut has_posture = vec![None; self.posture_lists.len()];
         for (number, selector) in &self.places {
             let holds = match selector {
                 Selector::In(range) => device.is_in(range),
                 Selector::RoutesTo(range) => device.routes_to(range),
                 Selector::Exit => device.exit || device.connector,
                 // The one that it is about has a lower number, and was looked at before.
-                Selector::Postured(inner, postures) => {
-                    inner.is_none_or(|inner| bits.has(inner)) && device.has_posture(postures)
+                Selector::Postured(inner, list) => {
+                    inner.is_none_or(|inner| bits.has(inner))
+                        && *has_posture[*list].get_or_insert_with(|| device.has_posture(&self.posture_lists[*list]))
                 }
                 Selector::Router(tags, to) => {
                     tags.iter().any(|tag| device.has_tag(tag))
@@ -162,13 +200,27 @@ impl Selectors {
 
     /// Numbers what the policy's node attributes ask for.
     pub fn add_attributes(&mut self, policy: &Policy) {
-        for alias in policy.attrs.iter().flat_map(|entry| &entry.targets) {
-            match alias.net() {
-                Some(net) => drop(self.number(Selector::In(Range::from(net)), &policy.names)),
-                None => drop(self.of_owner(alias, &policy.names)),
-            }
-        }
+        policy.attrs.iter().flat_map(|entry| &entry.targets).for_each(|alias| self.add_name(alias, &policy.names));
     }
+}
+
+fn name_selector(alias: &Alias, names: &Names) -> Option<Selector> {
+    alias.net().map(|net| Selector::In(net.into())).or_else(|| owner_selector(alias, names))
+}
+
+fn owner_selector(alias: &Alias, names: &Names) -> Option<Selector> {
+    let selector = match alias {
+        Alias::User(token) => Selector::User(name_of(token).into()),
+        Alias::Group(group) if !names.groups.contains_key(group) => Selector::ProviderGroup(group.clone()),
+        Alias::Group(group) => Selector::Group(group.clone()),
+        Alias::UsersOf(domain) => Selector::Domain(domain.clone()),
+        Alias::Role(role) => Selector::Role(role.clone()),
+        Alias::Member => Selector::Member,
+        Alias::Tagged => Selector::Tagged,
+        Alias::Tag(tag) => Selector::Tag(tag.clone()),
+        _ => return None,
+    };
+    Some(selector)
 }
 
 /// What a token has to be equal to.

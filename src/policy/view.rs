@@ -1,6 +1,7 @@
 //! A policy, applied to the users and nodes of one state: what streams are told.
 
 use super::Policy;
+use super::alias::Alias;
 use super::attrs::Attributes;
 use super::bit_set::BitSet;
 use super::classes::{ClassId, Classes, ClassifiedDevice};
@@ -221,7 +222,7 @@ impl PolicyView {
         match self.classes.placed(node) {
             Some(placed) if self.policy.gives_attributes() => {
                 let class = self.classes.class(placed.class);
-                let make = || Arc::new(self.policy.attributes(self.people(), &placed.device));
+                let make = || Arc::new(self.policy.attributes(|alias| self.is_target(alias, &class.shape.bits)));
                 Attributes::clone(class.attributes.get_or_init(make))
             }
             _ => Attributes::new(),
@@ -231,8 +232,16 @@ impl PolicyView {
     /// Where a new node with this owner gets its IPv4 address (`ipPool`), in order of
     /// preference; empty: anywhere in the tailnet's prefix.
     pub fn ip_pools(&self, owner: &Owner) -> Vec<ipnet::Ipv4Net> {
-        // After each new user, `people` copies all of them.
-        if self.policy.has_ip_pools() { self.policy.ip_pools(self.people(), owner) } else { Vec::new() }
+        if !self.policy.has_ip_pools() {
+            return Vec::new();
+        }
+        let bits = self.classes.bits_of(&Device::placeholder(owner));
+        self.policy.ip_pools(|alias| self.is_target(alias, &bits))
+    }
+
+    /// Returns true if a target of `nodeAttrs` includes a device with these bits.
+    fn is_target(&self, alias: &Alias, bits: &BitSet) -> bool {
+        self.classes.program.selectors.includes(alias, &self.policy.names)(bits)
     }
 
     /// Whether `autoApprovers` approves this route of a node.

@@ -10,7 +10,7 @@ use super::program::{Destination, DestinationMatch, RuleEffect, SourceMatch};
 use super::ranges::{INTERNET, Range};
 use super::source::SourceList;
 use super::tailnet::Device;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt::Write;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
@@ -87,7 +87,7 @@ struct GrantedCapabilities {
 /// Destinations and their ports.
 #[derive(Debug, Hash)]
 enum RuleDestinations {
-    Own(Vec<Ports>),
+    Own(Arc<[Ports]>),
     /// As JSON.
     Named(String),
 }
@@ -206,7 +206,7 @@ impl RuleTail {
 
 /// One grant; `None`: it is not about this device.
 fn capability(device: &Device, to: &[GrantedCapabilities], map: &str) -> Option<String> {
-    let mut own: Vec<String> = Vec::new();
+    let (mut own, mut seen) = (Vec::new(), HashSet::new());
     for GrantedCapabilities { to, subnets } in to {
         let theirs = device.ips.iter().filter(|ip| match to {
             DestinationMatch::Range(range) => range.contains(**ip),
@@ -218,11 +218,8 @@ fn capability(device: &Device, to: &[GrantedCapabilities], map: &str) -> Option<
             DestinationMatch::Range(range) if *subnets && device.routes_to(range) => Some(*range),
             _ => None,
         };
-        for name in theirs.chain(routed).map(|range| format!("\"{}\"", prefix(range))) {
-            if !own.contains(&name) {
-                own.push(name);
-            }
-        }
+        let new = theirs.chain(routed).filter(|range| seen.insert(*range));
+        own.extend(new.map(|range| format!("\"{}\"", prefix(range))));
     }
     (!own.is_empty()).then(|| format!(r#"{{"Dsts":[{}],"CapMap":{map}}}"#, own.join(",")))
 }

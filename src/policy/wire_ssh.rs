@@ -53,7 +53,7 @@ fn add(classes: &Classes, placed: &ClassifiedDevice, line: &CompiledSshRule, ent
         }
     }
     let mut add = |principals: Vec<IpAddr>, users: BTreeMap<String, String>| {
-        entries.push(SshEntry::told(&line.rule, principals, users));
+        entries.push(SshEntry::new(&line.rule, principals, users));
     };
     let ips = |device: &Device| device.ips.clone();
     if alone {

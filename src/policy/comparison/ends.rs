@@ -1,6 +1,7 @@
 //! What connections come from and go to: devices that neither policy tells apart, subnets, and the internet.
 
 use super::super::bit_set::BitSet;
+use super::super::budget::{Budget, OverBudget};
 use super::super::classes::{ClassId, Classes};
 use super::super::program::DestinationMatch;
 use super::super::ranges::{Range, TAILNET};
@@ -44,7 +45,7 @@ impl End {
 
 impl Ends {
     /// What these two policies tell apart. Both have the same devices.
-    pub fn of(before: &Classes, after: &Classes) -> Self {
+    pub fn of(before: &Classes, after: &Classes, budget: &Budget) -> Result<Self, OverBudget> {
         let mut found = Self { all: Vec::new(), devices: Vec::new(), owners: Vec::new() };
         // Classes of one user's devices are put together with those of others that only differ in whose they are.
         let mut by_class: HashMap<(ClassId, ClassId), usize> = HashMap::new();
@@ -55,6 +56,9 @@ impl Ends {
             let place = found.devices.len();
             found.devices.push(node);
             found.owners.push(placed.device.owner.clone());
+            if !by_class.contains_key(&(class, there.class)) {
+                budget.keep(before.class(class).shape.bits.bytes() + after.class(there.class).shape.bits.bytes())?;
+            }
             let number = *by_class.entry((class, there.class)).or_insert_with(|| {
                 let bits = |classes: &Classes, class| classes.class(class).shape.bits.clone();
                 let traits = (bits(before, class), bits(after, there.class), user.is_some());
@@ -70,7 +74,9 @@ impl Ends {
             });
             let end = &mut found.all[number];
             end.is_shared |= user != end.user;
+            let known = end.devices.bytes();
             end.devices.set(place);
+            budget.keep(end.devices.bytes() - known)?;
         }
         found.all.iter_mut().filter(|end| end.is_shared).for_each(|end| end.user = None);
         let mut elsewhere = |place| {
@@ -80,7 +86,13 @@ impl Ends {
         if has_internet(before) || has_internet(after) {
             elsewhere(Place::Internet);
         }
-        found
+        budget.keep(size_of_val(found.all.as_slice()))?;
+        Ok(found)
+    }
+
+    /// Returns the memory of a set that has all ends.
+    pub fn set_bytes(&self) -> usize {
+        self.all.len() / 8 + 8
     }
 
     /// The number that stands for the other machines of each user.

@@ -11,20 +11,19 @@ mod permits;
 mod tests;
 
 use super::bit_set::BitSet;
+use super::budget::{Budget, OverBudget};
+use super::classes::Classes;
 use super::tailnet::Tailnet;
-use super::{Policy, PolicyError, PolicyView};
+use super::{Policy, PolicyError, membership};
 use crate::state::State;
 use ends::Ends;
 use names::Names;
 use permits::{Access, Permit, Permits, Service};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
 
 /// How many changes an answer lists.
 const MAX_CHANGES: usize = 50;
-/// How many steps are taken before the rest is left out: some tenths of a second.
-const MAX_STEPS: usize = 20_000_000;
 
 /// The answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,7 +35,7 @@ pub struct Comparison {
     /// How many machines lose something, and how many gain something.
     pub losing_machines: usize,
     pub gaining_machines: usize,
-    /// Whether everything was compared: very large policies would take too long.
+    /// False if the comparison ran out of its budget, so that changes may be missing.
     pub is_complete: bool,
 }
 
@@ -68,18 +67,34 @@ struct Kind {
 
 /// From `before`, a text that is or was in force, to `after`.
 pub fn compare(before: &str, after: &str, state: &State) -> Result<Comparison, PolicyError> {
-    let [before, after] = [Arc::new(Policy::parse(before)?), Arc::new(Policy::parse(after)?)];
-    let tags: BTreeSet<_> = before.tag_owners.keys().chain(after.tag_owners.keys()).collect();
-    // A change is also told where it concerns machines that are yet to come.
-    let view = |policy: &Arc<Policy>| {
-        let tailnet = Tailnet::of(state, policy).with_placeholders(tags.iter().copied());
-        PolicyView::new(policy.clone(), tailnet)
-    };
-    let (old, new) = (view(&before), view(&after));
-    let ends = Ends::of(&old.classes, &new.classes);
-    let mut permits = Permits::new(&ends, [&old.classes, &new.classes]);
-    let blocks = blocks(&ends, &mut permits);
-    let names = Names::new(state, &ends, [&before, &after]);
+    compare_within(before, after, state, &Budget::of(state))
+}
+
+/// As [`compare`], with the caller's budget.
+pub fn compare_within(before: &str, after: &str, state: &State, budget: &Budget) -> Result<Comparison, PolicyError> {
+    let policies = [&Policy::parse_submitted(before, state)?, &Policy::parse_submitted(after, state)?];
+    Ok(compare_policies(policies, state, budget).unwrap_or_default())
+}
+
+fn compare_policies(policies: [&Policy; 2], state: &State, budget: &Budget) -> Result<Comparison, OverBudget> {
+    let tags: BTreeSet<_> = policies.iter().flat_map(|policy| policy.tag_owners.keys()).collect();
+    // Placeholders reveal changes for users and tags that have no node yet.
+    let [before, after] = policies.map(|policy| Tailnet::of(state, policy).with_placeholders(tags.iter().copied()));
+    let people = membership::index(&before.people);
+    let old = Classes::within(budget, policies[0], &[], &people, before.devices.into_iter())?;
+    let new = Classes::within(budget, policies[1], &[], &people, after.devices.into_iter())?;
+    let ends = Ends::of(&old, &new, budget)?;
+    let mut found = Blocks::default();
+    let is_complete = found.collect(&ends, &mut Permits::new(&ends, [&old, &new], budget)?).is_ok();
+    // The changes that were found are reported even if the search used up the budget.
+    let budget = &budget.renewed();
+    let names = Names::new(state, &ends, policies, &people, budget)?;
+    Ok(Comparison { is_complete, ..describe(found.merged(), &names, budget)? })
+}
+
+/// Names the largest changes.
+fn describe(blocks: Vec<(Kind, BitSet, BitSet)>, names: &Names, budget: &Budget) -> Result<Comparison, OverBudget> {
+    budget.spend(blocks.iter().map(|(_, from, to)| from.len() + to.len()).sum())?;
     let [losing_machines, gaining_machines] = [false, true].map(|is_gain| {
         let mut all = BitSet::default();
         let concerned = blocks.iter().filter(|(kind, ..)| kind.is_gain == is_gain);
@@ -97,75 +112,107 @@ pub fn compare(before: &str, after: &str, state: &State) -> Result<Comparison, P
     while changes.len() < MAX_CHANGES
         && let Some(((.., kind, from), to)) = blocks.next()
     {
-        let (from, to) = (names.of(&from), names.of(&to));
+        let (from, to) = (names.of(&from, budget)?, names.of(&to, budget)?);
         // Nothing has a name that concerns only some of a user's machines to come.
         if !from.is_empty() && !to.is_empty() {
             changes.push(names::change(&kind, &from, &to));
         }
     }
-    Ok(Comparison {
-        changes,
-        more: blocks.len(),
-        losing_machines,
-        gaining_machines,
-        is_complete: permits.steps < MAX_STEPS,
-    })
+    Ok(Comparison { changes, more: blocks.len(), losing_machines, gaining_machines, is_complete: true })
 }
 
-/// What changes, for whom, and where; each as large as it can be.
-fn blocks(ends: &Ends, permits: &mut Permits) -> Vec<(Kind, BitSet, BitSet)> {
-    // Ends to which the same changes are looked at once.
-    let mut alike: HashMap<([Vec<Permit>; 2], bool), BitSet> = HashMap::new();
-    let mut found: BTreeMap<(Kind, BitSet), BitSet> = BTreeMap::new();
-    for (number, end) in ends.all.iter().enumerate() {
-        if permits.steps >= MAX_STEPS {
-            break;
-        }
-        let both = permits.to(number);
-        if end.is_shared {
-            let own = permits.own(number, &both);
-            for (kind, _) in differences(&own) {
-                let own = BitSet::from_iter([ends.own_machines()]);
-                found.entry((kind, own)).or_default().set(number);
+/// What changes, for which sources, and at which destinations.
+#[derive(Default)]
+struct Blocks {
+    by_source: BTreeMap<(Kind, BitSet), BitSet>,
+    by_destination: BTreeMap<(Kind, BitSet), BitSet>,
+}
+
+impl Blocks {
+    /// Finds the changes. Keeps those found so far if the budget runs out.
+    fn collect(&mut self, ends: &Ends, permits: &mut Permits) -> Result<(), OverBudget> {
+        let budget = permits.budget;
+        // Destinations with the same permits are compared once.
+        let mut alike: HashMap<([Vec<Permit>; 2], bool), BitSet> = HashMap::new();
+        for (number, end) in ends.all.iter().enumerate() {
+            let both = permits.to(number)?;
+            if end.is_shared {
+                for (kind, _) in differences(&permits.own(number, &both)?) {
+                    let own = BitSet::from_iter([ends.own_machines()]);
+                    entry(&mut self.by_destination, (kind, own), ends, budget)?.set(number);
+                }
+            }
+            if both[0] != both[1] {
+                let key = (both, end.is_shared);
+                if !alike.contains_key(&key) {
+                    budget
+                        .keep(ends.set_bytes() + size_of::<Permit>() * (key.0[0].capacity() + key.0[1].capacity()))?;
+                }
+                alike.entry(key).or_default().set(number);
             }
         }
-        if both[0] != both[1] {
-            alike.entry((both, end.is_shared)).or_default().set(number);
-        }
+        alike.into_iter().try_for_each(|((both, is_shared), to)| self.add(ends, permits, &both, is_shared, &to))
     }
-    let mut by_source: BTreeMap<(Kind, BitSet), BitSet> = BTreeMap::new();
-    for ((both, is_shared), to) in alike {
+
+    /// Adds the changes at the destinations `to`, which all have these permits.
+    fn add(
+        &mut self,
+        ends: &Ends,
+        permits: &mut Permits,
+        both: &[Vec<Permit>; 2],
+        is_shared: bool,
+        to: &BitSet,
+    ) -> Result<(), OverBudget> {
+        let budget = permits.budget;
         let mut from: BTreeMap<Kind, [BitSet; 2]> = BTreeMap::new();
-        for (access, sources) in permits.by_source(&both) {
-            for (kind, changed) in differences(&access) {
+        for (sets, sources) in permits.by_source(both)? {
+            for (kind, changed) in differences(&permits.access_from(both, &sets)?) {
+                budget.spend(50 + ends.set_bytes() / 8)?;
+                budget.fits(from.len() * (size_of::<Kind>() + 2 * ends.set_bytes()))?;
                 let is_gain = kind.is_gain;
                 let [others, spared] = from.entry(kind).or_default();
-                if !is_shared {
-                    others.add(&sources);
-                    continue;
-                }
-                for source in sources.iter() {
-                    let spares_own = permits.has_own(source, is_gain, &changed);
+                for &source in &sources {
+                    let spares_own = is_shared && permits.has_own(source, is_gain, &changed)?;
                     if spares_own { spared.set(source) } else { others.set(source) }
                 }
+                budget.spend(sources.len())?;
             }
         }
         for (kind, [mut others, mut spared]) in from {
-            // What has no user has no machines of the same user either, and needs no words of its own.
+            // Tagged nodes and subnets have no user, so the exception for the same user doesn't affect them.
             if spared.len() > 0 && others.iter().all(|end| !ends.all[end].is_personal()) {
                 spared.add(&std::mem::take(&mut others));
             }
             for (from, spares_own) in [(others, false), (spared, true)] {
                 if from.len() > 0 {
-                    by_source.entry((Kind { spares_own, ..kind.clone() }, from)).or_default().add(&to);
+                    entry(&mut self.by_source, (Kind { spares_own, ..kind.clone() }, from), ends, budget)?.add(to);
                 }
             }
         }
+        Ok(())
     }
-    for ((kind, from), to) in by_source {
-        found.entry((kind, to)).or_default().add(&from);
+
+    /// Returns each change with its sources and destinations, merged where they are equal.
+    fn merged(mut self) -> Vec<(Kind, BitSet, BitSet)> {
+        for ((kind, from), to) in self.by_source {
+            self.by_destination.entry((kind, to)).or_default().add(&from);
+        }
+        self.by_destination.into_iter().map(|((kind, to), from)| (kind, from, to)).collect()
     }
-    found.into_iter().map(|((kind, to), from)| (kind, from, to)).collect()
+}
+
+/// Returns the set for a key, and counts its memory if it is new.
+fn entry<'m>(
+    map: &'m mut BTreeMap<(Kind, BitSet), BitSet>,
+    key: (Kind, BitSet),
+    ends: &Ends,
+    budget: &Budget,
+) -> Result<&'m mut BitSet, OverBudget> {
+    budget.spend(50 + ends.set_bytes() / 4)?;
+    if !map.contains_key(&key) {
+        budget.keep(300 + 2 * ends.set_bytes())?;
+    }
+    Ok(map.entry(key).or_default())
 }
 
 /// What is lost and gained, service by service, each with the access that it is.

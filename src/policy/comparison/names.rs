@@ -1,8 +1,13 @@
 //! What changes are called: by groups, tags and users where these fit, else by machines.
 
 use super::super::Policy;
+use super::super::alias::Alias;
 use super::super::bit_set::BitSet;
+use super::super::budget::{Budget, OverBudget};
+use super::super::faults::shortened;
+use super::super::membership::Membership;
 use super::super::ranges::Range;
+use super::super::user_index::UserIndex;
 use super::ends::{End, Ends, Place};
 use super::permits::Service;
 use super::{AccessChange, Kind};
@@ -18,7 +23,7 @@ pub(super) struct Names<'e> {
     state: &'e State,
     /// Devices that have a name together, the most first.
     labels: Vec<Label>,
-    hosts: BTreeMap<ipnet::IpNet, String>,
+    hosts: BTreeMap<Range, String>,
     /// The devices that are there at the moment.
     real: BitSet,
     /// How many of them each end has.
@@ -30,7 +35,8 @@ struct Label {
     name: String,
     /// As the first words of a sentence.
     phrase: String,
-    devices: BitSet,
+    /// Positions in [`Ends::devices`]. A list, because most labels have few devices.
+    devices: Vec<usize>,
 }
 
 /// One side of a change.
@@ -54,27 +60,32 @@ impl Side {
 
 impl<'e> Names<'e> {
     /// Groups as the first of the policies has them that knows them.
-    pub fn new(state: &'e State, ends: &'e Ends, policies: [&Policy; 2]) -> Self {
-        let (mut users, mut tags): (BTreeMap<_, BitSet>, BTreeMap<_, BitSet>) = Default::default();
-        let (mut member, mut tagged, mut real) = (BitSet::default(), BitSet::default(), BitSet::default());
+    pub fn new(
+        state: &'e State,
+        ends: &'e Ends,
+        policies: [&Policy; 2],
+        people: &UserIndex,
+        budget: &Budget,
+    ) -> Result<Self, OverBudget> {
+        let (mut users, mut tags): (BTreeMap<_, Vec<usize>>, BTreeMap<_, Vec<usize>>) = Default::default();
+        let (mut member, mut tagged, mut real) = (Vec::new(), Vec::new(), BitSet::default());
         for (place, (node, owner)) in ends.devices.iter().zip(&ends.owners).enumerate() {
             if state.node(*node).is_some() {
                 real.set(place);
             }
             match owner {
                 Owner::User(user) => {
-                    member.set(place);
-                    users.entry(*user).or_default().set(place);
+                    member.push(place);
+                    users.entry(*user).or_default().push(place);
                 }
                 Owner::Tags(own) => {
-                    tagged.set(place);
-                    own.iter().for_each(|tag| tags.entry(tag.clone()).or_default().set(place));
+                    tagged.push(place);
+                    own.iter().for_each(|tag| tags.entry(tag.clone()).or_default().push(place));
                 }
             }
         }
-        let label = |name: &str, phrase: String, devices: BitSet| Label { name: name.into(), phrase, devices };
-        let mut all = member.clone();
-        all.add(&tagged);
+        let label = |name: &str, phrase: String, devices: Vec<usize>| Label { name: name.into(), phrase, devices };
+        let all = (0..ends.devices.len()).collect();
         // Where two fit as well, the first one is taken.
         let mut labels = vec![label("*", "all machines".into(), all)];
         for (user, devices) in &users {
@@ -85,23 +96,31 @@ impl<'e> Names<'e> {
             labels.push(label(&tag.to_string(), format!("{tag} machines"), devices));
         }
         let mut groups = BTreeMap::new();
-        for (name, members) in policies.iter().rev().flat_map(|policy| &policy.names.groups) {
-            groups.entry(name).or_insert(members);
+        for policy in policies.iter().rev() {
+            let names: Vec<&String> = policy.names.groups.keys().filter(|name| !groups.contains_key(name)).collect();
+            let aliases: Vec<Alias> = names.iter().map(|name| Alias::Group(name.to_string())).collect();
+            let mut devices = vec![Vec::new(); names.len()];
+            Membership::new(aliases.iter().cloned(), &policy.names, people).for_each_member(
+                &aliases,
+                budget,
+                |user, group| {
+                    let own = users.get(&user).map_or(&[][..], Vec::as_slice);
+                    devices[group].extend_from_slice(own);
+                    budget.keep(2 * size_of_val(own))
+                },
+            )?;
+            groups.extend(names.into_iter().zip(devices));
         }
-        for (name, members) in groups {
-            let mut devices = BitSet::default();
-            let members = members.iter().filter_map(|token| token.resolve(state));
-            members.filter_map(|user| users.get(&user.id)).for_each(|own| devices.add(own));
-            labels.push(label(name, format!("{name} machines"), devices));
-        }
+        labels.extend(groups.into_iter().map(|(name, devices)| label(name, format!("{name} machines"), devices)));
         labels.push(label("autogroup:member", "all users' machines".into(), member));
         labels.push(label("autogroup:tagged", "all tagged machines".into(), tagged));
-        labels.retain(|label| label.devices.len() > 0);
+        labels.retain(|label| !label.devices.is_empty());
         labels.sort_by_cached_key(|label| std::cmp::Reverse(label.devices.len()));
-        let hosts = policies.iter().flat_map(|policy| &policy.names.hosts).map(|(name, net)| (*net, name.clone()));
+        let hosts =
+            policies.iter().flat_map(|policy| &policy.names.hosts).map(|(name, net)| (Range::from(*net), name.clone()));
         let machines = |end: &End| end.devices.iter().filter(|device| real.has(*device)).count();
         let machines = ends.all.iter().map(machines).collect();
-        Self { ends, state, labels, hosts: hosts.collect(), real, machines }
+        Ok(Self { ends, state, labels, hosts: hosts.collect(), real, machines })
     }
 
     /// How many machines some ends have at the moment.
@@ -110,7 +129,10 @@ impl<'e> Names<'e> {
     }
 
     /// Names for some ends.
-    pub fn of(&self, ends: &BitSet) -> Side {
+    pub fn of(&self, ends: &BitSet, budget: &Budget) -> Result<Side, OverBudget> {
+        let merged: usize =
+            ends.iter().filter_map(|end| self.ends.all.get(end)).map(|end| 10 + end.devices.bytes() / 16).sum();
+        budget.spend(merged + self.labels.len())?;
         let devices = self.ends.devices_of(ends);
         let mut side = Side::default();
         let add = |side: &mut Side, name: String, phrase: String, is_one: bool| {
@@ -122,12 +144,13 @@ impl<'e> Names<'e> {
             add(&mut side, "autogroup:self".into(), "their own machines".into(), false);
         }
         let mut named = BitSet::default();
-        for label in self.labels.iter().filter(|label| label.devices.is_within(&devices)) {
+        for label in self.labels.iter().filter(|label| label.devices.iter().all(|device| devices.has(*device))) {
             if side.names.len() == MAX_NAMES {
                 break;
             }
-            if !label.devices.is_within(&named) {
-                named.add(&label.devices);
+            budget.spend(label.devices.len())?;
+            if !label.devices.iter().all(|device| named.has(*device)) {
+                label.devices.iter().for_each(|device| named.set(*device));
                 add(&mut side, label.name.clone(), label.phrase.clone(), false);
             }
         }
@@ -148,11 +171,7 @@ impl<'e> Names<'e> {
             let name = match end.place {
                 Place::Like(_) => continue,
                 Place::Internet => "autogroup:internet".into(),
-                Place::Range(range) => {
-                    let net = range.to_string();
-                    let host = self.hosts.iter().find(|(known, _)| Range::from(**known) == range);
-                    host.map_or(net, |(_, name)| name.clone())
-                }
+                Place::Range(range) => self.hosts.get(&range).cloned().unwrap_or_else(|| range.to_string()),
             };
             if side.names.len() < MAX_NAMES {
                 add(&mut side, name.clone(), name, true);
@@ -160,7 +179,7 @@ impl<'e> Names<'e> {
                 side.more += 1;
             }
         }
-        side
+        Ok(side)
     }
 }
 
@@ -169,7 +188,7 @@ pub(super) fn change(kind: &Kind, from: &Side, to: &Side) -> AccessChange {
     let access = match &kind.service {
         Service::Packets(_) => kind.ports.clone(),
         Service::Ssh(user, is_checked) => format!("ssh as {user}{}", if *is_checked { " after a check" } else { "" }),
-        Service::App(name) => name.clone(),
+        Service::App(name) => name.to_string(),
     };
     let verb = match (kind.is_gain, from.is_one && from.more == 0 && from.names.len() == 1) {
         (true, true) => "gains",
@@ -187,10 +206,11 @@ pub(super) fn change(kind: &Kind, from: &Side, to: &Side) -> AccessChange {
     let but = if kind.spares_own { ", but for those of the same user" } else { "" };
     AccessChange {
         is_loss: !kind.is_gain,
-        sources: from.names.clone(),
-        destinations: to.names.clone(),
-        text: format!("{} {verb} {what}{but}", listed(&from.phrases, from.more)),
-        access,
+        // One long name can be part of every change.
+        sources: from.names.iter().cloned().map(shortened).collect(),
+        destinations: to.names.iter().cloned().map(shortened).collect(),
+        text: shortened(format!("{} {verb} {what}{but}", listed(&from.phrases, from.more))),
+        access: shortened(access),
         source_machines: from.machines,
         destination_machines: to.machines,
     }

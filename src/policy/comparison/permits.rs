@@ -1,15 +1,16 @@
 //! Who may send what to an end, by each of the two policies.
 
 use super::super::bit_set::BitSet;
+use super::super::budget::{Budget, OverBudget};
 use super::super::classes::Classes;
 use super::super::document_rules::{Ports, SshUser};
 use super::super::program::{COMPANIONS, Destination, DestinationMatch, RuleEffect, SourceSpec};
 use super::super::ranges::{INTERNET, Range};
-use super::MAX_STEPS;
 use super::ends::{End, Ends, Place};
 use crate::state::UserId;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 /// What is allowed beside an end: these ports of a service, from a set of ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -28,8 +29,8 @@ pub(super) enum Service {
     /// IP packets; which protocol matters only until the ports are written.
     Packets(u8),
     /// Logging in as this user, and whether somebody has to approve it.
-    Ssh(String, bool),
-    App(String),
+    Ssh(Arc<str>, bool),
+    App(Arc<str>),
 }
 
 /// What one end may do at another one: ports that are in order and do not touch, by service.
@@ -44,9 +45,11 @@ pub(super) struct Permits<'p> {
     services: Numbered<Service>,
     own_sets: HashMap<UserId, usize>,
     own: HashMap<usize, [Access; 2]>,
-    /// How much was looked at so far.
-    pub steps: usize,
+    pub budget: &'p Budget,
 }
+
+/// The cost of creating, sorting and hashing a permit.
+const PERMIT_STEPS: usize = 20;
 
 struct Side<'p> {
     classes: &'p Classes,
@@ -75,89 +78,108 @@ impl<T: Clone + Eq + std::hash::Hash> Numbered<T> {
 }
 
 impl<'p> Permits<'p> {
-    pub fn new(ends: &'p Ends, sides: [&'p Classes; 2]) -> Self {
+    pub fn new(ends: &'p Ends, sides: [&'p Classes; 2], budget: &'p Budget) -> Result<Self, OverBudget> {
         let mut sets = Numbered::new();
-        let sides = sides.map(|classes| {
-            let index = SourceIndex::new(ends, classes);
-            let sources = classes.program.sources.iter().map(|spec| sets.number(index.find(spec))).collect();
-            Side { classes, sources }
-        });
+        let mut side = |classes: &'p Classes| {
+            let index = SourceIndex::new(ends, classes, budget)?;
+            let mut sources = Vec::new();
+            for spec in &classes.program.sources {
+                let (set, known) = (index.find(spec, budget)?, sets.all.len());
+                let bytes = 2 * set.bytes();
+                sources.push(sets.number(set));
+                budget.keep(if sets.all.len() > known { bytes } else { 0 })?;
+            }
+            Ok(Side { classes, sources })
+        };
+        let sides = [side(sides[0])?, side(sides[1])?];
         let (services, own_sets, own) = (Numbered::new(), HashMap::new(), HashMap::new());
-        Self { ends, sides, sets, services, own_sets, own, steps: 0 }
+        Ok(Self { ends, sides, sets, services, own_sets, own, budget })
     }
 
     /// What is allowed beside an end, before and after, in order.
-    pub fn to(&mut self, end: usize) -> [Vec<Permit>; 2] {
-        [0, 1].map(|side| {
-            let mut found = self.of_rules(side, end);
-            if let Some(user) = self.ends.all[end].user {
+    pub fn to(&mut self, end: usize) -> Result<[Vec<Permit>; 2], OverBudget> {
+        let mut of_side = |side| {
+            let mut found = self.of_rules(side, end)?;
+            let own = self.own_lines(side, end)?;
+            if let Some(user) = self.ends.all[end].user.filter(|_| !own.is_empty()) {
                 // The others of one user's devices are ends of that user.
-                let from = self.devices_of(user);
-                found.extend(self.own_lines(side, end).into_iter().map(|permit| Permit { from, ..permit }));
+                let from = self.devices_of(user)?;
+                found.extend(own.into_iter().map(|permit| Permit { from, ..permit }));
             }
-            self.steps += found.len();
             found.sort_unstable();
             found.dedup();
-            found
-        })
+            found.shrink_to_fit();
+            Ok(found)
+        };
+        Ok([of_side(0)?, of_side(1)?])
     }
 
     /// What the devices of each user at this end lose and gain at the user's own devices, and not at those of others:
     /// `to` is what all may do there.
-    pub fn own(&mut self, end: usize, to: &[Vec<Permit>; 2]) -> [Access; 2] {
-        let [old, new] = [0, 1].map(|side| {
+    pub fn own(&mut self, end: usize, to: &[Vec<Permit>; 2]) -> Result<[Access; 2], OverBudget> {
+        let mut of_side = |side: usize| {
             let at_all = to[side].iter().filter(|permit| self.sets.all[permit.from].has(end)).copied();
             let at_all: Vec<Permit> = at_all.collect();
-            let own = self.own_lines(side, end);
-            (self.access(at_all.iter().copied()), self.access(own.into_iter().chain(at_all)))
-        });
-        [old.1.without(&new.1).without(&old.0.without(&new.0)), new.1.without(&old.1).without(&new.0.without(&old.0))]
+            let own = self.own_lines(side, end)?;
+            self.budget.spend(4 * PERMIT_STEPS * (at_all.len() + own.len()))?;
+            Ok((self.access(at_all.iter().copied()), self.access(own.into_iter().chain(at_all))))
+        };
+        let (old, new) = (of_side(0)?, of_side(1)?);
+        Ok([
+            old.1.without(&new.1).without(&old.0.without(&new.0)),
+            new.1.without(&old.1).without(&new.0.without(&old.0)),
+        ])
     }
 
     /// Whether devices of this end have `access` to those of the same user all the same: after a loss, or before a gain.
-    pub fn has_own(&mut self, end: usize, is_gain: bool, access: &Access) -> bool {
+    pub fn has_own(&mut self, end: usize, is_gain: bool, access: &Access) -> Result<bool, OverBudget> {
         if !self.own.contains_key(&end) {
-            let own = [0, 1].map(|side| {
-                let lines = self.own_lines(side, end);
-                self.access(lines.into_iter())
-            });
+            let lines = [self.own_lines(0, end)?, self.own_lines(1, end)?];
+            let own = lines.map(|lines| self.access(lines.into_iter()));
+            self.budget.keep(own.iter().map(Access::bytes).sum())?;
             self.own.insert(end, own);
         }
-        let other = usize::from(!is_gain);
-        access.without(&self.own[&end][other]) == Access::default()
+        let other = &self.own[&end][usize::from(!is_gain)];
+        let ranges = access.0.keys().filter_map(|service| other.0.get(service)).map(Vec::len);
+        self.budget.spend(access.bytes() / 4 + ranges.sum::<usize>())?;
+        Ok(access.without(other) == Access::default())
     }
 
-    /// The ends for which the two lists are not the same, with what each allows them.
-    pub fn by_source(&mut self, both: &[Vec<Permit>; 2]) -> Vec<([Access; 2], BitSet)> {
+    /// Returns the ends for which the two lists differ, grouped by the source sets that they are in.
+    pub fn by_source(&self, both: &[Vec<Permit>; 2]) -> Result<BTreeMap<Vec<usize>, Vec<usize>>, OverBudget> {
         let [before, after] = both;
-        let differ = |a: &[Permit], b: &[Permit]| -> Vec<usize> {
-            a.iter().filter(|permit| b.binary_search(permit).is_err()).map(|permit| permit.from).collect()
+        let sets_of = |permits: &mut dyn Iterator<Item = &Permit>| -> BTreeSet<usize> {
+            permits.map(|permit| permit.from).collect()
         };
+        let removed = before.iter().filter(|permit| after.binary_search(permit).is_err());
+        let added = after.iter().filter(|permit| before.binary_search(permit).is_err());
         let mut touched = BitSet::default();
-        differ(before, after).into_iter().chain(differ(after, before)).for_each(|set| touched.add(&self.sets.all[set]));
+        sets_of(&mut removed.chain(added)).into_iter().for_each(|set| touched.add(&self.sets.all[set]));
+        self.budget.spend(PERMIT_STEPS * (before.len() + after.len() + touched.len()))?;
         // Ends that are in the same of the sets have the same access.
-        let mut sets: Vec<usize> = before.iter().chain(after).map(|permit| permit.from).collect();
-        sets.sort_unstable();
-        sets.dedup();
         let mut member_of: BTreeMap<usize, Vec<usize>> = touched.iter().map(|end| (end, Vec::new())).collect();
-        for set in sets {
-            for end in self.sets.all[set].iter().filter(|end| touched.has(*end)) {
-                member_of.entry(end).or_default().push(set);
-                self.steps += 1;
+        let mut memberships = 0;
+        for number in sets_of(&mut before.iter().chain(after)) {
+            let (set, known) = (&self.sets.all[number], memberships);
+            for end in set.iter().filter(|end| touched.has(*end)) {
+                member_of.entry(end).or_default().push(number);
+                memberships += 1;
             }
-            if self.steps >= MAX_STEPS {
-                return Vec::new();
-            }
+            self.budget.spend(set.bytes() / 4 + set.len() + 8 * (memberships - known))?;
+            self.budget.fits(2 * size_of::<usize>() * memberships)?;
         }
-        let mut groups: BTreeMap<Vec<usize>, BitSet> = BTreeMap::new();
-        member_of.into_iter().for_each(|(end, sets)| groups.entry(sets).or_default().set(end));
-        let of = |permits: &[Permit], sets: &[usize]| {
-            self.access(permits.iter().filter(|permit| sets.binary_search(&permit.from).is_ok()).copied())
-        };
-        let found: Vec<_> =
-            groups.into_iter().map(|(sets, ends)| ([of(before, &sets), of(after, &sets)], ends)).collect();
-        self.steps += found.len() * (before.len() + after.len());
-        found
+        let mut groups: BTreeMap<Vec<usize>, Vec<usize>> = BTreeMap::new();
+        member_of.into_iter().for_each(|(end, sets)| groups.entry(sets).or_default().push(end));
+        Ok(groups)
+    }
+
+    /// Returns what the two lists allow to an end that is in these source sets.
+    pub fn access_from(&self, both: &[Vec<Permit>; 2], sets: &[usize]) -> Result<[Access; 2], OverBudget> {
+        let [before, after] = both.each_ref().map(|permits| {
+            permits.iter().filter(|permit| sets.binary_search(&permit.from).is_ok()).copied().collect::<Vec<_>>()
+        });
+        self.budget.spend(both[0].len() + both[1].len() + 2 * PERMIT_STEPS * (before.len() + after.len()))?;
+        Ok([before, after].map(|permits| self.access(permits.into_iter())))
     }
 
     fn access(&self, permits: impl Iterator<Item = Permit>) -> Access {
@@ -171,18 +193,20 @@ impl<'p> Permits<'p> {
     }
 
     /// The ends that have only devices of this user.
-    fn devices_of(&mut self, user: UserId) -> usize {
+    fn devices_of(&mut self, user: UserId) -> Result<usize, OverBudget> {
         if let Some(known) = self.own_sets.get(&user) {
-            return *known;
+            return Ok(*known);
         }
+        self.budget.spend(self.ends.all.len())?;
         let all = self.ends.all.iter().enumerate();
-        let set = all.filter(|(_, end)| end.user == Some(user)).map(|(number, _)| number).collect();
+        let set: BitSet = all.filter(|(_, end)| end.user == Some(user)).map(|(number, _)| number).collect();
+        self.budget.keep(2 * set.bytes())?;
         let number = self.sets.number(set);
         self.own_sets.insert(user, number);
-        number
+        Ok(number)
     }
 
-    fn of_rules(&mut self, side: usize, end: usize) -> Vec<Permit> {
+    fn of_rules(&mut self, side: usize, end: usize) -> Result<Vec<Permit>, OverBudget> {
         let Side { classes, sources } = &self.sides[side];
         let (classes, end) = (*classes, &self.ends.all[end]);
         let program = &classes.program;
@@ -200,48 +224,73 @@ impl<'p> Permits<'p> {
         };
         let mut found = Vec::new();
         for line in lines.iter().map(|line| &program.lines[*line]) {
+            self.budget.spend(1 + line.targets.len())?;
             let Some(source) = line.source() else { continue };
-            self.steps += 1;
             for aim in line.targets.iter().filter(|aim| is_at(classes, end, aim)) {
-                found.extend(permits(&mut self.services, &line.gives, &aim.ports, sources[source]));
+                let new = permits(&mut self.services, &line.gives, &aim.ports, sources[source], self.budget)?;
+                append(&mut found, new, self.budget)?;
             }
         }
-        let Some(shape) = shape else { return found };
+        let Some(shape) = shape else { return Ok(found) };
+        self.budget.spend(program.ssh.iter().map(|line| 1 + line.destinations.len()).sum())?;
         for line in program.ssh.iter().filter(|line| line.to_others && line.destinations.meets(&shape.bits)) {
-            let logins = ssh(&mut self.services, &line.rule.users, line.rule.check.is_some(), sources[line.source]);
-            found.extend(logins);
+            let logins = ssh(
+                &mut self.services,
+                &line.rule.users,
+                line.rule.check.is_some(),
+                sources[line.source],
+                self.budget,
+            )?;
+            append(&mut found, logins, self.budget)?;
         }
-        found
+        Ok(found)
     }
 
     /// What the devices of one user may do at each other because they are, `from` being none.
-    fn own_lines(&mut self, side: usize, end: usize) -> Vec<Permit> {
+    fn own_lines(&mut self, side: usize, end: usize) -> Result<Vec<Permit>, OverBudget> {
         let classes = self.sides[side].classes;
-        let Place::Like(node) = self.ends.all[end].place else { return Vec::new() };
-        let Some(placed) = classes.placed(node) else { return Vec::new() };
+        let Place::Like(node) = self.ends.all[end].place else { return Ok(Vec::new()) };
+        let Some(placed) = classes.placed(node) else { return Ok(Vec::new()) };
         let (program, shape) = (&classes.program, &classes.class(placed.class).shape);
         let mut found = Vec::new();
         for line in shape.own_lines.iter().map(|line| &program.lines[*line]) {
             for aim in &line.targets {
-                found.extend(permits(&mut self.services, &line.gives, &aim.ports, 0));
+                let new = permits(&mut self.services, &line.gives, &aim.ports, 0, self.budget)?;
+                append(&mut found, new, self.budget)?;
             }
         }
         if placed.device.user().is_some() {
+            self.budget.spend(program.ssh.iter().map(|line| 1 + program.sources[line.source].owners.len()).sum())?;
             for line in program.ssh.iter().filter(|line| line.to_self && line.is_for_own(program, &shape.bits)) {
-                found.extend(ssh(&mut self.services, &line.rule.users, line.rule.check.is_some(), 0));
+                let logins = ssh(&mut self.services, &line.rule.users, line.rule.check.is_some(), 0, self.budget)?;
+                append(&mut found, logins, self.budget)?;
             }
         }
-        found
+        Ok(found)
     }
 }
 
+fn append(found: &mut Vec<Permit>, new: Vec<Permit>, budget: &Budget) -> Result<(), OverBudget> {
+    budget.spend(PERMIT_STEPS * new.len())?;
+    // The list may double when it grows, and the other policy has one too.
+    budget.fits(4 * size_of::<Permit>() * (found.len() + new.len()))?;
+    found.extend(new);
+    Ok(())
+}
+
 /// What a rule gives, for each of its ports.
-fn permits(services: &mut Numbered<Service>, gives: &RuleEffect, ports: &[Ports], from: usize) -> Vec<Permit> {
+fn permits(
+    services: &mut Numbered<Service>,
+    gives: &RuleEffect,
+    ports: &[Ports],
+    from: usize,
+    budget: &Budget,
+) -> Result<Vec<Permit>, OverBudget> {
     let mut permit = |service, ports: Ports| {
         let service = services.number(service);
         Permit { from, service, first: ports.first, last: ports.last }
     };
-    match gives {
+    Ok(match gives {
         RuleEffect::Packets(Some(protocol)) => {
             ports.iter().map(|ports| permit(Service::Packets(*protocol), *ports)).collect()
         }
@@ -254,24 +303,31 @@ fn permits(services: &mut Numbered<Service>, gives: &RuleEffect, ports: &[Ports]
             found
         }
         RuleEffect::Capabilities(map) => {
-            let map: BTreeMap<String, serde_json::Value> = serde_json::from_str(map).unwrap_or_default();
+            budget.spend(2 * map.len())?;
+            let map: BTreeMap<String, serde::de::IgnoredAny> = serde_json::from_str(map).unwrap_or_default();
             let given = map.into_keys().filter(|name| COMPANIONS.iter().all(|(_, companion)| companion != name));
-            given.map(|name| permit(Service::App(name), Ports::ALL)).collect()
+            given.map(|name| permit(Service::App(name.into()), Ports::ALL)).collect()
         }
-    }
+    })
 }
 
-fn ssh(services: &mut Numbered<Service>, users: &[SshUser], is_checked: bool, from: usize) -> Vec<Permit> {
+fn ssh(
+    services: &mut Numbered<Service>,
+    users: &[SshUser],
+    is_checked: bool,
+    from: usize,
+    budget: &Budget,
+) -> Result<Vec<Permit>, OverBudget> {
     let name = |user: &SshUser| match user {
         SshUser::Literal(name) => name.clone(),
         SshUser::NonRoot => "autogroup:nonroot".into(),
         SshUser::LocalPart(domain) => format!("localpart:*@{domain}"),
     };
-    let login = |user| Permit {
-        from,
-        service: services.number(Service::Ssh(name(user), is_checked)),
-        first: Ports::ALL.first,
-        last: Ports::ALL.last,
+    let login = |user| {
+        let name: String = name(user);
+        budget.spend(name.len())?;
+        let service = services.number(Service::Ssh(name.into(), is_checked));
+        Ok(Permit { from, service, first: Ports::ALL.first, last: Ports::ALL.last })
     };
     users.iter().map(login).collect()
 }
@@ -297,13 +353,16 @@ fn is_at(classes: &Classes, end: &End, aim: &Destination) -> bool {
 /// Finds the ends that sources mean without trying each.
 struct SourceIndex<'p> {
     ends: &'p Ends,
-    classes: &'p Classes,
+    /// The subnets behind routers.
+    beyond: Vec<Range>,
+    /// The number of ends that are ranges.
+    ranges: usize,
     by_selector: Vec<BitSet>,
     by_ip: Vec<(IpAddr, usize)>,
 }
 
 impl<'p> SourceIndex<'p> {
-    fn new(ends: &'p Ends, classes: &'p Classes) -> Self {
+    fn new(ends: &'p Ends, classes: &'p Classes, budget: &Budget) -> Result<Self, OverBudget> {
         let (mut by_selector, mut by_ip): (Vec<BitSet>, Vec<_>) = Default::default();
         for (number, end) in ends.all.iter().enumerate() {
             let Place::Like(node) = end.place else { continue };
@@ -313,14 +372,20 @@ impl<'p> SourceIndex<'p> {
                 if by_selector.len() <= selector {
                     by_selector.resize_with(selector + 1, BitSet::default);
                 }
+                let known = by_selector[selector].bytes();
                 by_selector[selector].set(number);
+                budget.keep(by_selector[selector].bytes() - known)?;
+                budget.spend(2)?;
             }
         }
         by_ip.sort_unstable();
-        Self { ends, classes, by_selector, by_ip }
+        let ranges = ends.all.iter().filter(|end| matches!(end.place, Place::Range(_))).count();
+        Ok(Self { ends, beyond: classes.beyond().copied().collect(), ranges, by_selector, by_ip })
     }
 
-    fn find(&self, spec: &SourceSpec) -> BitSet {
+    fn find(&self, spec: &SourceSpec, budget: &Budget) -> Result<BitSet, OverBudget> {
+        let covering = spec.ranges.len() + if spec.any { self.beyond.len() } else { 0 };
+        budget.spend(self.ends.all.len() + spec.owners.len() * self.ends.set_bytes() / 8 + self.ranges * covering)?;
         let mut found = BitSet::default();
         for selector in spec.owners.iter() {
             self.by_selector.get(selector).into_iter().for_each(|ends| found.add(ends));
@@ -328,6 +393,7 @@ impl<'p> SourceIndex<'p> {
         for range in &spec.ranges {
             let start = self.by_ip.partition_point(|(ip, _)| *ip < range.first);
             let inside = self.by_ip[start..].iter().take_while(|(ip, _)| range.contains(*ip));
+            budget.spend(10 + inside.clone().count())?;
             inside.for_each(|(_, end)| found.set(*end));
         }
         for (number, end) in self.ends.all.iter().enumerate() {
@@ -340,16 +406,21 @@ impl<'p> SourceIndex<'p> {
                 found.set(number);
             }
         }
-        found
+        Ok(found)
     }
 
     fn has(&self, spec: &SourceSpec, range: &Range) -> bool {
-        let behind_routers = || self.classes.beyond().any(|subnet| subnet.covers(range));
+        let behind_routers = || self.beyond.iter().any(|subnet| subnet.covers(range));
         spec.ranges.iter().any(|there| there.covers(range)) || (spec.any && behind_routers())
     }
 }
 
 impl Access {
+    /// Estimates the memory that it uses.
+    fn bytes(&self) -> usize {
+        self.0.values().map(|ports| 100 + size_of_val(ports.as_slice())).sum()
+    }
+
     /// What this has and the other one has not.
     pub fn without(&self, other: &Self) -> Self {
         let left = self.0.iter().filter_map(|(service, ports)| {
@@ -446,7 +517,8 @@ fn minus(ports: &[(u16, u16)], taken: &[(u16, u16)]) -> Vec<(u16, u16)> {
     let mut left = Vec::new();
     for &(first, last) in ports {
         let mut next = u32::from(first);
-        for &(from, to) in taken.iter().filter(|(from, to)| *to >= first && *from <= last) {
+        let start = taken.partition_point(|(_, to)| *to < first);
+        for &(from, to) in taken[start..].iter().take_while(|(from, _)| *from <= last) {
             if next < u32::from(from) {
                 left.push((next as u16, from - 1));
             }

@@ -1,10 +1,13 @@
 //! Whether packets get from one node to another, and by which rule.
 
 use super::super::alias::Alias;
+use super::super::budget::OverBudget;
+use super::super::classes::Classes;
 use super::super::document_rules::{Access, Ports, Rule};
+use super::super::faults::shortened;
 use super::super::parse::host_and_ports;
-use super::super::tailnet::Tailnet;
-use super::client_rules::{self, FilterPacket, FilterRule, protocol_name};
+use super::super::tailnet::Device;
+use super::client_rules::{FilterPacket, FilterRule, protocol_name};
 use super::rule_location::Places;
 use super::subject::{End, Subject};
 use super::{AccessVerdict, ExplainError, Explainer, MAX_NEAR, NearMiss, RuleMatch, few, verdict};
@@ -12,7 +15,10 @@ use crate::state::NodeId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 /// Names that mean more pairs of nodes than this are too wide a question.
 const MAX_PAIRS: usize = 10_000;
@@ -57,6 +63,12 @@ struct PacketQuestion<'s> {
     packets: Vec<FilterPacket>,
 }
 
+impl PacketQuestion<'_> {
+    fn devices(&self, explainer: &Explainer) -> Result<Vec<Device>, OverBudget> {
+        explainer.devices_of(&[std::slice::from_ref(self.source), std::slice::from_ref(self.destination)])
+    }
+}
+
 pub(super) fn explain(
     explainer: &Explainer,
     source: &str,
@@ -65,33 +77,33 @@ pub(super) fn explain(
 ) -> Result<AccessExplanation, ExplainError> {
     let protocol = read_protocol(protocol)?;
     let (name, port) = read_destination(destination, protocol)?;
-    let (sources, destinations) = (explainer.subjects(source)?, explainer.subjects(&name)?);
-    let tailnet = explainer.tailnet_of(&[&sources, &destinations]);
     let mut notes = Vec::new();
+    let (sources, destinations) = (explainer.subjects(source, &mut notes)?, explainer.subjects(&name, &mut notes)?);
     if destinations.iter().any(|subject| subject.device.is_none()) {
         notes.push(format!("no node has the address {name}, and none routes to it: no packet gets there"));
     }
     let asked = pairs(&sources, &destinations, protocol, port)?;
-    if asked.is_empty() && notes.is_empty() {
+    if asked.is_empty() && destinations.iter().all(|subject| subject.device.is_some()) {
         notes.push("there is no pair of two nodes here: a node reaches itself without a rule".into());
     }
-    let view = explainer.whole(&tailnet);
-    let open = explainer.policy.rules.is_none();
-    let is_allowed = |pair: &PacketQuestion| {
-        let filter = client_rules::filter(&view.filter_of(pair.node));
-        passes(&filter, &pair.packets)
-    };
-    let (allowed, refused): (Vec<PacketQuestion>, Vec<PacketQuestion>) = asked.into_iter().partition(is_allowed);
-    if open {
+    let devices = explainer.devices_of(&[&sources, &destinations])?;
+    let whole = explainer.whole(&devices)?;
+    let passing = passing(explainer, &whole, &asked.iter().collect::<Vec<_>>())?;
+    let with_result =
+        |result| asked.iter().zip(&passing).filter(move |(_, passes)| **passes == result).map(|(pair, _)| pair);
+    let [allowed, refused] = [true, false].map(|result| with_result(result).collect::<Vec<_>>());
+    if explainer.policy.rules.is_none() {
         notes.push("the policy has neither \"acls\" nor \"grants\": everything is allowed".into());
     }
     let places = Places::of(explainer.text);
-    let rules = || explainer.policy.rules.iter().flatten();
-    let rule_matches = rules().filter_map(|rule| matched(explainer, &places, &tailnet, rule, &allowed)).collect();
-    let mut near: Vec<(u8, NearMiss)> = match refused.first() {
-        Some(pair) => rules().filter_map(|rule| missed(explainer, &places, &tailnet, rule, pair)).collect(),
-        None => Vec::new(),
-    };
+    let rule_matches = matching_rules(explainer, &places, &whole, &allowed)?;
+    let mut near: Vec<(u8, NearMiss)> = Vec::new();
+    if let Some(pair) = refused.first() {
+        let devices = pair.devices(explainer)?;
+        for rule in explainer.policy.rules.iter().flatten() {
+            near.extend(missed(explainer, &places, &devices, rule, pair)?);
+        }
+    }
     near.sort_by_key(|(rank, _)| *rank);
     let show = |pair: &PacketQuestion, allowed| Pair {
         source: pair.source.show(explainer, pair.packets.first().map(|packet| packet.from)),
@@ -187,68 +199,137 @@ fn passes(filter: &[FilterRule], packets: &[FilterPacket]) -> bool {
     packets.iter().any(|packet| filter.iter().any(|rule| rule.lets_through(packet)))
 }
 
-/// What one rule alone tells the node that decides.
-fn alone(explainer: &Explainer, tailnet: &Tailnet, rule: Rule, node: NodeId) -> Vec<FilterRule> {
-    client_rules::filter(&explainer.with_rule(rule, tailnet).filter_of(node))
+/// Returns for each pair whether it gets through. Renders the filter of each destination once.
+fn passing(explainer: &Explainer, classes: &Classes, pairs: &[&PacketQuestion]) -> Result<Vec<bool>, OverBudget> {
+    let mut by_node = BTreeMap::<NodeId, Vec<usize>>::new();
+    pairs.iter().enumerate().for_each(|(position, pair)| by_node.entry(pair.node).or_default().push(position));
+    let mut passing = vec![false; pairs.len()];
+    for (node, positions) in by_node {
+        let filter = explainer.filter(classes, node)?;
+        explainer.budget.spend(positions.len() * (10 + 2 * filter.iter().map(FilterRule::steps).sum::<usize>()))?;
+        positions.into_iter().for_each(|position| passing[position] = passes(&filter, &pairs[position].packets));
+    }
+    Ok(passing)
 }
 
-/// The rule with its names that fit, if it lets one of the pairs through.
+/// Returns the filter of `node` under a policy that has only this rule.
+fn alone(explainer: &Explainer, devices: &[Device], rule: Rule, node: NodeId) -> Result<Vec<FilterRule>, OverBudget> {
+    explainer.filter(&explainer.with_rule(rule, devices)?, node)
+}
+
+/// Returns the rules that let one of the pairs through.
+fn matching_rules(
+    explainer: &Explainer,
+    places: &Places,
+    whole: &Classes,
+    allowed: &[&PacketQuestion],
+) -> Result<Vec<RuleMatch>, OverBudget> {
+    // Pairs with the same classes at both ends have the same rules, so one of them stands for all.
+    let class = |subject: &Subject| {
+        subject.device.as_ref().and_then(|device| whole.placed(device.id)).map(|placed| placed.class)
+    };
+    let mut seen = HashSet::new();
+    let examples = allowed
+        .iter()
+        .copied()
+        .filter(|pair| seen.insert((class(pair.source), class(pair.destination), pair.packets.len())));
+    let examples: Vec<&PacketQuestion> = examples.collect();
+    let mut devices_of = HashMap::new();
+    let mut found = Vec::new();
+    for (rule, source) in explainer.policy.rules.iter().flatten().zip(&whole.program.rule_sources) {
+        explainer.budget.spend(4 * examples.len())?;
+        let to_self = has_self(rule);
+        let is_candidate = |pair: &PacketQuestion| {
+            let from = pair.source.device.as_ref().and_then(|device| whole.shape_of(device.id));
+            let may_be_from = pair.source.routed || from.is_none_or(|from| from.is_from(*source));
+            to_self || may_be_from && whole.shape_of(pair.node).is_some_and(|to| to.filtered.has(*source))
+        };
+        for (position, pair) in examples.iter().enumerate().filter(|(_, pair)| is_candidate(pair)) {
+            let devices: &Vec<Device> = match devices_of.entry(position) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(entry) => {
+                    let devices = pair.devices(explainer)?;
+                    explainer.budget.keep(devices.iter().map(|device| 300 + 20 * device.routes.len()).sum())?;
+                    entry.insert(devices)
+                }
+            };
+            if passes(&alone(explainer, devices, rule.clone(), pair.node)?, &pair.packets) {
+                found.push(matched(explainer, places, devices, rule, pair)?);
+                break;
+            }
+        }
+    }
+    Ok(found)
+}
+
+fn has_self(rule: &Rule) -> bool {
+    rule.access.iter().flat_map(|access| &access.destinations).any(|(alias, _)| *alias == Alias::SelfOwned)
+}
+
+/// Describes a rule that lets the pair through, with the names in it that match.
 fn matched(
     explainer: &Explainer,
     places: &Places,
-    tailnet: &Tailnet,
+    devices: &[Device],
     rule: &Rule,
-    allowed: &[PacketQuestion],
-) -> Option<RuleMatch> {
-    let view = explainer.with_rule(rule.clone(), tailnet);
-    let let_through = |pair: &&PacketQuestion| passes(&client_rules::filter(&view.filter_of(pair.node)), &pair.packets);
-    let pair = allowed.iter().find(let_through)?;
-    let passes_alone = |rule: Rule| passes(&alone(explainer, tailnet, rule, pair.node), &pair.packets);
+    pair: &PacketQuestion,
+) -> Result<RuleMatch, OverBudget> {
     let (section, number) = rule.number;
-    let names = |field: &str, count: usize, variant: &dyn Fn(usize) -> Rule| -> Vec<String> {
+    let names = |field: &str, count: usize, variant: &dyn Fn(usize) -> Rule| {
         let texts = places.texts(section, number, field);
         if texts.len() != count {
-            return texts;
+            return Ok(texts);
         }
-        texts.into_iter().enumerate().filter(|(n, _)| passes_alone(variant(*n))).map(|(_, text)| text).collect()
+        let mut matching = Vec::new();
+        for (position, text) in texts.into_iter().enumerate() {
+            if passes(&alone(explainer, devices, variant(position), pair.node)?, &pair.packets) {
+                matching.push(text);
+            }
+        }
+        Ok(matching)
     };
+    // Capabilities don't affect packets.
+    let rule = &Rule { app: BTreeMap::new(), app_destinations: Vec::new(), ..rule.clone() };
     let destinations = rule.access.first().map_or(0, |access| access.destinations.len());
-    Some(RuleMatch {
+    Ok(RuleMatch {
         rule: places.entry(section, number),
-        sources: names("src", rule.sources.len(), &|n| Rule { sources: vec![rule.sources[n].clone()], ..rule.clone() }),
-        destinations: names("dst", destinations, &|n| with_destination(rule, n)),
+        sources: names("src", rule.sources.len(), &|n| Rule {
+            sources: [rule.sources[n].clone()].into(),
+            ..rule.clone()
+        })?,
+        destinations: names("dst", destinations, &|n| with_destination(rule, n))?,
     })
 }
 
 fn with_destination(rule: &Rule, n: usize) -> Rule {
     let one = |access: &Access| Access {
+        protocol: access.protocol,
         destinations: access.destinations.get(n).cloned().into_iter().collect(),
-        ..access.clone()
     };
-    Rule { access: rule.access.iter().map(one).collect(), ..rule.clone() }
+    let (sources, via, postures) = (rule.sources.clone(), rule.via.clone(), rule.postures.clone());
+    Rule { sources, via, postures, access: rule.access.iter().map(one).collect(), ..Rule::default() }
 }
 
 /// How close a rule comes that does not let the pair through, and what is missing.
 fn missed(
     explainer: &Explainer,
     places: &Places,
-    tailnet: &Tailnet,
+    devices: &[Device],
     rule: &Rule,
     pair: &PacketQuestion,
-) -> Option<(u8, NearMiss)> {
+) -> Result<Option<(u8, NearMiss)>, OverBudget> {
     let (section, number) = rule.number;
-    let everything = Access { protocol: None, destinations: vec![(Alias::Any, vec![Ports::ALL])] };
-    let from_here = Rule { access: vec![everything], app: Default::default(), via: Vec::new(), ..rule.clone() };
-    let told = alone(explainer, tailnet, from_here, pair.node);
+    let everything = Access { protocol: None, destinations: vec![(Alias::Any, [Ports::ALL].into())] };
+    let from_here = Rule { access: vec![everything], app: Default::default(), via: Arc::default(), ..rule.clone() };
+    let told = alone(explainer, devices, from_here, pair.node)?;
     let is_source = pair.packets.iter().any(|packet| told.iter().any(|rule| rule.is_from(packet.from)));
-    let is_self = |access: &Access| access.destinations.iter().any(|(alias, _)| *alias == Alias::SelfOwned);
     // Whose devices autogroup:self means depends on the source.
-    let own = rule.access.iter().any(is_self);
+    let own = has_self(rule);
     let from_all = match own {
         true => rule.clone(),
-        false => Rule { sources: vec![Alias::DangerAll], ..rule.clone() },
+        false => Rule { sources: [Alias::DangerAll].into(), ..rule.clone() },
     };
-    let told = alone(explainer, tailnet, from_all, pair.node);
+    let told = alone(explainer, devices, from_all, pair.node)?;
     let there: Vec<(&FilterRule, &FilterPacket)> =
         pair.packets.iter().flat_map(|packet| told.iter().map(move |rule| (rule, packet))).collect();
     let at: Vec<_> = there
@@ -256,7 +337,7 @@ fn missed(
         .filter(|(rule, packet)| rule.is_to(packet.to) && (!own || rule.is_from(packet.from)))
         .collect();
     let (dst, src) = (few(&places.texts(section, number, "dst")), few(&places.texts(section, number, "src")));
-    let packet = pair.packets.first()?;
+    let Some(packet) = pair.packets.first() else { return Ok(None) };
     let with_protocol: Vec<_> = at.iter().filter(|(rule, packet)| rule.has_protocol(packet.protocol)).collect();
     let fits = with_protocol.iter().any(|(rule, packet)| rule.lets_through(packet));
     let (rank, why) = if rule.access.is_empty() && is_source {
@@ -275,9 +356,9 @@ fn missed(
     } else if !at.is_empty() {
         (4, format!("the destination matches, the source does not: {src}"))
     } else {
-        return None;
+        return Ok(None);
     };
-    Some((rank, NearMiss { rule: places.entry(section, number), why }))
+    Ok(Some((rank, NearMiss { rule: places.entry(section, number), why: shortened(why) })))
 }
 
 fn unique(mut texts: Vec<String>) -> String {

@@ -1,8 +1,9 @@
 //! What a node is told, read as its client reads it (docs/protocol.md, "Packet filter" and "SSH policy").
 
+use super::super::ipset::AddressSet;
 use super::super::ranges::Range;
 use ipnet::IpNet;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -24,8 +25,8 @@ pub(super) struct FilterPacket {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct FilterRule {
-    #[serde(default, rename = "SrcIPs")]
-    sources: Vec<String>,
+    #[serde(default, rename = "SrcIPs", deserialize_with = "read_sources")]
+    sources: AddressSet,
     #[serde(default)]
     dst_ports: Vec<DstPort>,
     #[serde(default, rename = "IPProto")]
@@ -34,8 +35,9 @@ pub(super) struct FilterRule {
 
 #[derive(Debug, Deserialize)]
 struct DstPort {
-    #[serde(rename = "IP")]
-    ip: String,
+    /// `None`: `*`.
+    #[serde(rename = "IP", deserialize_with = "read_destination")]
+    ip: Option<Range>,
     #[serde(rename = "Ports")]
     ports: PortRange,
 }
@@ -58,7 +60,12 @@ impl FilterRule {
     }
 
     pub fn is_from(&self, ip: IpAddr) -> bool {
-        self.sources.iter().any(|text| contains(text, ip))
+        self.sources.contains(ip)
+    }
+
+    /// Returns the steps that testing a packet takes.
+    pub fn steps(&self) -> usize {
+        8 + self.dst_ports.len()
     }
 
     pub fn has_protocol(&self, protocol: u8) -> bool {
@@ -68,24 +75,24 @@ impl FilterRule {
 
     fn has_port(&self, packet: &FilterPacket) -> bool {
         let any = WITHOUT_PORTS.contains(&packet.protocol);
-        let there = self.dst_ports.iter().filter(|dst| contains(&dst.ip, packet.to));
+        let there = self.dst_ports.iter().filter(|dst| dst.contains(packet.to));
         there.into_iter().any(|dst| any || (dst.ports.first..=dst.ports.last).contains(&packet.port))
     }
 
     pub fn is_to(&self, ip: IpAddr) -> bool {
-        self.dst_ports.iter().any(|dst| contains(&dst.ip, ip))
+        self.dst_ports.iter().any(|dst| dst.contains(ip))
     }
 
     /// The ports at an address, in words.
     pub fn ports_at(&self, ip: IpAddr) -> Vec<String> {
-        let there = self.dst_ports.iter().filter(|dst| contains(&dst.ip, ip));
+        let there = self.dst_ports.iter().filter(|dst| dst.contains(ip));
         there.map(|dst| ports(dst.ports)).collect()
     }
 
     /// The ports in a prefix, in words; empty: none of it is a destination.
     pub fn ports_in(&self, net: IpNet) -> Vec<String> {
         let range = Range::from(net);
-        let is_there = |dst: &&DstPort| dst.ip == "*" || read(&dst.ip).is_some_and(|there| there.overlaps(&range));
+        let is_there = |dst: &&DstPort| dst.ip.is_none_or(|there| there.overlaps(&range));
         self.dst_ports.iter().filter(is_there).map(|dst| ports(dst.ports)).collect()
     }
 
@@ -118,8 +125,23 @@ fn ports(range: PortRange) -> String {
     }
 }
 
-fn contains(text: &str, ip: IpAddr) -> bool {
-    text == "*" || read(text).is_some_and(|range| range.contains(ip))
+impl DstPort {
+    fn contains(&self, ip: IpAddr) -> bool {
+        self.ip.is_none_or(|range| range.contains(ip))
+    }
+}
+
+fn read_sources<'de, D: Deserializer<'de>>(deserializer: D) -> Result<AddressSet, D::Error> {
+    let texts = Vec::<&str>::deserialize(deserializer)?;
+    let texts = if texts.contains(&"*") { vec!["0.0.0.0/0", "::/0"] } else { texts };
+    Ok(texts.into_iter().filter_map(read).collect())
+}
+
+fn read_destination<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Range>, D::Error> {
+    match <&str>::deserialize(deserializer)? {
+        "*" => Ok(None),
+        text => read(text).map(Some).ok_or_else(|| serde::de::Error::custom("invalid address range")),
+    }
 }
 
 /// An address, a prefix, or `first-last`.
@@ -162,6 +184,11 @@ pub(super) fn ssh(json: &str) -> Vec<ClientSshRule> {
 impl ClientSshRule {
     pub fn is_from(&self, ips: &[IpAddr]) -> bool {
         self.principals.iter().any(|principal| ips.contains(&principal.node_ip))
+    }
+
+    /// Returns the steps that testing a session takes.
+    pub fn steps(&self) -> usize {
+        8 + self.principals.len()
     }
 
     /// Whom a session for `user` becomes; `None`: it is not let in.

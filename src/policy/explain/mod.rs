@@ -23,15 +23,20 @@ pub use rule_location::Place;
 pub use ssh::{SshExplanation, SshPair};
 pub use subject::End;
 pub use tag::{TagExplanation, TagOwner};
-pub use test_report::{Trial, Trials, trials};
+pub use test_report::{Trial, Trials, trials, trials_within};
 
-use super::document_rules::Rule;
-use super::tailnet::Tailnet;
-use super::{Policy, PolicyError, PolicyView};
-use crate::state::State;
+use super::budget::{Budget, OverBudget};
+use super::classes::Classes;
+use super::document_rules::{Rule, SshRule};
+use super::faults::shortened;
+use super::tailnet::{Device, Tailnet};
+use super::user_index::UserIndex;
+use super::wire_filter::ClassFilter;
+use super::{Policy, PolicyError, membership, wire_ssh};
+use crate::state::{NodeId, State};
+use client_rules::{ClientSshRule, FilterRule};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// What is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +69,13 @@ pub enum ExplainError {
     /// A part of the question means nothing; the text says which, and what to write.
     #[error("{0}")]
     Question(String),
+}
+
+impl From<OverBudget> for ExplainError {
+    fn from(over: OverBudget) -> Self {
+        let fix = "ask about single nodes instead of groups or tags, or shorten the longest rules";
+        Self::Policy(over.during("evaluating the rules", fix))
+    }
 }
 
 /// Whether all, some or none of what was asked about is let through.
@@ -99,52 +111,86 @@ const MAX_NEAR: usize = 5;
 
 /// Answers by the policy of this text, applied to the users and nodes of `state`.
 pub fn explain(text: &str, state: &State, question: &Question) -> Result<Explanation, ExplainError> {
-    let policy = Policy::parse(text)?;
+    explain_within(text, state, question, &Budget::of(state))
+}
+
+/// As [`explain`], with the caller's budget.
+pub fn explain_within(
+    text: &str,
+    state: &State,
+    question: &Question,
+    budget: &Budget,
+) -> Result<Explanation, ExplainError> {
+    let policy = Policy::parse_submitted(text, state)?;
     let tailnet = Tailnet::of(state, &policy);
-    let explainer = Explainer { text, base: bare(&policy), policy, state, tailnet };
-    match question {
+    let explainer = Explainer { text, people: membership::index(&tailnet.people), policy, state, tailnet, budget };
+    let explanation = match question {
         Question::Access { source, destination, protocol } => {
             access::explain(&explainer, source, destination, protocol).map(Explanation::Access)
         }
         Question::Ssh { source, destination } => ssh::explain(&explainer, source, destination).map(Explanation::Ssh),
         Question::Route { prefix, node } => route::explain(&explainer, prefix, node).map(Explanation::Route),
         Question::Tag { tag, user } => tag::explain(&explainer, tag, user).map(Explanation::Tag),
-    }
+    };
+    explanation.map_err(|error| match error {
+        ExplainError::Question(text) => ExplainError::Question(shortened(text)),
+        other => other,
+    })
 }
 
-/// What a question is answered by.
+/// The policy and the tailnet that a question is about.
 struct Explainer<'e> {
     text: &'e str,
     policy: Policy,
-    /// The policy's names without its rules.
-    base: Policy,
     state: &'e State,
     tailnet: Tailnet,
+    people: UserIndex,
+    budget: &'e Budget,
 }
 
-fn bare(policy: &Policy) -> Policy {
-    Policy {
-        rules: Some(Vec::new()),
-        ssh: Vec::new(),
-        attrs: Vec::new(),
-        approvers: None,
-        tests: Vec::new(),
-        ssh_tests: Vec::new(),
-        ..policy.clone()
-    }
-}
+/// Rendering a filter and parsing it again needs this many times its size.
+const FILTER_COPIES: usize = 6;
 
 impl Explainer<'_> {
-    /// What nodes are told by a policy with this rule alone.
-    fn with_rule(&self, rule: Rule, tailnet: &Tailnet) -> PolicyView {
-        let policy = Policy { rules: Some(vec![rule]), ..self.base.clone() };
-        PolicyView::new(Arc::new(policy), tailnet.clone())
+    /// Applies the whole policy to some devices.
+    fn whole(&self, devices: &[Device]) -> Result<Classes, OverBudget> {
+        self.apply(&self.policy, devices)
     }
 
-    /// What nodes are told.
-    fn whole(&self, tailnet: &Tailnet) -> PolicyView {
-        let policy = Policy { rules: self.policy.rules.clone(), ssh: self.policy.ssh.clone(), ..self.base.clone() };
-        PolicyView::new(Arc::new(policy), tailnet.clone())
+    /// Applies a policy that has only this rule.
+    fn with_rule(&self, rule: Rule, devices: &[Device]) -> Result<Classes, OverBudget> {
+        // Aliases that compile to nothing were copied too.
+        self.budget
+            .spend(rule.sources.len() + rule.access.iter().map(|access| access.destinations.len()).sum::<usize>())?;
+        self.apply(&Policy { rules: Some(vec![rule]), names: self.policy.names.clone(), ..Policy::default() }, devices)
+    }
+
+    /// Applies a policy that has only this SSH rule.
+    fn with_ssh_rule(&self, rule: SshRule, devices: &[Device]) -> Result<Classes, OverBudget> {
+        let names = self.policy.names.clone();
+        self.apply(&Policy { rules: Some(Vec::new()), ssh: vec![rule], names, ..Policy::default() }, devices)
+    }
+
+    fn apply(&self, policy: &Policy, devices: &[Device]) -> Result<Classes, OverBudget> {
+        Classes::within(self.budget, policy, &[], &self.people, devices.iter().cloned())
+    }
+
+    /// Renders a node's packet filter and parses it as a client does. It is not cached, so memory stays bounded.
+    fn filter(&self, classes: &Classes, node: NodeId) -> Result<Vec<FilterRule>, OverBudget> {
+        let Some(placed) = classes.placed(node) else { return Ok(Vec::new()) };
+        let bytes = classes.filter_bytes(node);
+        self.budget.fits(bytes * FILTER_COPIES)?;
+        self.budget.spend(200 + 2 * bytes)?;
+        Ok(client_rules::filter(&ClassFilter::new(classes, placed.class).of(&placed.device).to_json()))
+    }
+
+    /// As [`Explainer::filter`], for SSH rules.
+    fn ssh_rules(&self, classes: &Classes, node: NodeId) -> Result<Vec<ClientSshRule>, OverBudget> {
+        let Some(placed) = classes.placed(node) else { return Ok(Vec::new()) };
+        let bytes = classes.ssh_bytes(node);
+        self.budget.fits(2 * bytes)?;
+        self.budget.spend(200 + bytes / 4)?;
+        Ok(client_rules::ssh(&wire_ssh::policy(classes, placed)))
     }
 }
 

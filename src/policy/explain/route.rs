@@ -1,12 +1,15 @@
 //! Who approves a route of a node, and who may use it.
 
-use super::super::document_rules::Approvers;
-use super::super::tailnet::{Device, Tailnet};
-use super::super::{Policy, document_rules};
-use super::client_rules::{self, FilterRule};
+use super::super::budget::OverBudget;
+use super::super::classes::Classes;
+use super::super::document_rules::{Approver, Rule};
+use super::super::membership::Membership;
+use super::super::tailnet::Device;
+use super::client_rules::FilterRule;
 use super::rule_location::{Place, Places};
 use super::subject::{find_node, owner};
 use super::{ExplainError, Explainer};
+use crate::state::NodeId;
 use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -70,7 +73,13 @@ pub(super) fn explain(explainer: &Explainer, prefix: &str, node: &str) -> Result
     let node = find_node(state, node)
         .ok_or_else(|| ExplainError::Question(format!("{node:?} is no node (name or id): see \"nodes list\"")))?;
     let places = Places::of(explainer.text);
-    let approvers = approvers(explainer, &places, node, net);
+    let policy = &explainer.policy;
+    // The list for a connector includes the entries for all other nodes.
+    let aliases = policy.approvers_of(net, true).into_iter().map(Approver::alias);
+    let membership = Membership::new(aliases, &policy.names, &explainer.people);
+    let bits = membership.of_owner(&node.owner);
+    let is_owner = |approver: &Approver| membership.includes(&approver.alias())(&bits);
+    let approvers = approvers(explainer, &places, net, is_owner)?;
     let is_exit = net.prefix_len() == 0;
     let mut explanation = RouteExplanation {
         prefix: net.to_string(),
@@ -79,21 +88,17 @@ pub(super) fn explain(explainer: &Explainer, prefix: &str, node: &str) -> Result
         announced: node.hostinfo.routable_ips.contains(&net),
         approved: node.approved_routes.contains(&net),
         primary: state.primary_routes(node.id).contains(&net),
-        auto_approved: explainer.policy.approves(
-            &explainer.tailnet,
-            &node.owner,
-            net,
-            explainer.policy.is_connector(node),
-        ),
+        auto_approved: policy.approvers_of(net, policy.is_connector(node)).into_iter().any(is_owner),
         approvers,
-        uses: uses(explainer, &places, node.id, net),
+        uses: uses(explainer, &places, node.id, net)?,
         notes: Vec::new(),
     };
-    explanation.notes = notes(explainer, &explanation, node.id, is_exit);
+    explanation.notes =
+        explainer.no_access(node).into_iter().chain(notes(explainer, &explanation, node.id, is_exit)).collect();
     Ok(explanation)
 }
 
-fn notes(explainer: &Explainer, is: &RouteExplanation, id: crate::state::NodeId, is_exit: bool) -> Vec<String> {
+fn notes(explainer: &Explainer, is: &RouteExplanation, id: NodeId, is_exit: bool) -> Vec<String> {
     let mut notes = Vec::new();
     if explainer.policy.rules.is_none() {
         notes.push("the policy has neither \"acls\" nor \"grants\": everybody may use it".into());
@@ -114,73 +119,104 @@ fn notes(explainer: &Explainer, is: &RouteExplanation, id: crate::state::NodeId,
     notes
 }
 
-fn approvers(explainer: &Explainer, places: &Places, node: &crate::state::Node, net: IpNet) -> Vec<RouteApprover> {
-    let Some(all) = &explainer.policy.approvers else { return Vec::new() };
-    let approves = |approvers: Approvers| {
-        let policy = Policy { approvers: Some(approvers), ..explainer.base.clone() };
-        policy.approves(&explainer.tailnet, &node.owner, net, explainer.policy.is_connector(node))
-    };
+fn approvers(
+    explainer: &Explainer,
+    places: &Places,
+    net: IpNet,
+    is_owner: impl Fn(&Approver) -> bool,
+) -> Result<Vec<RouteApprover>, OverBudget> {
+    let Some(all) = &explainer.policy.approvers else { return Ok(Vec::new()) };
     let mut found = Vec::new();
+    let mut add = |path: &[&str], approvers: &[Approver]| {
+        explainer.budget.spend(4 * all.routes.len())?;
+        let place = places.path(path);
+        // Each approver has a copy of the whole list, and so has the response.
+        explainer.budget.keep(2 * approvers.len() * (size_of::<RouteApprover>() + place.text.len()))?;
+        let named = places.texts_at(path).into_iter().zip(approvers);
+        found.extend(named.map(|(name, one)| RouteApprover { place: place.clone(), name, matches: is_owner(one) }));
+        Ok(())
+    };
     if net.prefix_len() == 0 {
-        let path = ["autoApprovers", "exitNode"];
-        let place = places.path(&path);
-        for (name, one) in places.texts_at(&path).into_iter().zip(&all.exit) {
-            let matches = approves(Approvers { exit: vec![one.clone()], ..Approvers::default() });
-            found.push(RouteApprover { place: place.clone(), name, matches });
-        }
-        return found;
+        add(&["autoApprovers", "exitNode"], &all.exit)?;
     }
-    for (prefix, who) in &all.routes {
-        if prefix.prefix_len() == 0 || !prefix.contains(&net) {
-            continue;
-        }
-        let Some(text) = prefix_text(places, *prefix) else { continue };
-        let path = ["autoApprovers", "routes", text.as_str()];
-        let place = places.path(&path);
-        for (name, one) in places.texts_at(&path).into_iter().zip(who) {
-            let routes = vec![(*prefix, vec![one.clone()])];
-            let matches = approves(Approvers { routes, ..Approvers::default() });
-            found.push(RouteApprover { place: place.clone(), name, matches });
+    for (text, (prefix, approvers)) in places.names_at(&["autoApprovers", "routes"]).iter().zip(&all.routes) {
+        if prefix.prefix_len() > 0 && prefix.contains(&net) {
+            add(&["autoApprovers", "routes", text], approvers)?;
         }
     }
-    found
+    Ok(found)
 }
 
-/// A prefix as the document writes it.
-fn prefix_text(places: &Places, prefix: IpNet) -> Option<String> {
-    places
-        .names_at(&["autoApprovers", "routes"])
-        .into_iter()
-        .find(|text| super::super::alias::network(text) == Some(prefix))
+/// Returns the rules that would allow packets into the route if the node offered it and it were approved.
+fn uses(explainer: &Explainer, places: &Places, id: NodeId, net: IpNet) -> Result<Vec<RouteUse>, OverBudget> {
+    let mut devices = explainer.tailnet.devices.clone();
+    let Some(router) = devices.iter_mut().find(|device| device.id == id) else { return Ok(Vec::new()) };
+    match net.prefix_len() {
+        0 => router.exit = true,
+        _ => router.routes = vec![net],
+    }
+    let router = router.clone();
+    let whole = explainer.whole(&devices)?;
+    let mut found = Vec::new();
+    for (rule, source) in explainer.policy.rules.iter().flatten().zip(&whole.program.rule_sources) {
+        let devices = first_sources(explainer, &whole, *source, &router)?;
+        found.extend(route_use(explainer, places, rule, &devices, id, net)?);
+    }
+    Ok(found)
 }
 
-/// As if the node had the route, offered and approved.
-fn uses(explainer: &Explainer, places: &Places, id: crate::state::NodeId, net: IpNet) -> Vec<RouteUse> {
-    let Some(device) = explainer.tailnet.devices.iter().find(|device| device.id == id) else { return Vec::new() };
-    let router = match net.prefix_len() {
-        0 => Device { exit: true, ..device.clone() },
-        _ => Device { routes: vec![net], ..device.clone() },
-    };
-    let others = explainer.tailnet.devices.iter().filter(|device| device.id != id).cloned();
-    let tailnet = Tailnet { devices: others.chain([router]).collect(), ..explainer.tailnet.clone() };
-    let one = |rule: &document_rules::Rule| {
-        let told = client_rules::filter(&explainer.with_rule(rule.clone(), &tailnet).filter_of(id));
-        let there: Vec<&FilterRule> = told.iter().filter(|rule| !rule.ports_in(net).is_empty()).collect();
-        let first = there.first()?;
-        let is_source = |device: &&Device| device.ips.iter().any(|ip| there.iter().any(|rule| rule.is_from(*ip)));
-        let sources = tailnet.devices.iter().filter(|device| device.id != id).filter(is_source);
-        let name = |device: &Device| explainer.state.node(device.id).map(|node| node.given_name.clone());
-        let (section, number) = rule.number;
-        let mut ports: Vec<String> = there.iter().flat_map(|rule| rule.ports_in(net)).collect();
-        ports.sort();
-        ports.dedup();
-        Some(RouteUse {
-            rule: places.entry(section, number),
-            sources: places.texts(section, number, "src"),
-            protocols: first.protocols(),
-            ports,
-            nodes: sources.filter_map(name).take(MAX_NAMED).collect(),
-        })
-    };
-    explainer.policy.rules.iter().flatten().filter_map(one).collect()
+/// Returns the router and enough of a rule's sources to name the first ones, ordered by ID.
+fn first_sources(
+    explainer: &Explainer,
+    whole: &Classes,
+    source: usize,
+    router: &Device,
+) -> Result<Vec<Device>, OverBudget> {
+    let spec = &whole.program.sources[source];
+    let mut ids = Vec::new();
+    for class in whole.source(source).from.iter().map(|class| whole.class(class)) {
+        explainer.budget.spend(10 + spec.ranges.len() + 4 * class.nodes.len().min(MAX_NAMED))?;
+        // A router to a source range is among the sources without its own addresses being in the range.
+        let example = class.nodes.get_min().and_then(|node| whole.placed(*node));
+        let is_in = example.is_some_and(|placed| spec.ranges.iter().any(|range| placed.device.is_in(range)));
+        if spec.any || spec.everywhere || class.shape.feeds.has(source) || is_in {
+            ids.extend(class.nodes.iter().copied().filter(|node| *node != router.id).take(MAX_NAMED));
+        }
+    }
+    ids.sort_unstable();
+    ids.truncate(MAX_NAMED);
+    // The sources for `autogroup:self`.
+    let own = router.user().into_iter().flat_map(|user| whole.devices_of(user));
+    ids.extend(own.map(|device| device.id).take(MAX_NAMED + 1).chain([router.id]));
+    ids.sort_unstable();
+    ids.dedup();
+    Ok(ids.into_iter().filter_map(|id| whole.placed(id)).map(|placed| placed.device.clone()).collect())
+}
+
+fn route_use(
+    explainer: &Explainer,
+    places: &Places,
+    rule: &Rule,
+    devices: &[Device],
+    router: NodeId,
+    net: IpNet,
+) -> Result<Option<RouteUse>, OverBudget> {
+    let filter = explainer.filter(&explainer.with_rule(rule.clone(), devices)?, router)?;
+    let there: Vec<&FilterRule> = filter.iter().filter(|rule| !rule.ports_in(net).is_empty()).collect();
+    let Some(first) = there.first() else { return Ok(None) };
+    let is_source = |device: &&Device| device.ips.iter().any(|ip| there.iter().any(|rule| rule.is_from(*ip)));
+    let sources = devices.iter().filter(|device| device.id != router).filter(is_source);
+    let name = |device: &Device| explainer.state.node(device.id).map(|node| node.given_name.clone());
+    let (section, number) = rule.number;
+    let mut ports: Vec<String> = there.iter().flat_map(|rule| rule.ports_in(net)).collect();
+    ports.sort();
+    ports.dedup();
+    ports.shrink_to_fit();
+    Ok(Some(RouteUse {
+        rule: places.entry(section, number),
+        sources: places.texts(section, number, "src"),
+        protocols: first.protocols(),
+        ports,
+        nodes: sources.filter_map(name).take(MAX_NAMED).collect(),
+    }))
 }

@@ -23,22 +23,59 @@ pub struct Place {
 pub(super) struct Places<'t> {
     text: &'t str,
     document: Option<Document<'t>>,
+    /// The line and column of every [`STRIDE`]th byte, so that finding a position doesn't scan the whole text.
+    marks: Vec<Position>,
+}
+
+const STRIDE: usize = 256;
+
+#[derive(Clone, Copy)]
+struct Position {
+    line: usize,
+    column: usize,
+}
+
+impl Position {
+    fn after(self, bytes: &[u8]) -> Self {
+        bytes.iter().fold(self, |Self { line, column }, byte| match byte {
+            b'\n' => Self { line: line + 1, column: 1 },
+            // The continuation of a UTF-8 character.
+            0x80..=0xbf => Self { line, column },
+            _ => Self { line, column: column + 1 },
+        })
+    }
 }
 
 impl<'t> Places<'t> {
     /// Of a text that was read before.
     pub fn of(text: &'t str) -> Self {
         let text = text_file::without_mark(text);
-        Self { text, document: Document::read(text).ok() }
+        let mut marks = vec![Position { line: 1, column: 1 }];
+        for chunk in text.as_bytes().chunks(STRIDE) {
+            marks.push(marks[marks.len() - 1].after(chunk));
+        }
+        Self { text, document: Document::read(text).ok(), marks }
     }
 
     /// The entry of a section's list, counted from 0.
     pub fn entry(&self, section: &str, number: usize) -> Place {
-        let value = match self.member(&[section]) {
-            Some(Value::Array(list)) => list.elements.get(number),
+        self.at(format!("{section}[{number}]"), self.element(section, number))
+    }
+
+    /// Returns the line of an entry without copying its text.
+    pub fn line(&self, section: &str, number: usize) -> usize {
+        self.position(self.element(section, number).map_or(0, |value| value.range().start)).line
+    }
+
+    fn element(&self, section: &str, number: usize) -> Option<&Value<'t>> {
+        match self.member(&[section])? {
+            Value::Array(list) => list.elements.get(number),
             _ => None,
-        };
-        self.at(format!("{section}[{number}]"), value)
+        }
+    }
+
+    fn position(&self, offset: usize) -> Position {
+        self.marks[offset / STRIDE].after(&self.text.as_bytes()[offset - offset % STRIDE..offset])
     }
 
     /// A member of nested objects.
@@ -49,11 +86,7 @@ impl<'t> Places<'t> {
 
     /// The texts of a list that a rule has, `src` or `dst`.
     pub fn texts(&self, section: &str, number: usize, field: &str) -> Vec<String> {
-        let rule = match self.member(&[section]) {
-            Some(Value::Array(list)) => list.elements.get(number),
-            _ => None,
-        };
-        rule.and_then(|rule| member(rule, field)).map(strings).unwrap_or_default()
+        self.element(section, number).and_then(|rule| member(rule, field)).map(strings).unwrap_or_default()
     }
 
     /// The texts of a list at the end of a path.
@@ -81,13 +114,8 @@ impl<'t> Places<'t> {
 
     fn at(&self, name: String, value: Option<&Value>) -> Place {
         let (start, end) = value.map_or((0, 0), |value| (value.range().start, value.range().end));
-        let before = self.text.get(..start).unwrap_or_default();
-        Place {
-            name,
-            line: before.matches('\n').count() + 1,
-            column: before.rsplit('\n').next().unwrap_or_default().chars().count() + 1,
-            text: self.text.get(start..end).unwrap_or_default().into(),
-        }
+        let Position { line, column } = self.position(start);
+        Place { name, line, column, text: self.text.get(start..end).unwrap_or_default().into() }
     }
 }
 

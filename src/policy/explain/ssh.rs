@@ -1,10 +1,11 @@
 //! Whether somebody may log in by SSH, and by which rule.
 
 use super::super::alias::Alias;
+use super::super::budget::OverBudget;
+use super::super::classes::Classes;
 use super::super::document_rules::{CheckPeriod, SshRule, SshUser};
-use super::super::tailnet::Tailnet;
-use super::super::{Policy, PolicyView};
-use super::client_rules::{self, FilterPacket};
+use super::super::tailnet::Device;
+use super::client_rules::{ClientSshRule, FilterPacket, FilterRule};
 use super::rule_location::{Place, Places};
 use super::subject::{End, Subject};
 use super::{AccessVerdict, ExplainError, Explainer, MAX_NEAR, NearMiss, few, verdict};
@@ -62,45 +63,31 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
         let text = format!("destination {destination:?}: write USER@DST, such as \"root@server\"");
         return Err(ExplainError::Question(text));
     };
-    let (sources, destinations) = (explainer.subjects(source)?, explainer.subjects(name)?);
+    let mut notes = Vec::new();
+    let (sources, destinations) = (explainer.subjects(source, &mut notes)?, explainer.subjects(name, &mut notes)?);
     let count = sources.len() * destinations.len();
     if count > MAX_PAIRS {
         let text =
             format!("the question means {count} pairs of nodes, and at most {MAX_PAIRS} are looked at: name fewer");
         return Err(ExplainError::Question(text));
     }
-    let tailnet = explainer.tailnet_of(&[&sources, &destinations]);
-    let asker =
-        SshQuestion { explainer, places: Places::of(explainer.text), view: explainer.whole(&tailnet), tailnet, user };
-    let mut pairs = Vec::new();
-    let mut near = Vec::new();
-    for from in sources.iter().filter(|from| !from.routed) {
-        for to in destinations.iter().filter(|to| !to.routed) {
-            let Some(device) = &to.device else { continue };
-            if from.device.as_ref().is_some_and(|from| from.id == device.id) {
-                continue;
-            }
-            let pair = asker.pair(from, to, device.id);
-            if pair.action == "deny" && near.is_empty() {
-                near = asker.near(&from.ips, device.id);
-            }
-            pairs.push(pair);
-        }
-    }
-    let allowed = pairs.iter().filter(|pair| pair.action != "deny").count();
-    let asked = pairs.len();
-    let mut notes = Vec::new();
+    let whole = explainer.whole(&explainer.devices_of(&[&sources, &destinations])?)?;
+    let asker = SshQuestion { explainer, places: Places::of(explainer.text), user };
+    let mut sessions = asker.sessions(&whole, &sources, &destinations)?;
+    let allowed = sessions.iter().filter(|session| session.decision.is_some()).count();
+    let asked = sessions.len();
     if asked == 0 {
         notes.push("there is no pair of two nodes here: sessions go from one node to another".into());
     }
-    if pairs.iter().any(|pair| pair.action != "deny" && !pair.packets) {
+    if sessions.iter().any(|session| session.decision.is_some() && !session.packets) {
         notes.push(format!(
             "an SSH rule alone is not enough: packets have to get to port {PORT} too, see \"policy explain {source} {name}:{PORT}\""
         ));
     }
     notes.extend(asker.approvals(&sources, &destinations));
-    pairs.sort_by_key(|pair| pair.action != "deny");
-    pairs.truncate(MAX_SHOWN);
+    sessions.sort_by_key(|session| (session.decision.is_some(), session.position));
+    let near = sessions.first().filter(|session| session.decision.is_none()).map(|session| asker.near(session));
+    let pairs = sessions.iter().take(MAX_SHOWN).map(|session| asker.pair(session)).collect::<Result<_, _>>()?;
     Ok(SshExplanation {
         source: source.into(),
         user: user.into(),
@@ -109,7 +96,7 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
         asked,
         allowed,
         pairs,
-        near_misses: near,
+        near_misses: near.transpose()?.unwrap_or_default(),
         notes,
     })
 }
@@ -117,65 +104,113 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
 struct SshQuestion<'a> {
     explainer: &'a Explainer<'a>,
     places: Places<'a>,
-    view: PolicyView,
-    tailnet: Tailnet,
     user: &'a str,
 }
 
+/// A session between two devices, and what the destination decides.
+struct Session<'s> {
+    from: &'s Subject,
+    to: &'s Subject,
+    node: NodeId,
+    /// The positions of the source and the destination in the question.
+    position: (usize, usize),
+    /// The local user, and whether the session needs approval. `None`: it is denied.
+    decision: Option<(String, bool)>,
+    /// Whether packets reach the SSH port.
+    packets: bool,
+}
+
 impl SshQuestion<'_> {
-    fn pair(&self, from: &Subject, to: &Subject, node: NodeId) -> SshPair {
-        let decided = decide(&self.view, &from.ips, node, self.user);
-        let rule = decided.as_ref().and_then(|_| self.deciding(&from.ips, node));
-        let period = rule.and_then(|number| self.explainer.policy.ssh[number].check);
-        let filter = client_rules::filter(&self.view.filter_of(node));
-        let all = from.ips.iter().flat_map(|from| to.ips.iter().map(move |to| (*from, *to)));
-        let mut packets = all.map(|(from, to)| FilterPacket { from, to, protocol: 6, port: PORT });
-        SshPair {
-            source: from.show(self.explainer, None),
-            destination: to.show(self.explainer, None),
-            action: match &decided {
+    /// Evaluates all pairs. Renders the rules of each destination once.
+    fn sessions<'s>(
+        &self,
+        whole: &Classes,
+        sources: &'s [Subject],
+        destinations: &'s [Subject],
+    ) -> Result<Vec<Session<'s>>, OverBudget> {
+        let mut sessions = Vec::new();
+        for (column, to) in destinations.iter().enumerate().filter(|(_, to)| !to.routed) {
+            let Some(node) = to.device.as_ref().map(|device| device.id) else { continue };
+            let (rules, filter) = (self.explainer.ssh_rules(whole, node)?, self.explainer.filter(whole, node)?);
+            let steps =
+                rules.iter().map(ClientSshRule::steps).chain(filter.iter().map(FilterRule::steps)).sum::<usize>();
+            for (row, from) in sources.iter().enumerate().filter(|(_, from)| !from.routed) {
+                if from.device.as_ref().is_some_and(|from| from.id == node) {
+                    continue;
+                }
+                self.explainer.budget.spend(4 * steps)?;
+                self.explainer.budget.keep(self.user.len())?;
+                let all = from.ips.iter().flat_map(|from| to.ips.iter().map(move |to| (*from, *to)));
+                let mut packets = all.map(|(from, to)| FilterPacket { from, to, protocol: 6, port: PORT });
+                let packets = packets.any(|packet| filter.iter().any(|rule| rule.lets_through(&packet)));
+                let decision = decide(&rules, &from.ips, self.user);
+                sessions.push(Session { from, to, node, position: (row, column), decision, packets });
+            }
+        }
+        Ok(sessions)
+    }
+
+    fn pair(&self, session: &Session) -> Result<SshPair, OverBudget> {
+        let number = if session.decision.is_some() { self.deciding(session)? } else { None };
+        let period = number.and_then(|number| self.explainer.policy.ssh[number].check);
+        let rule = number.map(|number| self.places.entry("ssh", number));
+        self.explainer.budget.keep(2 * rule.as_ref().map_or(0, |rule| rule.text.len()))?;
+        Ok(SshPair {
+            source: session.from.show(self.explainer, None),
+            destination: session.to.show(self.explainer, None),
+            action: match &session.decision {
                 None => "deny".into(),
                 Some((_, true)) => "check".into(),
                 Some((_, false)) => "accept".into(),
             },
-            local_user: decided.map(|(local, _)| local).unwrap_or_default(),
+            local_user: session.decision.as_ref().map(|(local, _)| local.clone()).unwrap_or_default(),
             check_period: period.map(period_text).unwrap_or_default(),
-            rule: rule.map(|number| self.places.entry("ssh", number)),
-            packets: packets.any(|packet| filter.iter().any(|rule| rule.lets_through(&packet))),
-        }
+            rule,
+            packets: session.packets,
+        })
     }
 
-    /// The number of the rule that decides: those that ask come first.
-    fn deciding(&self, from: &[IpAddr], node: NodeId) -> Option<usize> {
+    /// Returns the number of the rule that decides. Rules with `check` apply first.
+    fn deciding(&self, session: &Session) -> Result<Option<usize>, OverBudget> {
         let rules = || self.explainer.policy.ssh.iter().enumerate();
-        let asks = rules().filter(|(_, rule)| rule.check.is_some());
-        let mut ordered = asks.chain(rules().filter(|(_, rule)| rule.check.is_none()));
-        let decides = |rule: &SshRule| decide(&self.alone(rule.clone()), from, node, self.user).is_some();
-        ordered.find(|(_, rule)| decides(rule)).map(|(number, _)| number)
+        let checked = rules().filter(|(_, rule)| rule.check.is_some());
+        for (number, rule) in checked.chain(rules().filter(|(_, rule)| rule.check.is_none())) {
+            if self.accepts(rule.clone(), session)? {
+                return Ok(Some(number));
+            }
+        }
+        Ok(None)
     }
 
-    fn alone(&self, rule: SshRule) -> PolicyView {
-        let policy = Policy { ssh: vec![rule], ..self.explainer.base.clone() };
-        PolicyView::new(Arc::new(policy), self.tailnet.clone())
+    /// Returns true if a policy with only this rule lets the session in.
+    fn accepts(&self, rule: SshRule, session: &Session) -> Result<bool, OverBudget> {
+        let devices: Vec<Device> = [session.from, session.to].iter().filter_map(|end| end.device.clone()).collect();
+        let rules = self.explainer.ssh_rules(&self.explainer.with_ssh_rule(rule, &devices)?, session.node)?;
+        Ok(decide(&rules, &session.from.ips, self.user).is_some())
     }
 
     /// The rules that come closest.
-    fn near(&self, from: &[IpAddr], node: NodeId) -> Vec<NearMiss> {
-        let rules = self.explainer.policy.ssh.iter().enumerate();
-        let mut near: Vec<(u8, NearMiss)> = rules.filter_map(|(n, rule)| self.missed(n, rule, from, node)).collect();
-        near.sort_by_key(|(rank, _)| *rank);
-        near.into_iter().take(MAX_NEAR).map(|(_, miss)| miss).collect()
+    fn near(&self, session: &Session) -> Result<Vec<NearMiss>, OverBudget> {
+        let mut near = Vec::new();
+        for (number, rule) in self.explainer.policy.ssh.iter().enumerate() {
+            near.extend(self.missed(number, rule, session)?);
+            // Each description may repeat a long login name, so only the closest are kept.
+            near.sort_by_key(|(rank, _)| *rank);
+            near.truncate(MAX_NEAR);
+        }
+        Ok(near.into_iter().map(|(_, miss)| miss).collect())
     }
 
-    fn missed(&self, number: usize, rule: &SshRule, from: &[IpAddr], node: NodeId) -> Option<(u8, NearMiss)> {
+    fn missed(&self, number: usize, rule: &SshRule, session: &Session) -> Result<Option<(u8, NearMiss)>, OverBudget> {
+        self.explainer.budget.spend(self.user.len())?;
         let everybody = || vec![Alias::Member, Alias::Tagged];
         let anybody = || vec![SshUser::Literal(self.user.into())];
-        let is_let_in = |rule: SshRule| decide(&self.alone(rule), from, node, self.user).is_some();
+        let is_let_in = |rule: SshRule| self.accepts(rule, session);
         let texts = |field: &str| few(&self.places.texts("ssh", number, field));
-        let is_source = is_let_in(SshRule { destinations: everybody(), users: anybody(), ..rule.clone() });
-        let is_pair = is_let_in(SshRule { users: anybody(), ..rule.clone() });
+        let is_source = is_let_in(SshRule { destinations: everybody(), users: anybody(), ..rule.clone() })?;
+        let is_pair = is_let_in(SshRule { users: anybody(), ..rule.clone() })?;
         let own = rule.destinations.contains(&Alias::SelfOwned);
-        let is_destination = !own && is_let_in(SshRule { sources: everybody(), users: anybody(), ..rule.clone() });
+        let is_destination = !own && is_let_in(SshRule { sources: everybody(), users: anybody(), ..rule.clone() })?;
         let (rank, why) = if is_pair {
             (
                 0,
@@ -190,9 +225,9 @@ impl SshQuestion<'_> {
         } else if is_destination {
             (2, format!("the destination matches, the source does not: {}", texts("src")))
         } else {
-            return None;
+            return Ok(None);
         };
-        Some((rank, NearMiss { rule: self.places.entry("ssh", number), why }))
+        Ok(Some((rank, NearMiss { rule: self.places.entry("ssh", number), why })))
     }
 
     /// Approvals that hold between the nodes.
@@ -215,8 +250,7 @@ impl SshQuestion<'_> {
 }
 
 /// Whom the session becomes, and whether somebody has to let it through first.
-fn decide(view: &PolicyView, from: &[IpAddr], node: NodeId, user: &str) -> Option<(String, bool)> {
-    let rules = client_rules::ssh(&view.ssh_of(node));
+fn decide(rules: &[ClientSshRule], from: &[IpAddr], user: &str) -> Option<(String, bool)> {
     rules.iter().filter(|rule| rule.is_from(from)).find_map(|rule| Some((rule.becomes(user)?, rule.asks())))
 }
 

@@ -1,10 +1,12 @@
 //! What the names in a question mean.
 
 use super::super::alias::Alias;
+use super::super::budget::OverBudget;
+use super::super::membership::Membership;
 use super::super::ranges::Range;
-use super::super::tailnet::{Device, Tailnet};
-use super::{ExplainError, Explainer};
-use crate::state::{Node, NodeId, Owner, State, User, UserId};
+use super::super::tailnet::Device;
+use super::{ExplainError, Explainer, MAX_NEAR};
+use crate::state::{Node, NodeAccess, NodeId, Owner, State, User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -59,22 +61,13 @@ pub(super) fn owner(state: &State, owner: &Owner) -> String {
 impl Explainer<'_> {
     /// What a name means: nodes by name, id or address, a user, or anything that the
     /// policy's rules may name. Users and tags without a node get one for the question.
-    pub fn subjects(&self, text: &str) -> Result<Vec<Subject>, ExplainError> {
-        let named = find_node(self.state, text)
-            .map(|node| node.id)
-            .or_else(|| Some(self.state.node_by_ip(text.parse().ok()?)?.id));
-        if let Some(node) = named.and_then(|id| self.state.node(id)).filter(|node| !self.state.is_authorized(node)) {
-            let why = match node.awaits_approval {
-                true => format!("it waits for \"nodes approve -i {}\"", node.id),
-                false => "its user is disabled until their next login at the identity provider".into(),
-            };
-            return Err(ExplainError::Question(format!(
-                "{} has no access, whatever the policy says: {why}",
-                node.given_name
-            )));
+    /// Nodes without access are left out, with a note.
+    pub fn subjects(&self, text: &str, notes: &mut Vec<String>) -> Result<Vec<Subject>, ExplainError> {
+        if let Some(reason) = find_node(self.state, text).and_then(|node| self.no_access(node)) {
+            return Err(ExplainError::Question(reason));
         }
         if let Ok(ip) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
-            return Ok(self.address(ip));
+            return self.address(ip);
         }
         if let Some(node) = find_node(self.state, text) {
             return Ok(self.tailnet.devices.iter().filter(|device| device.id == node.id).map(Subject::own).collect());
@@ -82,20 +75,20 @@ impl Explainer<'_> {
         match self.policy.names.alias(text) {
             Ok(Alias::Net(net) | Alias::Host(_, net)) => {
                 if net.prefix_len() == net.max_prefix_len() {
-                    return Ok(self.address(net.addr()));
+                    return self.address(net.addr());
                 }
                 let text = format!("{text:?} is a whole prefix ({net}): name one address of it");
                 return Err(ExplainError::Question(text));
             }
             Ok(alias @ (Alias::User(_) | Alias::Group(_) | Alias::UsersOf(_) | Alias::Tag(_))) => {
                 self.checked_user(text, &alias)?;
-                return Ok(self.owned(|device| self.owns(&alias, device)));
+                return Ok(self.named(alias, notes));
             }
-            Ok(alias @ (Alias::Member | Alias::Tagged)) => return Ok(self.owned(|device| self.owns(&alias, device))),
+            Ok(alias @ (Alias::Member | Alias::Tagged)) => return Ok(self.named(alias, notes)),
             _ => {}
         }
         match find_user(self.state, text) {
-            Some(user) => Ok(self.owned(|device| device.user() == Some(user.id))),
+            Some(user) => Ok(self.owned(|owner| *owner == Owner::User(user.id), notes)),
             None => Err(ExplainError::Question(format!(
                 "{text:?} is no node (name, id or address), no user, and no tag, group or host of this policy: see \
                  \"nodes list\", \"users list\" and \"policy get\""
@@ -103,8 +96,27 @@ impl Explainer<'_> {
         }
     }
 
-    fn owns(&self, alias: &Alias, device: &Device) -> bool {
-        alias.owns(alias.users(&self.policy.names, &self.tailnet).as_ref(), device)
+    /// Returns why a node has no access regardless of the policy, and how to restore it.
+    pub fn no_access(&self, node: &Node) -> Option<String> {
+        let reason = match self.state.node_access(node, self.state.clock()) {
+            NodeAccess::Granted => return None,
+            NodeAccess::AwaitingApproval => format!("it is awaiting approval; run \"nodes approve -i {}\"", node.id),
+            NodeAccess::Expired => "its key has expired; log in again on the node".into(),
+            NodeAccess::UserDisabled => {
+                format!("its user {} is disabled; see \"users list\"", owner(self.state, &node.owner))
+            }
+        };
+        Some(format!("{} has no access, regardless of the policy: {reason}", node.given_name))
+    }
+
+    fn has_access(&self, device: &Device) -> bool {
+        self.state.node(device.id).is_some_and(|node| self.state.node_access(node, self.state.clock()).is_granted())
+    }
+
+    fn named(&self, alias: Alias, notes: &mut Vec<String>) -> Vec<Subject> {
+        let membership = Membership::new(std::iter::once(alias.clone()), &self.policy.names, &self.people);
+        let includes = membership.includes(&alias);
+        self.owned(|owner| includes(&membership.of_owner(owner)), notes)
     }
 
     fn checked_user(&self, text: &str, alias: &Alias) -> Result<(), ExplainError> {
@@ -118,8 +130,16 @@ impl Explainer<'_> {
         }
     }
 
-    fn owned(&self, is_one: impl Fn(&Device) -> bool) -> Vec<Subject> {
-        let there: Vec<Subject> = self.tailnet.devices.iter().filter(|d| is_one(d)).map(Subject::own).collect();
+    fn owned(&self, is_owner: impl Fn(&Owner) -> bool, notes: &mut Vec<String>) -> Vec<Subject> {
+        let mut excluded = self.state.nodes().filter_map(|node| self.no_access(node).filter(|_| is_owner(&node.owner)));
+        let listed: Vec<String> = excluded.by_ref().take(MAX_NEAR).collect();
+        let more =
+            Some(excluded.count()).filter(|more| *more > 0).map(|more| format!("{more} more nodes have no access"));
+        let new: Vec<String> = listed.into_iter().chain(more).filter(|note| !notes.contains(note)).collect();
+        notes.extend(new);
+        let is_one = |device: &Device| is_owner(&device.owner);
+        let devices = self.tailnet.devices.iter().filter(|device| is_one(device) && self.has_access(device));
+        let there: Vec<Subject> = devices.map(Subject::own).collect();
         if !there.is_empty() {
             return there;
         }
@@ -132,40 +152,46 @@ impl Explainer<'_> {
 
     /// An address, and who decides about packets to it: its node, else the routers with the
     /// longest prefix that has it, else the exit nodes.
-    fn address(&self, ip: IpAddr) -> Vec<Subject> {
+    fn address(&self, ip: IpAddr) -> Result<Vec<Subject>, ExplainError> {
+        if let Some(reason) = self.state.node_by_ip(ip).and_then(|node| self.no_access(node)) {
+            return Err(ExplainError::Question(reason));
+        }
         let subject = |device: Option<&Device>, routed| Subject { ips: vec![ip], device: device.cloned(), routed };
-        let devices = &self.tailnet.devices;
-        if let Some(device) = devices.iter().find(|device| device.ips.contains(&ip)) {
-            return vec![subject(Some(device), false)];
+        let devices = || self.tailnet.devices.iter().filter(|device| self.has_access(device));
+        if let Some(device) = devices().find(|device| device.ips.contains(&ip)) {
+            return Ok(vec![subject(Some(device), false)]);
         }
         let length = |device: &Device| {
             let there = device.routes.iter().filter(|route| route.contains(&ip));
             there.map(ipnet::IpNet::prefix_len).max()
         };
-        let longest = devices.iter().filter_map(length).max();
+        let longest = devices().filter_map(length).max();
         let mut routers: Vec<&Device> =
-            devices.iter().filter(|device| longest.is_some() && length(device) == longest).collect();
+            devices().filter(|device| longest.is_some() && length(device) == longest).collect();
         if routers.is_empty() {
-            routers = devices.iter().filter(|device| device.exit).collect();
+            routers = devices().filter(|device| device.exit).collect();
         }
-        match routers.is_empty() {
+        Ok(match routers.is_empty() {
             true => vec![subject(None, false)],
             false => routers.into_iter().map(|device| subject(Some(device), true)).collect(),
-        }
+        })
     }
 
     /// The devices that matter for these ends, and what routes to them.
-    pub fn tailnet_of(&self, ends: &[&[Subject]]) -> Tailnet {
+    pub fn devices_of(&self, ends: &[&[Subject]]) -> Result<Vec<Device>, OverBudget> {
         let subjects = || ends.iter().copied().flatten();
         let mut devices: Vec<Device> = subjects().filter_map(|subject| subject.device.clone()).collect();
-        let routes = |device: &&Device| {
-            let mut ips = subjects().flat_map(|subject| &subject.ips);
-            ips.any(|ip| device.routes_to(&Range::from(*ip)))
-        };
-        devices.extend(self.tailnet.devices.iter().filter(routes).cloned());
+        let ips: Vec<Range> = subjects().flat_map(|subject| &subject.ips).map(|ip| Range::from(*ip)).collect();
+        for router in self.tailnet.devices.iter().filter(|device| !device.routes.is_empty()) {
+            self.budget.spend(2 * ips.len() * router.routes.len())?;
+            if ips.iter().any(|ip| router.routes_to(ip)) {
+                devices.push(router.clone());
+            }
+        }
+        self.budget.spend(self.tailnet.devices.len())?;
         devices.sort_by_key(|device| device.id);
         devices.dedup_by_key(|device| device.id);
-        Tailnet { devices, ..self.tailnet.clone() }
+        Ok(devices)
     }
 }
 

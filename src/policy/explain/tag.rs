@@ -1,13 +1,16 @@
 //! Whether a user may give a tag to nodes, and by which entry of `tagOwners`.
 
-use super::super::{Policy, TagGranter};
+use super::super::TagGranter;
+use super::super::alias::Alias;
+use super::super::budget::OverBudget;
+use super::super::membership::Membership;
 use super::rule_location::{Place, Places};
 use super::subject::find_user;
 use super::{ExplainError, Explainer};
-use crate::state::{Tag, UserId};
+use crate::state::{Owner, Tag, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The answer for a tag.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -42,11 +45,19 @@ pub(super) fn explain(explainer: &Explainer, tag: &str, user: &str) -> Result<Ta
     let places = Places::of(explainer.text);
     let path = ["tagOwners", tag];
     let names = places.texts_at(&path).into_iter().zip(owners.into_iter().flatten());
-    let owner = |(name, owner): (String, &TagGranter)| TagOwner {
-        name,
-        matches: owns(explainer, user.id, &parsed, owner),
-        through: through(explainer, user.id, owner),
-    };
+    let ownership = Ownership::new(explainer, user.id);
+    let mut listed = Vec::new();
+    for (name, owner) in names {
+        let (matches, through) = match owner {
+            TagGranter::Tag(first) => {
+                // A chain that leads back to the tag itself adds no owner.
+                (ownership.chain(first, Some(&parsed))?.is_some(), ownership.chain(first, None)?.unwrap_or_default())
+            }
+            direct => ((ownership.includes)(direct), Vec::new()),
+        };
+        explainer.budget.keep(2 * through.iter().map(|tag| size_of::<String>() + tag.as_str().len()).sum::<usize>())?;
+        listed.push(TagOwner { name, matches, through: through.iter().map(ToString::to_string).collect() });
+    }
     let mut notes = Vec::new();
     match owners {
         None => notes.push(format!("the policy does not have {tag}: add it to \"tagOwners\" with its owners")),
@@ -60,46 +71,67 @@ pub(super) fn explain(explainer: &Explainer, tag: &str, user: &str) -> Result<Ta
     Ok(TagExplanation {
         tag: tag.into(),
         user: user.name.clone(),
-        allowed: explainer.policy.may_own(explainer.state, user.id, &parsed),
+        allowed: ownership.chain(&parsed, None)?.is_some(),
         place: owners.is_some().then(|| places.path(&path)),
-        owners: names.map(owner).collect(),
+        owners: listed,
         notes,
     })
 }
 
-/// Whether this owner alone lets the user give the tag.
-fn owns(explainer: &Explainer, user: UserId, tag: &Tag, owner: &TagGranter) -> bool {
-    let mut tag_owners = explainer.policy.tag_owners.clone();
-    tag_owners.insert(tag.clone(), vec![owner.clone()]);
-    let policy = Policy { tag_owners, ..explainer.base.clone() };
-    policy.may_own(explainer.state, user, tag)
+/// The tags that one user owns.
+struct Ownership<'e> {
+    explainer: &'e Explainer<'e>,
+    /// Tests whether an owner other than a tag includes the user.
+    includes: Box<dyn Fn(&TagGranter) -> bool + 'e>,
+    /// The tags that have such an owner.
+    direct: BTreeSet<&'e Tag>,
 }
 
-/// The shortest way from an owner that is a tag to one that is the user.
-fn through(explainer: &Explainer, user: UserId, owner: &TagGranter) -> Vec<String> {
-    let TagGranter::Tag(first) = owner else { return Vec::new() };
-    let owners = &explainer.policy.tag_owners;
-    let is_last = |tag: &Tag| {
-        let direct = owners.get(tag).into_iter().flatten().filter(|owner| !matches!(owner, TagGranter::Tag(_)));
-        let policy =
-            Policy { tag_owners: BTreeMap::from([(tag.clone(), direct.cloned().collect())]), ..explainer.base.clone() };
-        policy.may_own(explainer.state, user, tag)
-    };
-    let mut ways: Vec<Vec<&Tag>> = vec![vec![first]];
-    let mut next = 0;
-    while let Some(way) = ways.get(next).cloned() {
-        next += 1;
-        let Some(last) = way.last() else { break };
-        if is_last(last) {
-            return way.iter().map(ToString::to_string).collect();
-        }
-        for owner in owners.get(*last).into_iter().flatten() {
-            if let TagGranter::Tag(tag) = owner
-                && !ways.iter().any(|way| way.last() == Some(&tag))
-            {
-                ways.push(way.iter().copied().chain([tag]).collect());
+impl<'e> Ownership<'e> {
+    fn new(explainer: &'e Explainer<'e>, user: UserId) -> Self {
+        let all = &explainer.policy.tag_owners;
+        let membership =
+            Membership::new(all.values().flatten().filter_map(alias), &explainer.policy.names, &explainer.people);
+        let bits = membership.of_owner(&Owner::User(user));
+        let includes = move |owner: &TagGranter| alias(owner).is_some_and(|alias| membership.includes(&alias)(&bits));
+        let direct = all.iter().filter(|(_, owners)| owners.iter().any(&includes)).map(|(tag, _)| tag).collect();
+        Self { explainer, includes: Box::new(includes), direct }
+    }
+
+    /// Returns the shortest chain of owning tags from `first` to one that the user owns directly.
+    fn chain<'t>(&'t self, first: &'t Tag, avoided: Option<&Tag>) -> Result<Option<Vec<&'t Tag>>, OverBudget> {
+        let (mut previous, mut queue) = (BTreeMap::from([(first, None)]), VecDeque::from([first]));
+        while let Some(tag) = queue.pop_front() {
+            if Some(tag) == avoided {
+                continue;
+            }
+            if self.direct.contains(tag) {
+                let mut chain: Vec<&Tag> = std::iter::successors(Some(tag), |tag| previous[tag]).collect();
+                chain.reverse();
+                return Ok(Some(chain));
+            }
+            let owners = self.explainer.policy.tag_owners.get(tag).map_or(&[][..], Vec::as_slice);
+            self.explainer.budget.spend(50 * (2 + owners.len()))?;
+            for owner in owners {
+                if let TagGranter::Tag(next) = owner
+                    && !previous.contains_key(next)
+                {
+                    previous.insert(next, Some(tag));
+                    queue.push_back(next);
+                }
             }
         }
+        Ok(None)
     }
-    Vec::new()
+}
+
+/// Returns the alias for the users that an owner names directly.
+fn alias(owner: &TagGranter) -> Option<Alias> {
+    match owner {
+        TagGranter::User(token) => Some(Alias::User(token.clone())),
+        TagGranter::Group(group) => Some(Alias::Group(group.clone())),
+        TagGranter::Member => Some(Alias::Member),
+        TagGranter::Role(role) => Some(Alias::Role(role.clone())),
+        TagGranter::Tag(_) => None,
+    }
 }

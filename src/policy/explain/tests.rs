@@ -1,7 +1,7 @@
 use super::super::CompiledPolicies;
 use super::super::tests::{run, set, tailnet};
 use super::*;
-use crate::state::{Command, NodeId};
+use crate::state::{Command, Expiry, NodeId, UserAccess, UserId};
 use proptest::prelude::*;
 
 /// The laptops of alice, bob and carol (nodes 1 to 3), a tagged server (4), and a machine
@@ -241,6 +241,36 @@ fn each_test_of_a_policy_passes_or_fails_by_itself() {
     assert_eq!(failed[0].fault, "alice@ -> tag:server:81: expected ALLOWED, got DENIED");
     assert_eq!(failed[1].test, "sshTests[0]");
     assert_eq!(failed[1].fault, "alice@/root -> tag:server: expected DENIED, got ALLOWED via check");
+}
+
+#[test]
+fn nodes_without_access_are_reported() {
+    let disabled = UserAccess { disabled: true, ..UserAccess::default() };
+    for (command, reason) in [
+        (Command::SetNodeApproval { id: NodeId(1), approved: false }, "awaiting approval; run \"nodes approve -i 1\""),
+        (Command::SetNodeExpiry { id: NodeId(1), expiry: Expiry::Now }, "its key has expired"),
+        (
+            Command::SetUserAccess { user: UserId(1), access: disabled, token: None, used_token: None },
+            "its user alice is disabled",
+        ),
+    ] {
+        let (mut state, text) = (world(), document(RULES));
+        run(&mut state, command);
+        for (source, destination) in [("1", "4:5432"), ("100.64.0.1", "4:5432"), ("4", "1:22")] {
+            let question =
+                Question::Access { source: source.into(), destination: destination.into(), protocol: String::new() };
+            let error = fault(&text, &state, question);
+            assert!(error.contains("has no access") && error.contains(reason), "{error}");
+        }
+        let ssh = Question::Ssh { source: "1".into(), destination: "root@4".into() };
+        assert!(fault(&text, &state, ssh).contains(reason));
+
+        let group = access(&text, &state, "group:dev", "4:5432");
+        assert_eq!((group.asked, group.allowed), (1, 1), "only bob's node counts");
+        assert!(group.notes[0].contains(reason), "{group:?}");
+        let route = explain(&text, &state, &Question::Route { prefix: "10.0.0.0/8".into(), node: "1".into() });
+        assert!(matches!(&route, Ok(Explanation::Route(route)) if route.notes[0].contains(reason)), "{route:?}");
+    }
 }
 
 const POOL: [&str; 12] = [

@@ -3,12 +3,14 @@
 use super::super::PolicyError;
 use super::super::alias::network;
 use super::super::hujson::Document;
-use super::super::ipset::{AddressSet, MAX_RANGES};
+use super::super::ipset::{AddressSet, IpSet, MAX_RANGES};
 use super::super::ranges::{INTERNET, Range};
+use super::expansion::Expansion;
 use super::fields::object;
 use ipnet::IpNet;
 use jsonc_parser::ast::Value;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// How many sets may be part of each other, one in the other: they are read one inside
 /// the other.
@@ -16,24 +18,17 @@ const MAX_DEPTH: usize = 32;
 /// Operations of all sets together: each is a pass over up to [`MAX_RANGES`] ranges.
 const MAX_OPERATIONS: usize = 10_000;
 
-/// What a set means.
-#[derive(Clone, Debug, Default)]
-pub(in super::super) struct IpSet {
-    /// What was added as addresses, prefixes and hosts.
-    pub plain: AddressSet,
-    /// What is left of `autogroup:internet`: behind exit nodes.
-    pub internet: AddressSet,
-}
-
 /// Reads `ipsets`.
 pub(super) fn ipsets<'a>(
     document: &Document<'a>,
     hosts: &BTreeMap<String, IpNet>,
     value: &Value<'a>,
-) -> Result<BTreeMap<String, IpSet>, PolicyError> {
+    expansion: &mut Expansion,
+) -> Result<BTreeMap<String, Arc<IpSet>>, PolicyError> {
     let members = document.members(object(document, value, "\"ipsets\"")?)?;
     let texts: BTreeMap<&str, &Value<'a>> = members.iter().map(|(name, value)| (name.as_str(), *value)).collect();
-    let mut reader = Reader { document, hosts, texts, done: BTreeMap::new(), path: Vec::new(), operations: 0 };
+    let mut reader =
+        Reader { document, hosts, texts, done: BTreeMap::new(), path: Vec::new(), operations: 0, expansion };
     for (name, value) in &members {
         if name.strip_prefix("ipset:").is_none_or(str::is_empty) {
             return Err(document.error(*value, format!("ipset must start with 'ipset:', got: {name:?}")));
@@ -47,10 +42,11 @@ struct Reader<'d, 'v, 'a> {
     document: &'d Document<'a>,
     hosts: &'d BTreeMap<String, IpNet>,
     texts: BTreeMap<&'v str, &'v Value<'a>>,
-    done: BTreeMap<String, IpSet>,
+    done: BTreeMap<String, Arc<IpSet>>,
     /// The sets that are being read, each a part of the one before.
     path: Vec<String>,
     operations: usize,
+    expansion: &'d mut Expansion,
 }
 
 impl<'a> Reader<'_, '_, 'a> {
@@ -67,25 +63,36 @@ impl<'a> Reader<'_, '_, 'a> {
             return Err(self.document.error(value, fault));
         }
         self.path.push(name.into());
-        let mut set = IpSet::default();
+        let mut set = Arc::<IpSet>::default();
         for (text, place) in self.document.strings(value, &format!("ipsets[{name:?}]"))? {
             self.operations += 1;
             if self.operations > MAX_OPERATIONS {
                 return Err(self.document.error(place, format!("ipsets have more than {MAX_OPERATIONS} operations")));
             }
             self.operation(&mut set, text, place, name)?;
-            if set.plain.len() + set.internet.len() > MAX_RANGES {
+            if set.len() > MAX_RANGES {
                 let fault = format!("ipsets[{name:?}]: it has more than {MAX_RANGES} ranges of addresses");
                 return Err(self.document.error(place, fault));
             }
         }
         self.path.pop();
+        // A set that only renames another one shares its ranges.
+        if Arc::strong_count(&set) == 1 {
+            let counted = self.expansion.add(set.len());
+            counted.map_err(|fault| self.document.error(value, format!("ipsets[{name:?}]: {fault}")))?;
+        }
         self.done.insert(name.into(), set);
         Ok(())
     }
 
     /// `add TARGET`, `remove TARGET`, or a target, which is added.
-    fn operation(&mut self, set: &mut IpSet, text: &str, place: &Value<'a>, name: &str) -> Result<(), PolicyError> {
+    fn operation(
+        &mut self,
+        set: &mut Arc<IpSet>,
+        text: &str,
+        place: &Value<'a>,
+        name: &str,
+    ) -> Result<(), PolicyError> {
         let words: Vec<&str> = text.split_whitespace().collect();
         let (adds, target) = match words.as_slice() {
             ["add", target] | [target] => (true, *target),
@@ -95,16 +102,16 @@ impl<'a> Reader<'_, '_, 'a> {
                 return Err(self.document.error(place, fault));
             }
         };
-        let of = |net: IpNet| [Range::from(net)].into_iter().collect();
+        let of = |net: IpNet| Arc::new(IpSet::new([Range::from(net)].into_iter().collect(), AddressSet::default()));
         let part = if let Some(net) = network(target) {
-            IpSet { plain: of(net), ..IpSet::default() }
+            of(net)
         } else if target == "autogroup:internet" {
-            IpSet { internet: INTERNET.into_iter().collect(), ..IpSet::default() }
+            Arc::new(IpSet::new(AddressSet::default(), INTERNET.into_iter().collect()))
         } else if let Some(value) = self.texts.get(target).copied() {
             self.read(target, value)?;
             self.done.get(target).cloned().unwrap_or_default()
         } else if let Some(net) = self.hosts.get(target) {
-            IpSet { plain: of(*net), ..IpSet::default() }
+            of(*net)
         } else {
             let fault = match target.starts_with("ipset:") {
                 true => format!("ipset not found: {target:?}"),
@@ -112,6 +119,11 @@ impl<'a> Reader<'_, '_, 'a> {
             };
             return Err(self.document.error(place, format!("ipsets[{name:?}]: {fault}")));
         };
+        if adds && set.len() == 0 {
+            *set = part;
+            return Ok(());
+        }
+        let set = Arc::make_mut(set);
         if adds {
             set.plain.add(&part.plain);
             set.internet.add(&part.internet);

@@ -1,6 +1,7 @@
 //! From text to policy: what is not supported is refused by name, never ignored.
 
 mod attrs;
+mod expansion;
 mod fields;
 mod ipsets;
 mod ports;
@@ -9,24 +10,38 @@ mod rest;
 mod rules;
 mod ssh;
 
-pub(super) use ipsets::IpSet;
 pub(super) use ports::protocol;
 pub(super) use rules::host_and_ports;
 
 use super::alias::{Names, ROLES, is_provider_group};
+use super::faults::Faults;
 use super::hujson::Document;
 use super::users::UserToken;
 use super::{Policy, PolicyError, TagGranter};
-use crate::state::Tag;
+use crate::state::{State, Tag};
+use expansion::{Expansion, MAX_SIZE};
 use jsonc_parser::ast::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Sections of Tailscale's that this server does not act on.
 const NOT_YET: [&str; 5] = ["derpMap", "OneCGNATRoute", "attrConfig", "extraDNSRecords", "services"];
 
 impl Policy {
-    /// Reads HuJSON. Everything that the text can say wrong by itself is refused here.
+    /// Parses HuJSON and rejects every error that doesn't depend on users or nodes. There is no size limit, because a
+    /// stored policy must always load.
     pub fn parse(text: &str) -> Result<Self, PolicyError> {
+        Self::parse_up_to(usize::MAX, text)
+    }
+
+    /// Parses a text from a request or a file. Its expanded size is limited unless `state` already has the text.
+    pub(super) fn parse_submitted(text: &str, state: &State) -> Result<Self, PolicyError> {
+        let is_stored = state.policy_versions().any(|stored| stored.text == text);
+        Self::parse_up_to(if is_stored { usize::MAX } else { MAX_SIZE }, text)
+    }
+
+    fn parse_up_to(max_size: usize, text: &str) -> Result<Self, PolicyError> {
+        let expansion = &mut Expansion::new(max_size);
         let document = Document::read(text)?;
         let members = document.root.as_ref().map(|root| document.fields(root)).transpose()?.unwrap_or_default();
         let section = |name: &str| {
@@ -48,7 +63,7 @@ impl Policy {
             names.hosts = rest::hosts(&document, value)?;
         }
         if let Some(value) = section("ipsets") {
-            names.ipsets = ipsets::ipsets(&document, &names.hosts, value)?;
+            names.ipsets = ipsets::ipsets(&document, &names.hosts, value, expansion)?;
         }
         if let Some(value) = section("postures") {
             names.postures = postures::postures(&document, value)?;
@@ -62,12 +77,15 @@ impl Policy {
         }
         let (acls, grants) = (section("acls"), section("grants"));
         if acls.is_some() || grants.is_some() {
-            let mut all = acls.map(|value| rules::acls(&document, &names, value)).transpose()?.unwrap_or_default();
-            all.extend(grants.map(|value| rules::grants(&document, &names, value)).transpose()?.unwrap_or_default());
+            let mut all =
+                acls.map(|value| rules::acls(&document, &names, value, expansion)).transpose()?.unwrap_or_default();
+            all.extend(
+                grants.map(|value| rules::grants(&document, &names, value, expansion)).transpose()?.unwrap_or_default(),
+            );
             policy.rules = Some(all);
         }
         if let Some(value) = section("ssh") {
-            policy.ssh = ssh::ssh(&document, &names, value)?;
+            policy.ssh = ssh::ssh(&document, &names, value, expansion)?;
         }
         if let Some(value) = section("nodeAttrs") {
             policy.attrs = attrs::node_attrs(&document, &names, value)?;
@@ -76,10 +94,10 @@ impl Policy {
             policy.approvers = Some(rest::approvers(&document, &names, value)?);
         }
         if let Some(value) = section("tests") {
-            policy.tests = rest::tests(&document, value)?;
+            policy.tests = rest::tests(&document, value, expansion)?;
         }
         if let Some(value) = section("sshTests") {
-            policy.ssh_tests = rest::ssh_tests(&document, &names, value)?;
+            policy.ssh_tests = rest::ssh_tests(&document, &names, value, expansion)?;
         }
         let flag = |name: &str| match section(name) {
             None => Ok(false),
@@ -88,7 +106,10 @@ impl Policy {
         };
         policy.randomize_client_port = flag("randomizeClientPort")?;
         policy.disable_ipv4 = flag("disableIPv4")?;
-        policy.names = names;
+        let postures = policy.rules.iter().flatten().map(|rule| &rule.postures);
+        policy.has_postures = postures.chain(policy.ssh.iter().map(|rule| &rule.postures)).any(|list| !list.is_empty());
+        policy.size = expansion.size();
+        policy.names = Arc::new(names);
         Ok(policy)
     }
 }
@@ -124,7 +145,7 @@ fn groups(document: &Document, value: &Value) -> Result<BTreeMap<String, Vec<Use
     };
     let mut groups = BTreeMap::new();
     // All of them at once: whoever has one of these has to take several groups apart.
-    let mut recursive: Vec<(String, &Value)> = Vec::new();
+    let (mut recursive, mut first_place) = (Faults::default(), None);
     for (name, value) in document.members(object)? {
         if name.strip_prefix("group:").is_none_or(str::is_empty) {
             return Err(document.error(value, format!("group must start with 'group:', got: {name:?}")));
@@ -132,8 +153,8 @@ fn groups(document: &Document, value: &Value) -> Result<BTreeMap<String, Vec<Use
         let mut members = Vec::new();
         for (member, place) in document.strings(value, &format!("groups[{name:?}]"))? {
             if member.starts_with("group:") {
-                let text = format!("groups[{name:?}]: {member:?}: group members cannot be recursive");
-                recursive.push((text, place));
+                recursive.add(|| format!("groups[{name:?}]: {member:?}: group members cannot be recursive"));
+                first_place.get_or_insert(place);
                 continue;
             }
             let token = UserToken::parse(member);
@@ -141,13 +162,7 @@ fn groups(document: &Document, value: &Value) -> Result<BTreeMap<String, Vec<Use
         }
         groups.insert(name, members);
     }
-    match recursive.first() {
-        None => Ok(groups),
-        Some((_, place)) => {
-            let texts: Vec<&str> = recursive.iter().map(|(text, _)| text.as_str()).collect();
-            Err(document.error(*place, texts.join("; ")))
-        }
-    }
+    first_place.map_or(Ok(groups), |place| Err(document.errors(place, &recursive)))
 }
 
 fn owners(
@@ -160,17 +175,19 @@ fn owners(
     };
     let members = document.members(object)?;
     let names: BTreeSet<&str> = members.iter().map(|(name, _)| name.as_str()).collect();
-    let (mut tags, mut faults) = (Vec::new(), Vec::new());
+    let (mut tags, mut faults, mut first_place) = (Vec::new(), Faults::default(), None);
     for (name, value) in &members {
         match name.parse::<Tag>() {
             Ok(tag) => tags.push((tag, name, value)),
-            Err(error) => faults.push((format!("tagOwners[{name:?}]: {error}"), value)),
+            Err(error) => {
+                faults.add(|| format!("tagOwners[{name:?}]: {error}"));
+                first_place.get_or_insert(*value);
+            }
         }
     }
-    if let Some((_, place)) = faults.first() {
-        // All of them at once: somebody has to rename them.
-        let texts: Vec<&str> = faults.iter().map(|(text, _)| text.as_str()).collect();
-        return Err(document.error(**place, texts.join("; ")));
+    if let Some(place) = first_place {
+        // Reported together, so that they can all be renamed in one edit.
+        return Err(document.errors(place, &faults));
     }
     let mut tag_owners = BTreeMap::new();
     for (tag, name, value) in tags {

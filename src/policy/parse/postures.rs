@@ -3,7 +3,9 @@
 use super::super::PolicyError;
 use super::super::alias::Names;
 use super::super::hujson::Document;
-use super::super::posture::{ATTRIBUTES, AttributeTest, AttributeValue, Condition, MachineAttributes, Posture};
+use super::super::posture::{
+    ATTRIBUTES, AttributeTest, AttributeValue, Condition, MachineAttributes, Posture, Postures,
+};
 use super::fields::{Fields, list, object};
 use jsonc_parser::ast::Value;
 use std::collections::BTreeMap;
@@ -37,7 +39,7 @@ pub(super) fn of_rule<'a>(
     fields: &mut Fields<'_, '_, 'a>,
     document: &Document<'a>,
     names: &Names,
-) -> Result<Vec<Arc<Posture>>, PolicyError> {
+) -> Result<Postures, PolicyError> {
     match fields.take("srcPosture") {
         None => Ok(names.default_postures.clone()),
         Some(value) => named(document, names, value, "srcPosture"),
@@ -50,7 +52,7 @@ pub(super) fn named<'a>(
     names: &Names,
     value: &Value<'a>,
     what: &str,
-) -> Result<Vec<Arc<Posture>>, PolicyError> {
+) -> Result<Postures, PolicyError> {
     let posture = |(text, place): (&str, &Value<'a>)| {
         let known = names.postures.get(text).cloned();
         known.ok_or_else(|| document.error(place, format!("{what}: posture not found: {text:?}")))
@@ -144,11 +146,7 @@ fn fact(text: &str) -> Result<AttributeValue, String> {
 }
 
 /// Reads `defaultSrcPosture`.
-pub(super) fn default<'a>(
-    document: &Document<'a>,
-    names: &Names,
-    value: &Value<'a>,
-) -> Result<Vec<Arc<Posture>>, PolicyError> {
+pub(super) fn default<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<Postures, PolicyError> {
     list(document, value, "\"defaultSrcPosture\"")?;
     named(document, names, value, "defaultSrcPosture")
 }

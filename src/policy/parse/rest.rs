@@ -5,6 +5,7 @@ use super::super::alias::{Alias, AliasError, Names, network};
 use super::super::document_rules::{Approver, Approvers, PolicyTest, SshTest};
 use super::super::hujson::Document;
 use super::super::posture::MachineAttributes;
+use super::expansion::{Expansion, text_entries};
 use super::fields::{Fields, list, object};
 use super::postures;
 use ipnet::IpNet;
@@ -76,12 +77,16 @@ fn approver(names: &Names, text: &str) -> Result<Approver, String> {
 }
 
 /// Reads `tests`.
-pub(super) fn tests<'a>(document: &Document<'a>, value: &Value<'a>) -> Result<Vec<PolicyTest>, PolicyError> {
+pub(super) fn tests<'a>(
+    document: &Document<'a>,
+    value: &Value<'a>,
+    expansion: &mut Expansion,
+) -> Result<Vec<PolicyTest>, PolicyError> {
     let mut tests = Vec::new();
     for value in list(document, value, "\"tests\"")? {
         let mut fields = Fields::of(document, value, "an entry of \"tests\"")?;
         let owned = |texts: Vec<(&str, &Value<'a>)>| texts.into_iter().map(|(text, _)| text.to_owned()).collect();
-        tests.push(PolicyTest {
+        let test = PolicyTest {
             source: fields.text("src")?.map_or_else(String::new, |(text, _)| text.into()),
             protocol: fields.text_or_number("proto")?.map_or_else(String::new, |(text, _)| text.into()),
             accept: owned(fields.texts("accept")?),
@@ -90,8 +95,12 @@ pub(super) fn tests<'a>(document: &Document<'a>, value: &Value<'a>) -> Result<Ve
                 Some(value) => postures::facts(document, value)?,
                 None => MachineAttributes::default(),
             },
-        });
+        };
         fields.finish()?;
+        // A report repeats the source and the protocol for each assertion.
+        let entries = (test.accept.len() + test.deny.len()) * text_entries(test.source.len() + test.protocol.len());
+        expansion.add(entries).map_err(|fault| document.error(value, format!("tests[{}]: {fault}", tests.len())))?;
+        tests.push(test);
     }
     Ok(tests)
 }
@@ -101,6 +110,7 @@ pub(super) fn ssh_tests<'a>(
     document: &Document<'a>,
     names: &Names,
     value: &Value<'a>,
+    expansion: &mut Expansion,
 ) -> Result<Vec<SshTest>, PolicyError> {
     let mut tests = Vec::new();
     for value in list(document, value, "\"sshTests\"")? {
@@ -121,6 +131,9 @@ pub(super) fn ssh_tests<'a>(
             None => MachineAttributes::default(),
         };
         fields.finish()?;
+        let logins = [&accept, &deny, &check].map(Vec::<String>::len).iter().sum::<usize>();
+        let counted = expansion.add(logins * (destinations.len() + text_entries(source.len())));
+        counted.map_err(|fault| document.error(value, format!("sshTests[{}]: {fault}", tests.len())))?;
         tests.push(SshTest { source, destinations, accept, deny, check, facts });
     }
     Ok(tests)

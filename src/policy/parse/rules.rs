@@ -4,12 +4,16 @@ use super::super::PolicyError;
 use super::super::alias::{Alias, AliasError, Names, not_found};
 use super::super::document_rules::{Access, Ports, Rule};
 use super::super::hujson::Document;
+use super::super::program::COMPANIONS;
+use super::expansion::{Expansion, TooLarge, text_entries};
 use super::fields::{Fields, list, object};
 use super::{ports, postures};
 use crate::state::Tag;
 use jsonc_parser::ast::Value;
 use std::borrow::Cow;
+use std::collections::HashSet;
 use std::net::Ipv6Addr;
+use std::sync::Arc;
 
 /// Capabilities below `tailscale.com/cap/` that clients take for the server's word. The others are for applications,
 /// such as `golink`, which read them themselves.
@@ -33,12 +37,24 @@ const SERVERS_OWN: [&str; 14] = [
 const SELF_NEEDS_USERS: &str = "autogroup:self can only be used with users, groups, or supported autogroups";
 
 /// Reads `acls`.
-pub(super) fn acls<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<Vec<Rule>, PolicyError> {
+pub(super) fn acls<'a>(
+    document: &Document<'a>,
+    names: &Names,
+    value: &Value<'a>,
+    expansion: &mut Expansion,
+) -> Result<Vec<Rule>, PolicyError> {
     let rules = list(document, value, "\"acls\"")?.iter().enumerate();
-    rules.map(|(n, value)| Ok(Rule { number: ("acls", n), ..acl(document, names, value)? })).collect()
+    rules.map(|(n, value)| acl(document, names, value, n, expansion)).collect()
 }
 
-fn acl<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<Rule, PolicyError> {
+fn acl<'a>(
+    document: &Document<'a>,
+    names: &Names,
+    value: &Value<'a>,
+    number: usize,
+    expansion: &mut Expansion,
+) -> Result<Rule, PolicyError> {
+    let too_large = |fault: TooLarge| document.error(value, format!("acls[{number}]: {fault}"));
     let mut fields = Fields::of(document, value, "a rule in \"acls\"")?;
     let (action, place) = fields.text("action")?.unwrap_or(("", value));
     if action != "accept" {
@@ -49,16 +65,18 @@ fn acl<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<
     let (protocol_name, place) = fields.text_or_number("proto")?.unwrap_or(("", value));
     let protocol = ports::protocol(protocol_name).map_err(|fault| document.error(place, fault))?;
     // What `src` and `dst` were called once.
-    let sources = sources(document, names, fields.either("src", "users")?)?;
+    let sources = sources(document, names, fields.either("src", "users")?, expansion)?;
     let mut destinations = Vec::new();
-    for (text, place) in fields.either("dst", "ports")? {
-        let text = text.trim();
+    for (text, place) in without_repeated_sets(fields.either("dst", "ports")?) {
         let fault = |fault: String| document.error(place, format!("dst={text:?}: {fault}"));
         let (name, ports) = host_and_ports(text).map_err(|why| fault(with_remedy(why, lacks_ports(names, text))))?;
         ports::check(protocol, protocol_name, &ports).map_err(fault)?;
-        let aliases = destination(names, &name)
+        let alias = destination(names, &name)
             .map_err(|why| document.error(place, with_remedy(why, lacks_ports(names, text))))?;
-        aliases.into_iter().for_each(|alias| destinations.push((alias, ports.clone())));
+        if let Some(alias) = alias {
+            expansion.add_each(&alias, 1 + ports.len()).map_err(too_large)?;
+            destinations.push((alias, ports.into()));
+        }
     }
     let postures = postures::of_rule(&mut fields, document, names)?;
     fields.finish()?;
@@ -67,7 +85,16 @@ fn acl<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<
     if aliases().any(|alias| *alias == Alias::SelfOwned) && !sources.iter().all(may_be_self) {
         return Err(document.error(value, SELF_NEEDS_USERS));
     }
-    Ok(Rule { sources, access: vec![Access { protocol, destinations }], postures, ..Rule::default() })
+    expansion.add_sources(&sources, &postures).map_err(too_large)?;
+    let access = vec![Access { protocol, destinations }];
+    Ok(Rule { number: ("acls", number), sources, access, postures, ..Rule::default() })
+}
+
+/// Trims the entries of a list and skips exact repetitions of an ipset, which allow nothing more.
+fn without_repeated_sets<P>(texts: Vec<(&str, P)>) -> impl Iterator<Item = (&str, P)> {
+    let mut seen = HashSet::new();
+    let trimmed = texts.into_iter().map(|(text, place)| (text.trim(), place));
+    trimmed.filter(move |(text, _)| !text.starts_with("ipset:") || seen.insert(*text))
 }
 
 fn with_remedy(fault: String, remedy: Option<String>) -> String {
@@ -80,7 +107,7 @@ fn with_remedy(fault: String, remedy: Option<String>) -> String {
 /// What to write in `grants` instead of a destination as `acls` have it.
 fn has_ports(names: &Names, text: &str) -> Option<String> {
     let (name, ports) = text.rsplit_once(':')?;
-    let is_one = names.aliases(name).is_ok() && ports::ports(ports).is_ok();
+    let is_one = names.alias_or_set(name).is_ok() && ports::ports(ports).is_ok();
     is_one.then(|| format!("the ports of a grant are in \"ip\": write \"dst\": [{name:?}], \"ip\": [{ports:?}]"))
 }
 
@@ -88,7 +115,8 @@ fn has_ports(names: &Names, text: &str) -> Option<String> {
 fn lacks_ports(names: &Names, text: &str) -> Option<String> {
     const KINDS: [&str; 6] = ["autogroup", "group", "tag", "ipset", "svc", "user"];
     // Names have colons themselves.
-    let is_name = names.aliases(text).is_ok() || text.rsplit_once(':').is_some_and(|(kind, _)| KINDS.contains(&kind));
+    let is_name =
+        names.alias_or_set(text).is_ok() || text.rsplit_once(':').is_some_and(|(kind, _)| KINDS.contains(&kind));
     let name = if text.parse::<Ipv6Addr>().is_ok() { format!("[{text}]") } else { text.into() };
     is_name.then(|| format!("the ports are missing: write \"{name}:*\", or \"{name}:443\" for one port"))
 }
@@ -111,27 +139,38 @@ pub(in super::super) fn host_and_ports(text: &str) -> Result<(Cow<'_, str>, Vec<
 }
 
 /// Reads `grants`.
-pub(super) fn grants<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<Vec<Rule>, PolicyError> {
+pub(super) fn grants<'a>(
+    document: &Document<'a>,
+    names: &Names,
+    value: &Value<'a>,
+    expansion: &mut Expansion,
+) -> Result<Vec<Rule>, PolicyError> {
     let rules = list(document, value, "\"grants\"")?.iter().enumerate();
-    rules.map(|(n, value)| Ok(Rule { number: ("grants", n), ..grant(document, names, value)? })).collect()
+    rules.map(|(n, value)| grant(document, names, value, n, expansion)).collect()
 }
 
-fn grant<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<Rule, PolicyError> {
+fn grant<'a>(
+    document: &Document<'a>,
+    names: &Names,
+    value: &Value<'a>,
+    number: usize,
+    expansion: &mut Expansion,
+) -> Result<Rule, PolicyError> {
+    let too_large = |fault: TooLarge| document.error(value, format!("grants[{number}]: {fault}"));
     let mut fields = Fields::of(document, value, "a rule in \"grants\"")?;
-    let sources = sources(document, names, fields.texts("src")?)?;
+    let sources = sources(document, names, fields.texts("src")?, expansion)?;
     let mut destinations = Vec::new();
-    for (text, place) in fields.texts("dst")? {
-        let text = text.trim();
-        let aliases =
+    for (text, place) in without_repeated_sets(fields.texts("dst")?) {
+        let alias =
             destination(names, text).map_err(|why| document.error(place, with_remedy(why, has_ports(names, text))))?;
-        if aliases.iter().any(|alias| matches!(alias, Alias::Net(net) if net.prefix_len() == 0)) {
+        if alias.as_ref().is_some_and(has_whole_family) {
             let fault = format!("dst {text:?}: to allow all IP addresses, use \"*\" or \"autogroup:internet\"");
             return Err(document.error(place, fault));
         }
-        destinations.extend(aliases);
+        destinations.extend(alias);
     }
-    let access = access(document, &destinations, fields.texts("ip")?)?;
-    let mut rule = Rule { sources, access, ..Rule::default() };
+    let protocols = ports_by_protocol(document, fields.texts("ip")?)?;
+    let mut rule = Rule { number: ("grants", number), sources, ..Rule::default() };
     if let Some(value) = fields.take("app") {
         for (name, value) in document.members(object(document, value, "\"app\"")?)? {
             check_capability(&name).map_err(|fault| document.error(value, fault))?;
@@ -141,12 +180,11 @@ fn grant<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Resul
             rule.app.insert(name, json(value));
         }
     }
-    for (text, place) in fields.texts("via")? {
-        rule.via.push(via(document, names, text.trim(), place)?);
-    }
+    let routers = fields.texts("via")?.into_iter().map(|(text, place)| via(document, names, text.trim(), place));
+    rule.via = routers.collect::<Result<_, _>>()?;
     rule.postures = postures::of_rule(&mut fields, document, names)?;
     fields.finish()?;
-    if rule.access.is_empty() && rule.app.is_empty() {
+    if protocols.is_empty() && rule.app.is_empty() {
         return Err(document.error(value, "ip and app can not both be empty"));
     }
     if !rule.app.is_empty() && destinations.contains(&Alias::Internet) {
@@ -155,30 +193,76 @@ fn grant<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Resul
     if destinations.contains(&Alias::SelfOwned) && !rule.sources.iter().all(Alias::is_personal) {
         return Err(document.error(value, SELF_NEEDS_USERS));
     }
+    count_grant(&rule, &destinations, &protocols, expansion).map_err(too_large)?;
+    for (protocol, ports) in protocols {
+        let ports: Arc<[Ports]> = ports.into();
+        let destinations = destinations.iter().map(|alias| (alias.clone(), ports.clone())).collect();
+        rule.access.push(Access { protocol, destinations });
+    }
     if !rule.app.is_empty() {
         rule.app_destinations = destinations;
     }
     Ok(rule)
 }
 
-/// The `ip` of a grant: each protocol once, with all ports that it is for.
-fn access<'a>(
+fn has_whole_family(alias: &Alias) -> bool {
+    match alias {
+        Alias::Net(net) => net.prefix_len() == 0,
+        Alias::Set(set) => set.plain.has_whole_family(),
+        _ => false,
+    }
+}
+
+/// The `ip` of a grant: each protocol once, with all of its ports.
+type PortsByProtocol = Vec<(Option<u8>, Vec<Ports>)>;
+
+fn ports_by_protocol<'a>(
     document: &Document<'a>,
-    destinations: &[Alias],
     texts: Vec<(&str, &Value<'a>)>,
-) -> Result<Vec<Access>, PolicyError> {
-    let mut access: Vec<Access> = Vec::new();
+) -> Result<PortsByProtocol, PolicyError> {
+    let mut protocols = PortsByProtocol::new();
     for (text, place) in texts {
         let (protocol, ports) = protocol_and_ports(text.trim()).map_err(|fault| document.error(place, fault))?;
-        match access.iter_mut().find(|access| access.protocol == protocol) {
-            Some(known) => known.destinations.iter_mut().for_each(|(_, known)| known.extend(&ports)),
-            None => {
-                let destinations = destinations.iter().map(|alias| (alias.clone(), ports.clone())).collect();
-                access.push(Access { protocol, destinations });
-            }
+        match protocols.iter_mut().find(|(known, _)| *known == protocol) {
+            Some((_, known)) => known.extend(ports),
+            None => protocols.push((protocol, ports)),
         }
     }
-    Ok(access)
+    Ok(protocols)
+}
+
+/// Counts the entries of a grant before its destinations are copied for each protocol.
+fn count_grant(
+    rule: &Rule,
+    destinations: &[Alias],
+    protocols: &PortsByProtocol,
+    expansion: &mut Expansion,
+) -> Result<(), TooLarge> {
+    expansion.add_sources(&rule.sources, &rule.postures)?;
+    let via: usize = rule.via.iter().map(|tag| 2 * text_entries(tag.as_str().len())).sum();
+    let mut entries: usize = protocols.iter().map(|(_, ports)| 1 + via + ports.len()).sum();
+    if !rule.app.is_empty() {
+        // Each destination is rendered with its own copy of the capabilities.
+        let bytes = rule.app.iter().map(|(name, values)| name.len() + values.to_string().len()).sum();
+        entries += 1 + via + text_entries(bytes);
+    }
+    if COMPANIONS.iter().any(|(name, _)| rule.app.contains_key(*name)) {
+        // These also compile to rules in the opposite direction.
+        entries += 2;
+        rule.sources.iter().try_for_each(|alias| expansion.add_each(alias, 2 * COMPANIONS.len()))?;
+    }
+    for alias in destinations {
+        expansion.add_each(alias, entries)?;
+        expansion.add(protocols.len() * (text_entries(alias.name_len()) - 1))?;
+    }
+    if destinations.contains(&Alias::SelfOwned) {
+        // Each protocol then has its own copy of the sources and postures.
+        for _ in protocols {
+            expansion.add(rule.sources.iter().map(|alias| text_entries(alias.name_len())).sum())?;
+            expansion.add_postures(&rule.postures)?;
+        }
+    }
+    Ok(())
 }
 
 /// The value as it is sent to nodes. The reader bounds its depth.
@@ -245,31 +329,32 @@ fn sources<'a>(
     document: &Document<'a>,
     names: &Names,
     texts: Vec<(&str, &Value<'a>)>,
-) -> Result<Vec<Alias>, PolicyError> {
-    let mut sources = Vec::new();
-    for (text, place) in texts {
-        let text = text.trim();
-        match names.aliases(text) {
-            Ok(aliases) if aliases.contains(&Alias::SelfOwned) => {
+    expansion: &mut Expansion,
+) -> Result<Arc<[Alias]>, PolicyError> {
+    let (mut key, mut sources) = (Vec::new(), Vec::new());
+    for (text, place) in without_repeated_sets(texts) {
+        key.push(text.to_owned());
+        match names.alias_or_set(text) {
+            Ok(Some(Alias::SelfOwned)) => {
                 return Err(document.error(place, "\"autogroup:self\" not valid on the src side of a rule"));
             }
-            Ok(aliases) if aliases.contains(&Alias::Internet) => {
+            Ok(Some(Alias::Internet)) => {
                 return Err(document.error(place, "\"autogroup:internet\" not valid on the src side of a rule"));
             }
-            Ok(aliases) => sources.extend(aliases),
+            Ok(alias) => sources.extend(alias),
             Err(AliasError::NotFound(kind)) => {
                 return Err(document.error(place, format!("src={}", not_found(kind, text))));
             }
             Err(AliasError::Unknown(fault)) => return Err(document.error(place, fault)),
         }
     }
-    Ok(sources)
+    Ok(expansion.share_sources(key, sources))
 }
 
-fn destination(names: &Names, text: &str) -> Result<Vec<Alias>, String> {
-    match names.aliases(text) {
-        Ok(aliases) if aliases.contains(&Alias::DangerAll) => Err("cannot use autogroup:danger-all as a dst".into()),
-        Ok(aliases) => Ok(aliases),
+fn destination(names: &Names, text: &str) -> Result<Option<Alias>, String> {
+    match names.alias_or_set(text) {
+        Ok(Some(Alias::DangerAll)) => Err("cannot use autogroup:danger-all as a dst".into()),
+        Ok(alias) => Ok(alias),
         Err(AliasError::NotFound(kind)) => Err(format!("dst={text:?}: {}", not_found(kind, text))),
         Err(AliasError::Unknown(fault)) => Err(fault),
     }

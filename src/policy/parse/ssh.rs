@@ -4,6 +4,8 @@ use super::super::PolicyError;
 use super::super::alias::{Alias, AliasError, Names};
 use super::super::document_rules::{CheckPeriod, SshRule, SshUser};
 use super::super::hujson::Document;
+use super::super::posture::Postures;
+use super::expansion::Expansion;
 use super::fields::{Fields, list};
 use super::postures;
 use jsonc_parser::ast::Value;
@@ -19,8 +21,20 @@ const HOUR: i128 = 3600 * SECOND;
 const SAME_USER: &str = "users in dst are only allowed from the same user";
 
 /// Reads `ssh`.
-pub(super) fn ssh<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<Vec<SshRule>, PolicyError> {
-    list(document, value, "\"ssh\"")?.iter().map(|value| rule(document, names, value)).collect()
+pub(super) fn ssh<'a>(
+    document: &Document<'a>,
+    names: &Names,
+    value: &Value<'a>,
+    expansion: &mut Expansion,
+) -> Result<Vec<SshRule>, PolicyError> {
+    let mut rules = Vec::new();
+    for (number, value) in list(document, value, "\"ssh\"")?.iter().enumerate() {
+        let rule = rule(document, names, value)?;
+        let counted = expansion.add_postures(&rule.postures);
+        counted.map_err(|fault| document.error(value, format!("ssh[{number}]: {fault}")))?;
+        rules.push(rule);
+    }
+    Ok(rules)
 }
 
 fn rule<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<SshRule, PolicyError> {
@@ -64,7 +78,7 @@ fn rule<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result
     // The default of the other rules is not that of these: their packets had to pass it already.
     let postures = match fields.take("srcPosture") {
         Some(value) => postures::named(document, names, value, "srcPosture")?,
-        None => Vec::new(),
+        None => Postures::default(),
     };
     fields.finish()?;
     check_direction(&sources, &destinations).map_err(|fault| document.error(value, fault))?;
@@ -100,6 +114,7 @@ pub(super) fn destination(names: &Names, text: &str) -> Result<Alias, String> {
 /// A personal node is for its own user alone.
 fn check_direction(sources: &[Alias], destinations: &[Alias]) -> Result<(), String> {
     let from_tags = sources.iter().any(|alias| matches!(alias, Alias::Tag(_) | Alias::Tagged));
+    let has_several = sources.windows(2).any(|pair| pair[0] != pair[1]);
     for destination in destinations {
         match destination {
             Alias::SelfOwned if from_tags => {
@@ -113,7 +128,7 @@ fn check_direction(sources: &[Alias], destinations: &[Alias]) -> Result<(), Stri
             Alias::User(_) if from_tags => {
                 return Err(format!("tags in SSH source cannot access user-owned devices: {SAME_USER}"));
             }
-            Alias::User(_) if sources.iter().any(|source| source != destination) => {
+            Alias::User(_) if has_several || sources.first().is_some_and(|source| source != destination) => {
                 return Err(format!("user destination requires source to contain only that same user: {SAME_USER}"));
             }
             _ => {}

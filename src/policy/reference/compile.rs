@@ -97,7 +97,7 @@ impl Compiler<'_> {
         assert!(rule.postures.is_empty(), "postures are not in the plain semantics");
         let sources = self.sources(&rule.sources);
         for access in &rule.access {
-            let destinations = || access.destinations.iter().map(|(alias, ports)| (alias, ports.as_slice()));
+            let destinations = || access.destinations.iter().map(|(alias, ports)| (alias, &**ports));
             let targets = self.targets(destinations(), &rule.via);
             self.packets(sources.clone(), access.protocol, targets);
             let own: Vec<Ports> = destinations()
@@ -180,7 +180,7 @@ impl Compiler<'_> {
     fn sources(&self, aliases: &[Alias]) -> Sources {
         let devices = &self.tailnet.devices;
         let mut sources = Sources { devices: vec![false; devices.len()], ..Sources::default() };
-        for alias in aliases {
+        for alias in aliases.iter().flat_map(Alias::members) {
             match alias {
                 Alias::Any => {
                     sources.ranges.extend(&self.routes);
@@ -219,7 +219,9 @@ impl Compiler<'_> {
     /// Destinations but for `autogroup:self`, which is another one for each user.
     fn targets<'a>(&self, destinations: impl Iterator<Item = (&'a Alias, &'a [Ports])>, via: &[Tag]) -> Vec<Target> {
         let mut targets = Vec::new();
-        for (alias, ports) in destinations {
+        for (alias, ports) in
+            destinations.flat_map(|(alias, ports)| alias.members().iter().map(move |one| (one, ports)))
+        {
             let to = match alias {
                 Alias::SelfOwned => continue,
                 Alias::Any | Alias::DangerAll => ReferenceDevice::Everything,

@@ -4,10 +4,11 @@
 mod compile;
 mod filter;
 mod random;
+mod ssh;
 
 use super::Policy;
+use super::alias::Alias;
 use super::attrs::Attributes;
-use super::ssh::{self, SshEntry};
 use super::tailnet::Tailnet;
 use compile::Entry;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ struct Reference {
     policy: Arc<Policy>,
     tailnet: Tailnet,
     entries: Vec<Entry>,
-    ssh: Vec<SshEntry>,
+    ssh: Vec<ssh::Entry>,
 }
 
 impl Reference {
@@ -49,6 +50,10 @@ impl Reference {
     }
 
     fn attributes(&self, place: usize) -> Attributes {
-        self.policy.attributes(&self.tailnet, &self.tailnet.devices[place])
+        let device = &self.tailnet.devices[place];
+        self.policy.attributes(|alias| match alias.net() {
+            Some(net) => device.is_in(&net.into()),
+            None => *alias == Alias::Any || alias.owns(alias.users(&self.policy.names, &self.tailnet).as_ref(), device),
+        })
     }
 }

@@ -2,10 +2,12 @@
 //! once and kept up through changes.
 
 use super::Reference;
+use crate::policy::alias::Alias;
+use crate::policy::document_rules::SshTest;
 use crate::policy::posture::MachineAttributes;
 use crate::policy::tailnet::{Device, Person, Tailnet};
-use crate::policy::{Policy, PolicyView, ViewDiff};
-use crate::state::{NodeId, Owner, Tag, UserId};
+use crate::policy::{Budget, Policy, PolicyView, ViewDiff};
+use crate::state::{NodeId, Owner, State, Tag, UserId};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -259,8 +261,67 @@ fn sorted(json: &str) -> Value {
     sort(&serde_json::from_str(json).unwrap_or_else(|error| panic!("{error}: {json}")))
 }
 
+/// `sshTests` look at classes, and must get the result that testing every pair of devices gets.
+fn compare_ssh_test(policy: &Policy, tailnet: &Tailnet, dice: &mut Choices) {
+    let names = ["autogroup:member", "autogroup:tagged", "tag:x", "tag:y", "a@", "100.64.0.1"];
+    let (source, destination) = (dice.pick(&names), dice.pick(&names));
+    let login = dice.pick(&["root", "ubuntu", "a", "b"]);
+    let alias = |text: &str| policy.names.alias(text).ok().expect("a valid name");
+    let test = SshTest {
+        source: source.into(),
+        destinations: vec![(destination.into(), alias(destination))],
+        accept: vec![login.into()],
+        deny: vec![login.into()],
+        check: vec![login.into()],
+        facts: MachineAttributes::default(),
+    };
+    let tested = Policy { ssh_tests: vec![test], ..policy.clone() };
+    let assertions = tested.assertions(tailnet, &Budget::of(&State::default())).expect("a small policy");
+    let passed: Vec<bool> = assertions.iter().map(|assertion| assertion.faults.is_empty()).collect();
+
+    let tailnet = tailnet.with_placeholders(policy.tag_owners.keys());
+    let entries = super::ssh::entries(&policy.ssh, &policy.names, &tailnet);
+    let [from, to] = [source, destination].map(alias).map(|alias: Alias| {
+        let users = alias.users(&policy.names, &tailnet);
+        let includes =
+            |device: &Device| alias.net().map_or(alias.owns(users.as_ref(), device), |net| device.is_in(&net.into()));
+        (0..tailnet.devices.len()).filter(|place| includes(&tailnet.devices[*place])).collect::<Vec<_>>()
+    });
+    let decide = |from: usize, to: usize| {
+        let entry = entries.iter().find(|entry| entry.sources[from] && entry.destinations[to] && entry.allows(login));
+        entry.map(|entry| entry.rule.check.is_some())
+    };
+    let pairs = from.iter().flat_map(|from| to.iter().map(|to| decide(*from, *to)));
+    let decisions: Vec<Option<bool>> = pairs.chain(to.is_empty().then_some(None)).collect();
+    let all = |is_right: fn(&Option<bool>) -> bool| !from.is_empty() && decisions.iter().all(is_right);
+    let expected = [all(Option::is_some), all(Option::is_none), all(|decision| *decision == Some(true))];
+    assert_eq!(passed, expected, "{source} as {login} at {destination}");
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
+
+    #[test]
+    fn ssh_tests_match_the_reference(
+        rules in proptest::collection::vec(any::<u8>(), 40),
+        changes in proptest::collection::vec(any::<u8>(), 0..160),
+        tests in proptest::collection::vec(any::<u8>(), 12),
+    ) {
+        let mut dice = Choices(rules.iter());
+        let names = json!({"groups": {"group:g": ["a@", "b@x.org"]}, "tagOwners": {"tag:x": [], "tag:y": []}});
+        let parse = |rules: &[Value]| {
+            let mut document = names.clone();
+            document["ssh"] = json!(rules);
+            Policy::parse(&document.to_string())
+        };
+        let rules: Vec<Value> = (0..4).map(|_| ssh(&mut dice)).filter(|rule| parse(std::slice::from_ref(rule)).is_ok()).collect();
+        let policy = parse(&rules).expect("each rule is valid");
+        let (mut world, mut dice) = (World::default(), Choices(changes.iter()));
+        while dice.0.len() > 0 {
+            world.step(&mut dice);
+        }
+        tests.chunks(3).for_each(|test| compare_ssh_test(&policy, &world.tailnet(), &mut Choices(test.iter())));
+    }
 
     #[test]
     fn classes_mean_what_each_node_by_itself_would(

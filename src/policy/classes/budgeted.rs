@@ -1,0 +1,161 @@
+//! Classifies devices for a single request, and estimates the cost of rendering their rules.
+//!
+//! Classes times rules is a product that the size of a policy doesn't limit. One class costs at most as much as the
+//! program, so the budget is checked after each device.
+
+use super::super::Policy;
+use super::super::alias::Alias;
+use super::super::budget::{Budget, OverBudget};
+use super::super::document_rules::SshUser;
+use super::super::program::{ClassTraits, CompiledRule, DestinationMatch, Program, RuleEffect, SourceMatch};
+use super::super::ranges::INTERNET;
+use super::super::tailnet::Device;
+use super::super::user_index::UserIndex;
+use super::{Classes, StaleClasses};
+use crate::state::NodeId;
+use std::cell::LazyCell;
+use std::collections::HashSet;
+
+/// The memory of a compiled policy, for each entry of its expanded size.
+const BYTES_PER_ENTRY: usize = 80;
+/// The cost of adding one device to the persistent maps.
+const DEVICE_STEPS: usize = 300;
+
+impl Classes {
+    /// Classifies `devices`. Classes also distinguish the `extra` names, which rules may not mention.
+    pub fn within(
+        budget: &Budget,
+        policy: &Policy,
+        extra: &[Alias],
+        people: &UserIndex,
+        devices: impl Iterator<Item = Device>,
+    ) -> Result<Self, OverBudget> {
+        budget.fits(policy.size.saturating_mul(BYTES_PER_ENTRY))?;
+        let mut program = Program::new(policy);
+        extra.iter().for_each(|alias| program.selectors.add_name(alias, &policy.names));
+        budget.spend(compile_steps(&program))?;
+        let (selector_steps, posture_steps) =
+            (program.selectors.steps_per_device(), program.selectors.posture_weight() * 10);
+        let own_steps = own_steps(&program);
+        let mut bytes = policy.size * BYTES_PER_ENTRY;
+        let mut classes = Self { people: people.clone(), ..Self::without_devices(program) };
+        for device in devices {
+            budget.spend(DEVICE_STEPS + own_steps + selector_steps * (1 + device.routes.len()))?;
+            budget.spend(posture_steps.saturating_mul(device.facts.weight()))?;
+            let (id, known, stale) = (device.id, classes.classes.len(), &mut StaleClasses::default());
+            if let Some(user) = device.user().filter(|user| !classes.user_bits.contains_key(user)) {
+                classes.name(user, stale);
+                bytes += classes.user_bits.get(&user).map_or(0, |bits| bits.bytes());
+            }
+            classes.place(id, Some(device), stale);
+            let Some(shape) = classes.shape_of(id) else { continue };
+            budget.spend((shape.bits.bytes() + shape.feeds.bytes()) / 4 + shape.feeds.len() * 20)?;
+            if classes.classes.len() > known {
+                budget.spend(class_steps(&classes.program, shape))?;
+                bytes += class_bytes(&classes.program, shape);
+            }
+            budget.fits(bytes)?;
+        }
+        Ok(classes)
+    }
+
+    /// Returns the traits of a node's class.
+    pub fn shape_of(&self, node: NodeId) -> Option<&ClassTraits> {
+        self.placed(node).map(|placed| &*self.class(placed.class).shape)
+    }
+
+    /// Estimates the bytes of a node's packet filter without rendering it.
+    pub fn filter_bytes(&self, node: NodeId) -> usize {
+        let Some(shape) = self.shape_of(node) else { return 0 };
+        // Packet rules with the same sources and protocol are rendered as one.
+        let mut rendered = HashSet::new();
+        let of_line = |line: &CompiledRule| {
+            let addresses = match (&line.from, &line.gives) {
+                (SourceMatch::Own(..), _) => 2 * shape.own.map_or(0, |user| self.devices_of(user).count()),
+                (SourceMatch::Sources(source), RuleEffect::Packets(protocol))
+                    if !rendered.insert((*source, *protocol)) =>
+                {
+                    0
+                }
+                (SourceMatch::Sources(source), _) => self.address_count(*source),
+            };
+            let capabilities = if let RuleEffect::Capabilities(map) = &line.gives { 80 + map.len() } else { 0 };
+            let targets = line.targets.iter().map(|target| match target.to {
+                _ if !target.is_let_in_at(&shape.bits) => 1,
+                DestinationMatch::Internet => 80 * INTERNET.len() * target.ports.len(),
+                DestinationMatch::Devices => 120 * target.ports.len() + capabilities,
+                _ => 60 * target.ports.len() + capabilities,
+            });
+            20 * addresses + targets.sum::<usize>()
+        };
+        shape.lines.iter().chain(&shape.own_lines).map(|line| &self.program.lines[*line]).map(of_line).sum()
+    }
+
+    /// Estimates the memory that rendering a node's SSH rules needs.
+    pub fn ssh_bytes(&self, node: NodeId) -> usize {
+        let Some(shape) = self.shape_of(node) else { return 0 };
+        let applying = self
+            .program
+            .ssh
+            .iter()
+            .filter(|line| line.destinations.meets(&shape.bits) || line.is_for_own(&self.program, &shape.bits));
+        let people = LazyCell::new(|| self.people.iter().count());
+        let bytes = applying.map(|line| {
+            let logins = line.rule.users.iter().map(|user| match user {
+                SshUser::Literal(text) | SshUser::LocalPart(text) => 2 * text.len(),
+                SshUser::NonRoot => 0,
+            });
+            let texts: usize = logins.chain(line.rule.accept_env.iter().map(String::len)).map(|len| 200 + len).sum();
+            let to_others = line.destinations.meets(&shape.bits);
+            // With `localpart:`, each user gets an entry.
+            let entries = if to_others && !line.domains.is_empty() { 2 + *people } else { 2 };
+            let search = if line.domains.is_empty() { 0 } else { 8 * *people };
+            let own = shape.own.map_or(0, |user| 2 * self.devices_of(user).count());
+            // Each principal is a JSON object in memory.
+            search
+                + entries * (1000 + texts)
+                + 700 * (own + if to_others { self.address_count(line.source) } else { 0 })
+        });
+        bytes.sum::<usize>() + self.program.ssh.len()
+    }
+
+    /// Returns about how many addresses and ranges a list of sources has.
+    fn address_count(&self, source: usize) -> usize {
+        let spec = &self.program.sources[source];
+        let nodes: usize = self.source(source).fed_by.iter().map(|class| self.class(class).nodes.len()).sum();
+        2 * nodes + spec.ranges.len() + if spec.any { self.beyond.len() } else { 0 }
+    }
+}
+
+fn compile_steps(program: &Program) -> usize {
+    let lines = program.lines.iter().map(|line| {
+        let capabilities = if let RuleEffect::Capabilities(map) = &line.gives { map.len() } else { 0 };
+        50 + 20 * line.targets.len() + capabilities
+    });
+    let sources = program.sources.iter().map(|source| 100 + 30 * source.ranges.len());
+    let ssh = program.ssh.iter().map(|line| 50 + 20 * (line.rule.users.len() + line.rule.accept_env.len()));
+    1000 + program.selectors.steps + lines.chain(sources).chain(ssh).sum::<usize>()
+}
+
+/// Returns the steps that decide which rules about a user's own devices apply to one device.
+fn own_steps(program: &Program) -> usize {
+    let lines = program.lines.iter().map(|line| match &line.from {
+        SourceMatch::Own(users, _) => 1 + users.as_ref().map_or(0, |users| users.len()),
+        SourceMatch::Sources(_) => 0,
+    });
+    lines.chain(program.ssh.iter().map(|line| 1 + program.sources[line.source].owners.len())).sum()
+}
+
+fn class_steps(program: &Program, shape: &ClassTraits) -> usize {
+    let targets: usize = shape.lines.iter().map(|line| 4 + program.lines[*line].targets.len()).sum();
+    let ssh: usize = program.ssh.iter().map(|line| line.destinations.len()).sum();
+    let sources = [&shape.from, &shape.to, &shape.filtered, &shape.feeds, &shape.ssh].map(|sources| sources.len());
+    500 + targets + ssh + 20 * sources.iter().sum::<usize>() + class_bytes(program, shape) / 16
+}
+
+fn class_bytes(program: &Program, shape: &ClassTraits) -> usize {
+    let sets = [&shape.bits, &shape.bits, &shape.from, &shape.to, &shape.filtered, &shape.feeds, &shape.ssh];
+    let lines = size_of::<usize>() * (shape.lines.capacity() + shape.own_lines.capacity());
+    // Each source has four sets of classes, with up to one bit for this class.
+    1500 + sets.map(|set| set.bytes()).iter().sum::<usize>() + lines + program.sources.len() / 2
+}

@@ -1,0 +1,48 @@
+//! Keeps error messages short, however long the names in a policy are and however many of them are wrong.
+
+/// The most bytes of one fault that are shown.
+const MAX_FAULT: usize = 2000;
+/// The most faults that one message lists.
+const MAX_LISTED: usize = 50;
+
+/// The faults for one message. All are counted, but only the first ones are kept.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Faults {
+    listed: Vec<String>,
+    omitted: usize,
+}
+
+impl Faults {
+    /// Adds a fault. `describe` is called only if the fault will be listed.
+    pub fn add(&mut self, describe: impl FnOnce() -> String) {
+        if self.listed.len() < MAX_LISTED {
+            self.listed.push(shortened(describe()));
+        } else {
+            self.omitted += 1;
+        }
+    }
+
+    pub fn extend(&mut self, other: &Self) {
+        let room = (MAX_LISTED - self.listed.len()).min(other.listed.len());
+        self.listed.extend_from_slice(&other.listed[..room]);
+        self.omitted += other.listed.len() - room + other.omitted;
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.listed.is_empty()
+    }
+
+    pub fn join(&self, separator: &str) -> String {
+        let listed = self.listed.join(separator);
+        if self.omitted == 0 { listed } else { format!("{listed}{separator}and {} more", self.omitted) }
+    }
+}
+
+/// Replaces the middle of a long text with a note. Messages have the rule at their start and the fix at their end.
+pub(super) fn shortened(text: String) -> String {
+    if text.len() <= MAX_FAULT {
+        return text;
+    }
+    let (head, tail) = (text.floor_char_boundary(MAX_FAULT / 2), text.ceil_char_boundary(text.len() - MAX_FAULT / 2));
+    format!("{}[{} bytes omitted]{}", &text[..head], tail - head, &text[tail..])
+}

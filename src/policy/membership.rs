@@ -1,0 +1,78 @@
+//! Finds the names that include a device or a user, without searching all users for each member of a group.
+
+use super::alias::{Alias, Names};
+use super::bit_set::BitSet;
+use super::budget::{Budget, OverBudget};
+use super::selector::Selectors;
+use super::tailnet::{Device, Person};
+use super::user_index::UserIndex;
+use crate::state::{NodeId, Owner, UserId};
+
+/// Evaluates a fixed set of aliases with the same selectors that compiled rules use.
+pub(super) struct Membership<'m> {
+    selectors: Selectors,
+    names: &'m Names,
+    people: &'m UserIndex,
+}
+
+impl<'m> Membership<'m> {
+    pub fn new(aliases: impl Iterator<Item = Alias>, names: &'m Names, people: &'m UserIndex) -> Self {
+        let mut selectors = Selectors::default();
+        aliases.for_each(|alias| selectors.add_name(&alias, names));
+        Self { selectors, names, people }
+    }
+
+    /// Returns the selectors that hold for all devices of an owner.
+    pub fn of_owner(&self, owner: &Owner) -> BitSet {
+        let mut bits = match owner {
+            Owner::User(user) => self.people.bits(*user, &self.selectors).unwrap_or_default(),
+            Owner::Tags(_) => BitSet::default(),
+        };
+        self.selectors.of_device(&Device::placeholder(owner), &mut bits);
+        bits
+    }
+
+    /// Returns a test for whether one of the aliases includes an owner, given the result of [`Membership::of_owner`].
+    pub fn includes(&self, alias: &Alias) -> impl Fn(&BitSet) -> bool + use<> {
+        self.selectors.includes(alias, self.names)
+    }
+
+    /// Calls `found` with each user and the position of each alias that includes the user.
+    pub fn for_each_member(
+        &self,
+        aliases: &[Alias],
+        budget: &Budget,
+        mut found: impl FnMut(UserId, usize) -> Result<(), OverBudget>,
+    ) -> Result<(), OverBudget> {
+        let tests: Vec<_> = aliases.iter().map(|alias| self.includes(alias)).collect();
+        for person in self.people.iter() {
+            budget.spend(100 + tests.len() / 2)?;
+            let bits = self.of_owner(&Owner::User(person.id));
+            let mut matches = tests.iter().enumerate().filter(|(_, includes)| includes(&bits));
+            matches.try_for_each(|(position, _)| found(person.id, position))?;
+        }
+        Ok(())
+    }
+}
+
+/// Indexes users by the texts that name them.
+pub(super) fn index(people: &[Person]) -> UserIndex {
+    let mut index = UserIndex::default();
+    people.iter().for_each(|person| _ = index.set(person.id, Some(person.clone())));
+    index
+}
+
+impl Device {
+    /// Returns a device without addresses, which only names of users and tags include.
+    pub fn placeholder(owner: &Owner) -> Self {
+        Self {
+            id: NodeId(0),
+            owner: owner.clone(),
+            ips: Vec::new(),
+            routes: Vec::new(),
+            exit: false,
+            facts: Default::default(),
+            connector: false,
+        }
+    }
+}

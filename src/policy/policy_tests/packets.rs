@@ -1,0 +1,128 @@
+//! Runs an entry of `tests`.
+
+use super::super::alias::Alias;
+use super::super::budget::OverBudget;
+use super::super::document_rules::PolicyTest;
+use super::super::parse::{self, host_and_ports};
+use super::super::reachability::Packet;
+use super::{Assertion, Runner, TestId};
+use std::net::IpAddr;
+
+const TCP: u8 = 6;
+const UDP: u8 = 17;
+const SCTP: u8 = 132;
+
+impl<'p> Runner<'p, '_> {
+    pub(super) fn packet_test(&self, number: usize) -> Result<Vec<Assertion<'p>>, OverBudget> {
+        let PolicyTest { source, protocol, accept, deny, .. } = &self.policy.tests[number];
+        let mut assertions = self.start(TestId::Packets(number), source, &[("accept", accept), ("deny", deny)]);
+        if accept.is_empty() && deny.is_empty() {
+            return self.fail_all(assertions, &format!("{source}: a test needs \"accept\" or \"deny\""));
+        }
+        let protocols = match protocols(protocol) {
+            Ok(protocols) => protocols,
+            Err(fault) => return self.fail_all(assertions, &format!("{source}: {fault}")),
+        };
+        let alias = self.policy.names.alias(source).ok();
+        let sources = alias.as_ref().map(|alias| self.addresses_of(alias)).transpose()?.flatten();
+        let (Some(alias), Some(sources)) = (alias, sources) else {
+            let fault = format!("{source:?}: the source means no user, group, tag, host or address");
+            return self.fail_all(assertions, &fault);
+        };
+        let shown_protocol = if protocol.is_empty() { String::new() } else { format!(" ({protocol})") };
+        for assertion in &mut assertions {
+            let (destination, must_reach) = (assertion.what, assertion.expected == "accept");
+            match self.targets(destination, &alias, &sources)? {
+                Err(fault) => self.fail(assertion, || format!("{source} -> {destination}: {fault}"))?,
+                Ok((targets, port)) if self.holds(must_reach, &sources, &targets, Packet { protocols, port })? => {}
+                Ok(_) => {
+                    let (expected, got) = if must_reach { ("ALLOWED", "DENIED") } else { ("DENIED", "ALLOWED") };
+                    let fault = || format!("{source} -> {destination}{shown_protocol}: expected {expected}, got {got}");
+                    self.fail(assertion, fault)?;
+                }
+            }
+        }
+        Ok(assertions)
+    }
+
+    /// Returns the addresses that stand for a name, or `None` if it is an unknown user or a whole prefix.
+    fn addresses_of(&self, alias: &Alias) -> Result<Option<Vec<IpAddr>>, OverBudget> {
+        if let Some(net) = alias.net() {
+            return Ok((net.prefix_len() == net.max_prefix_len()).then(|| vec![net.addr()]));
+        }
+        let classes = self.classes_of(alias)?;
+        self.budget.spend(10 * classes.len())?;
+        // Every user has a placeholder device.
+        if classes.is_empty() && matches!(alias, Alias::User(_)) {
+            return Ok(None);
+        }
+        Ok(Some(classes.iter().flat_map(|class| &self.addresses[class]).copied().collect()))
+    }
+
+    /// Returns the addresses and the port of a destination, or why it is not valid in a test.
+    fn targets(&self, destination: &str, source: &Alias, sources: &[IpAddr]) -> Result<Targets, OverBudget> {
+        Ok(match self.parse_destination(destination) {
+            Err(fault) => Err(fault),
+            Ok((_, Alias::SelfOwned, port)) if source.is_personal() => {
+                self.budget.spend(sources.len())?;
+                Ok((sources.to_vec(), port))
+            }
+            Ok((_, Alias::SelfOwned, _)) => Err("only users have autogroup:self".into()),
+            Ok((name, alias, port)) => {
+                let is_wildcard = matches!(alias, Alias::Any | Alias::Internet | Alias::DangerAll);
+                let targets = if is_wildcard { None } else { self.addresses_of(&alias)? };
+                targets.map(|targets| (targets, port)).ok_or_else(|| format!("{name:?} is no single place"))
+            }
+        })
+    }
+
+    fn parse_destination(&self, destination: &str) -> Result<(String, Alias, u16), String> {
+        let (name, ports) = host_and_ports(destination)?;
+        let port = match ports.as_slice() {
+            [ports] if ports.first == ports.last => ports.first,
+            _ => return Err("a test is for one port".into()),
+        };
+        let alias = self.policy.names.alias(&name).map_err(|_| format!("{name:?} is not known"))?;
+        // Tailscale rejects prefix notation even for a single address.
+        let is_range = matches!(alias, Alias::Net(_)) && name.contains('/')
+            || alias.net().is_some_and(|net| net.prefix_len() < net.max_prefix_len());
+        if is_range {
+            return Err("test destination must be a single host, not a CIDR range".into());
+        }
+        Ok((name.into(), alias, port))
+    }
+
+    /// Returns true if every source reaches every target of its family, or with `must_reach` false, if none does.
+    fn holds(
+        &self,
+        must_reach: bool,
+        sources: &[IpAddr],
+        targets: &[IpAddr],
+        packet: Packet,
+    ) -> Result<bool, OverBudget> {
+        let mut has_pair = false;
+        for to in targets {
+            let lines = self.reachability.lines_to(*to, packet, self.budget)?;
+            self.budget.spend(sources.len())?;
+            for from in sources.iter().filter(|from| from.is_ipv4() == to.is_ipv4()) {
+                if self.reachability.reaches(*from, *to, &lines, self.budget)? != must_reach {
+                    return Ok(false);
+                }
+                has_pair = true;
+            }
+        }
+        Ok(has_pair || !must_reach)
+    }
+}
+
+type Targets = Result<(Vec<IpAddr>, u16), String>;
+
+fn protocols(text: &str) -> Result<&'static [u8], String> {
+    match parse::protocol(text)? {
+        None => Ok(&[TCP, UDP]),
+        Some(TCP) => Ok(&[TCP]),
+        Some(UDP) => Ok(&[UDP]),
+        Some(SCTP) => Ok(&[SCTP]),
+        Some(_) => Err(format!("test protocol must be tcp, udp, sctp, or empty: {text:?}")),
+    }
+}

@@ -1,0 +1,154 @@
+//! Runs an entry of `sshTests`.
+
+use super::super::alias::Alias;
+use super::super::budget::OverBudget;
+use super::super::classes::ClassId;
+use super::super::document_rules::{SshTest, SshUser};
+use super::super::program::{ClassTraits, CompiledSshRule};
+use super::super::ssh::local_part;
+use super::super::tailnet::Person;
+use super::{Assertion, Runner, TestId};
+use crate::state::UserId;
+use std::collections::{HashMap, HashSet};
+
+/// What the rules decide about a session.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Decision {
+    Accept,
+    Check,
+    Deny,
+}
+
+/// An SSH rule, evaluated for one login name.
+struct LoginRule<'c> {
+    line: &'c CompiledSshRule,
+    /// Whether all of its sources may use the name.
+    for_all: bool,
+    /// The users who may use the name because it is the local part of their email address.
+    for_users: HashSet<UserId>,
+}
+
+impl<'p, 'c> Runner<'p, 'c> {
+    pub(super) fn ssh_test(&self, number: usize) -> Result<Vec<Assertion<'p>>, OverBudget> {
+        let SshTest { source, destinations, accept, deny, check, .. } = &self.policy.ssh_tests[number];
+        let lists = [("accept", accept.as_slice()), ("deny", deny), ("check", check)];
+        let mut assertions = self.start(TestId::Ssh(number), source, &lists);
+        if source.is_empty() {
+            return self.fail_all(assertions, "SSH tests entry must have a non-empty src");
+        }
+        if lists.iter().all(|(_, list)| list.is_empty()) {
+            return self.fail_all(assertions, &format!("{source}: a test needs \"accept\", \"deny\" or \"check\""));
+        }
+        let from = self.policy.names.alias(source).map_or(Ok(Vec::new()), |alias| self.classes_of(&alias))?;
+        if from.is_empty() {
+            return self.fail_all(assertions, &format!("{source}: the source means no node"));
+        }
+        if destinations.is_empty() {
+            return self.fail_all(assertions, &format!("{source}: SSH tests entry must have at least one dst"));
+        }
+        for assertion in &mut assertions {
+            let (login, rules) = (assertion.what, self.rules_for(assertion.what)?);
+            let (expected, right): (_, &[Decision]) = match assertion.expected {
+                // A session that is let in after approval counts as accepted.
+                "accept" => ("ALLOWED", &[Decision::Accept, Decision::Check]),
+                "check" => ("ALLOWED via check", &[Decision::Check]),
+                _ => ("DENIED", &[Decision::Deny]),
+            };
+            for (name, alias) in destinations {
+                let to = if *alias == Alias::SelfOwned { from.clone() } else { self.classes_of(alias)? };
+                let got = match self.wrong_decision(&rules, &from, &to, right)? {
+                    None => continue,
+                    Some(Decision::Accept) => "ALLOWED via accept",
+                    Some(Decision::Check) => "ALLOWED via check",
+                    Some(Decision::Deny) => "DENIED",
+                };
+                self.fail(assertion, || format!("{source}/{login} -> {name}: expected {expected}, got {got}"))?;
+            }
+        }
+        Ok(assertions)
+    }
+
+    /// Returns the rules that let anyone log in as `login`, in the order in which they apply.
+    fn rules_for(&self, login: &str) -> Result<Vec<LoginRule<'c>>, OverBudget> {
+        let mut namesakes: HashMap<&str, Vec<UserId>> = HashMap::new();
+        let mut rules = Vec::new();
+        for line in &self.classes.program.ssh {
+            self.budget.spend((1 + line.rule.users.len()) * (1 + login.len() / 32))?;
+            let for_all = line.rule.users.iter().any(|user| match user {
+                SshUser::Literal(name) => name == login,
+                SshUser::NonRoot => login != "root",
+                SshUser::LocalPart(_) => false,
+            });
+            let mut for_users = HashSet::new();
+            for domain in &line.domains {
+                if !namesakes.contains_key(domain.as_str()) {
+                    self.budget.spend(20 * self.classes.device_count())?;
+                    let is_namesake = |person: &Person| local_part(person, domain).is_some_and(|name| name == login);
+                    let people = self.classes.people.iter().filter(|person| !login.is_empty() && is_namesake(person));
+                    namesakes.insert(domain, people.map(|person| person.id).collect());
+                }
+                for_users.extend(&namesakes[domain.as_str()]);
+            }
+            if for_all || !for_users.is_empty() {
+                rules.push(LoginRule { line, for_all, for_users });
+            }
+        }
+        Ok(rules)
+    }
+
+    /// Returns a decision between two of the classes that is not among the `right` ones.
+    fn wrong_decision(
+        &self,
+        rules: &[LoginRule],
+        sources: &[ClassId],
+        destinations: &[ClassId],
+        right: &[Decision],
+    ) -> Result<Option<Decision>, OverBudget> {
+        let wrong = |decision: Decision| (!right.contains(&decision)).then_some(decision);
+        if destinations.is_empty() {
+            return Ok(wrong(Decision::Deny));
+        }
+        for source in sources {
+            let from = self.classes.class(*source);
+            let own_rules: Vec<_> = rules.iter().filter(|rule| from.shape.feeds.has(rule.line.source)).collect();
+            let steps: usize = own_rules.iter().map(|rule| 2 + rule.line.destinations.len()).sum();
+            self.budget.spend(rules.len())?;
+            for destination in destinations {
+                self.budget.spend(4 + steps)?;
+                let to = &self.classes.class(*destination).shape;
+                // Within a class, a session goes to the same device or to another one.
+                let (to_itself, to_other) = (source == destination, source != destination || from.nodes.len() > 1);
+                for is_same_device in [(true, to_itself), (false, to_other)]
+                    .into_iter()
+                    .filter_map(|(same, exists)| exists.then_some(same))
+                {
+                    let rule = own_rules.iter().find(|rule| rule.accepts(&from.shape, to, is_same_device));
+                    let decision = rule.map_or(Decision::Deny, |rule| rule.decision());
+                    if let Some(decision) = wrong(decision) {
+                        return Ok(Some(decision));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl LoginRule<'_> {
+    /// Returns true if the rule applies to a session from one of its sources.
+    fn accepts(&self, from: &ClassTraits, to: &ClassTraits, is_same_device: bool) -> bool {
+        let is_same_user = from.own.is_some() && from.own == to.own;
+        // With `localpart:`, a source may also log in to its own devices.
+        let is_own = if self.line.domains.is_empty() {
+            self.line.to_self && is_same_user
+        } else {
+            is_same_user || is_same_device
+        };
+        let may_use_name = self.for_all || from.own.is_some_and(|user| self.for_users.contains(&user));
+        may_use_name && (is_own || self.line.destinations.meets(&to.bits))
+    }
+
+    fn decision(&self) -> Decision {
+        if self.line.rule.check.is_some() { Decision::Check } else { Decision::Accept }
+    }
+}
