@@ -1,5 +1,7 @@
 //! The policy.
 
+pub(super) mod workers;
+
 use super::access::Access;
 use super::body::Body;
 use super::operation::Operation;
@@ -7,7 +9,7 @@ use super::problem::ApiError;
 use super::request::{ReadState, RequestAuthor, WriteContext};
 use super::schema::{ObjectSchema, POLICY, Property, PropertyType};
 use super::{Options, PolicyMode, types};
-use crate::policy::{Policy, PolicyError};
+use crate::policy::{Budget, Policy, PolicyError};
 use crate::state::{Command, State as View};
 use crate::text_file;
 use axum::Json;
@@ -15,6 +17,7 @@ use axum::extract::State;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use workers::{READS, WRITES};
 
 /// The operations on the policy.
 pub fn operations() -> Vec<Operation> {
@@ -67,8 +70,8 @@ async fn set(
     const ACTION: &str = "setting policy";
     refuse_in_file_mode(&options)?;
     let view = options.cluster.linearizable().await?;
-    examine(&view, &body.policy).map_err(|error| refused(ACTION, &parse_error_text(error)))?;
     let text = text_file::without_mark(&body.policy).to_owned();
+    examine_for_write(view, body.policy).await?.map_err(|error| refused(ACTION, &parse_error_text(error)))?;
     let command = Command::PutPolicy { text, author: author.0, expected_version: None, restores: None };
     let written = options.cluster.write_once(once.0, command).await;
     written.map_err(|error| ApiError::write(ACTION, error))?;
@@ -77,7 +80,7 @@ async fn set(
 
 /// Looks at a text as [`set`] would.
 async fn check(ReadState(view): ReadState, Body(body): Body<PolicyBody>) -> Result<Json<types::Empty>, ApiError> {
-    match examine(&view, &body.policy) {
+    match READS.run(view, move |view, budget| examine(view, &body.policy, budget)).await? {
         Ok(()) => Ok(Json(types::Empty {})),
         // Headscale says it twice.
         Err(error) => Err(refused(error.to_string(), &error)),
@@ -113,7 +116,12 @@ fn parse_error_text(error: PolicyError) -> PolicyError {
 
 /// Whether the text is a policy that would act as it says. An empty one would open the whole tailnet, and comes from
 /// programs that failed.
-pub fn examine(view: &View, text: &str) -> Result<(), PolicyError> {
-    Policy::check(text, view)?;
+pub fn examine(view: &View, text: &str, budget: &Budget) -> Result<(), PolicyError> {
+    Policy::check_within(text, view, budget)?;
     Policy::refuse_empty(text)
+}
+
+/// Runs [`examine`] for a text that is about to be written.
+pub async fn examine_for_write(view: Arc<View>, text: String) -> Result<Result<(), PolicyError>, ApiError> {
+    WRITES.run(view, move |view, budget| examine(view, &text, budget)).await
 }

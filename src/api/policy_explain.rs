@@ -5,16 +5,16 @@
 use super::access::Access as Needs;
 use super::body::Body;
 use super::operation::Operation;
+use super::policy::workers::READS;
 use super::policy::{examine, refused};
 use super::problem::ApiError;
 use super::request::ReadState;
 use super::schema::{ObjectSchema, POLICY as POLICY_TEXT, Property, PropertyType, TAG};
 use super::types;
 use crate::policy::comparison::{self, AccessChange};
-use crate::policy::explain::{ExplainError, Explanation, Question, Trials, explain, trials};
+use crate::policy::explain::{ExplainError, Explanation, Question, Trials, explain_within, trials_within};
 use crate::state::State as View;
 use axum::Json;
-use axum::http::StatusCode;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -53,8 +53,7 @@ impl ObjectSchema for Test {
 }
 
 async fn test(ReadState(view): ReadState, Body(body): Body<Test>) -> Result<Json<Trials>, ApiError> {
-    let text = text(&view, body.policy);
-    let trials = run_blocking(move || trials(&text, &view)).await?;
+    let trials = READS.run(view, |view, budget| trials_within(&text(view, body.policy), view, budget)).await?;
     Ok(Json(trials.map_err(|error| refused("testing policy", &error))?))
 }
 
@@ -73,9 +72,9 @@ async fn compare(
     ReadState(view): ReadState,
     Body(body): Body<Proposed>,
 ) -> Result<Json<types::PolicyComparison>, ApiError> {
-    let compared = run_blocking(move || {
-        examine(&view, &body.policy)?;
-        comparison::compare(&text(&view, None), &body.policy, &view)
+    let compared = READS.run(view, move |view, budget| {
+        examine(view, &body.policy, budget)?;
+        comparison::compare_within(&text(view, None), &body.policy, view, budget)
     });
     let found = compared.await?.map_err(|error| refused("comparing policies", &error))?;
     let change = |change: AccessChange| types::AccessChange {
@@ -182,8 +181,7 @@ async fn tag(ReadState(view): ReadState, Body(body): Body<Tag>) -> Result<Json<E
 
 async fn answer(view: Arc<View>, policy: Option<String>, question: Question) -> Result<Json<Explanation>, ApiError> {
     const ACTION: &str = "explaining policy";
-    let text = text(&view, policy);
-    match run_blocking(move || explain(&text, &view, &question)).await? {
+    match READS.run(view, move |view, budget| explain_within(&text(view, policy), view, &question, budget)).await? {
         Ok(explanation) => Ok(Json(explanation)),
         Err(ExplainError::Policy(error)) => Err(refused(ACTION, &error)),
         // It names something that is not there.
@@ -194,10 +192,4 @@ async fn answer(view: Arc<View>, policy: Option<String>, question: Question) -> 
 /// What is asked about; no policy at all allows everything, as an empty one does.
 fn text(view: &View, given: Option<String>) -> String {
     given.unwrap_or_else(|| view.policy().map_or_else(String::new, |policy| policy.text.clone()))
-}
-
-/// Runs what may take a while where it keeps nobody from their turn.
-async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, ApiError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|_| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "answering failed; the log has more"))
 }

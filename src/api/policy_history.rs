@@ -2,7 +2,8 @@
 
 use super::body::Body;
 use super::operation::Operation;
-use super::policy::{examine, refuse_in_file_mode, refused};
+use super::policy::workers::READS;
+use super::policy::{examine_for_write, refuse_in_file_mode, refused};
 use super::problem::{ApiError, unexpected};
 use super::query::Query;
 use super::request::{ReadState, RequestAuthor, WriteContext, id};
@@ -11,7 +12,6 @@ use super::{Options, types};
 use crate::state::{Command, Done, PolicyText, State as View};
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
 use serde::Deserialize;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -45,7 +45,12 @@ impl ObjectSchema for Versions {
     ];
 }
 
-async fn history(ReadState(view): ReadState) -> Json<types::PolicyHistory> {
+async fn history(ReadState(view): ReadState) -> Result<Json<types::PolicyHistory>, ApiError> {
+    // The summaries read every text that is kept.
+    READS.run(view, |view, _| versions(view)).await.map(Json)
+}
+
+fn versions(view: &View) -> types::PolicyHistory {
     let all: Vec<&Arc<PolicyText>> = view.policy_versions().collect();
     let version = |(n, policy): (usize, &&Arc<PolicyText>)| types::PolicyVersion {
         version: policy.version.to_string(),
@@ -56,7 +61,7 @@ async fn history(ReadState(view): ReadState) -> Json<types::PolicyHistory> {
         restores: policy.restores.map(|version| version.to_string()),
         summary: summary(policy, all.get(n + 1).copied()),
     };
-    Json(types::PolicyHistory { versions: all.iter().enumerate().map(version).collect() })
+    types::PolicyHistory { versions: all.iter().enumerate().map(version).collect() }
 }
 
 async fn show(
@@ -75,9 +80,7 @@ async fn diff(
     let to = named(&versions.to)?.unwrap_or(newest);
     let from = named(&versions.from)?.unwrap_or(to.saturating_sub(1));
     let (old, new) = (find(&view, from)?.clone(), find(&view, to)?.clone());
-    // A long one would keep others from their turn.
-    let unified = tokio::task::spawn_blocking(move || unified(&old, &new)).await;
-    let diff = unified.map_err(|_| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "comparing policies"))?;
+    let diff = READS.run(view, move |_, _| unified(&old, &new)).await?;
     Ok(Json(types::PolicyDiff { from: from.to_string(), to: to.to_string(), diff }))
 }
 
@@ -100,12 +103,14 @@ async fn rollback(
     refuse_in_file_mode(&options)?;
     let version = number(&body.version)?;
     let action = format!("rolling back to policy version {version}");
+    let view = options.cluster.linearizable().await?;
+    let examined = examine_for_write(view.clone(), find(&view, version)?.text.clone()).await?;
     let decide = |view: &Arc<View>| {
         let old = find(view, version)?;
         if view.policy().is_some_and(|current| current.text == old.text && current.restores != Some(version)) {
             return Err(ApiError::conflict(format!("policy version {version} is in force already")));
         }
-        examine(view, &old.text).map_err(|error| refused(&action, &error))?;
+        examined.as_ref().map_err(|error| refused(&action, error))?;
         Ok(Command::PutPolicy {
             text: old.text.clone(),
             author: author.0.clone(),

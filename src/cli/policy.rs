@@ -133,14 +133,14 @@ impl File {
 /// One change a line.
 fn access_changes(found: &PolicyComparison) -> String {
     let mut text: String = found.changes.iter().map(|change| format!("{}\n", change.text)).collect();
-    if found.changes.is_empty() {
+    if found.changes.is_empty() && found.complete {
         text.push_str("Nobody gains or loses access.\n");
     }
     if found.more > 0 {
         text.push_str(&format!("And {} more changes.\n", found.more));
     }
     if !found.complete {
-        text.push_str("The policies are so large that only a part was compared.\n");
+        text.push_str("The comparison reached its work limit, so changes may be missing.\n");
     }
     text
 }
@@ -162,5 +162,7 @@ mod tests {
         assert_eq!(access_changes(&found), "bob's machines lose *:443\nAnd 2 more changes.\n");
         let none = PolicyComparison { complete: true, ..PolicyComparison::default() };
         assert_eq!(access_changes(&none), "Nobody gains or loses access.\n");
+        let incomplete = access_changes(&PolicyComparison::default());
+        assert_eq!(incomplete, "The comparison reached its work limit, so changes may be missing.\n");
     }
 }

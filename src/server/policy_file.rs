@@ -8,7 +8,7 @@
 
 use super::StartError;
 use crate::cluster::{Cluster, WriteError};
-use crate::policy::Policy;
+use crate::policy::{Policy, PolicyError};
 use crate::state::{Command, Origin, SecretHash, State};
 use crate::text_file;
 use std::path::{Path, PathBuf};
@@ -128,18 +128,11 @@ impl PolicyFileWatcher {
         if view.settings().is_none() {
             return Err(PolicyFileError::Later("the cluster is not set up yet".into()));
         }
-        // Editors and full disks can leave an empty file, which must not remove existing rules.
-        let has_rules = view.policy().is_some_and(|policy| Policy::refuse_empty(&policy.text).is_ok());
-        if has_rules && let Err(error) = Policy::refuse_empty(&text) {
-            return Err(PolicyFileError::Bad(error.to_string()));
-        }
-        match Policy::check(&text, &view) {
-            Ok(_) => {}
-            Err(error) if view.policy().is_none() && Policy::check_first(&text, &view).is_ok() => {
-                tracing::warn!(path = %self.path.display(), %error, "the first policy is put in force all the same");
-            }
-            Err(error) => return Err(PolicyFileError::Bad(error.to_string())),
-        }
+        let (path, checked) = (self.path.clone(), text.clone());
+        // Running the policy's tests can take seconds.
+        let validated = tokio::task::spawn_blocking(move || validate(&path, &checked, &view)).await;
+        let validated = validated.map_err(|error| PolicyFileError::Later(error.to_string()))?;
+        validated.map_err(|error| PolicyFileError::Bad(error.to_string()))?;
         let author = format!("file {} on replica {}", self.path.display(), self.cluster.id());
         let origin = Origin::new(author.clone(), format!("replica {}", self.cluster.id()));
         let command = Command::PutPolicy { text, author, expected_version: None, restores: None };
@@ -160,6 +153,21 @@ impl PolicyFileWatcher {
         if let Err(error) = tokio::fs::write(&self.memory, hash).await {
             tracing::warn!(path = %self.memory.display(), %error, "cannot remember which policy was proposed last");
         }
+    }
+}
+
+/// Checks that a file's text can replace the current policy.
+fn validate(path: &Path, text: &str, state: &State) -> Result<(), PolicyError> {
+    // Editors and full disks can leave an empty file, which must not remove existing rules.
+    if state.policy().is_some_and(|policy| Policy::refuse_empty(&policy.text).is_ok()) {
+        Policy::refuse_empty(text)?;
+    }
+    match Policy::check(text, state) {
+        Err(error) if state.policy().is_none() && Policy::check_first(text, state).is_ok() => {
+            tracing::warn!(path = %path.display(), %error, "applying the first policy despite this error");
+            Ok(())
+        }
+        checked => checked.map(drop),
     }
 }
 

@@ -174,3 +174,27 @@ async fn a_node_key_of_another_machine_is_refused() {
     assert_eq!(nodes.len(), 1, "{nodes:#?}");
     assert_eq!(nodes[0]["machineKey"], owner.key());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn expensive_policies_need_little_memory() {
+    let mut cluster = Cluster::start(1).await;
+    let status = format!("/proc/{}/status", cluster.pid(1));
+    let peak_kib = || -> u64 {
+        let status = std::fs::read_to_string(&status).expect("the replica is running");
+        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("the peak size");
+        line.trim_end_matches("kB").trim().parse().expect("a number")
+    };
+    let addresses = |count: usize| Vec::from_iter((0..count).map(|n| format!("10.0.{}.{}", n / 128, n % 128 * 2)));
+    let grant = json!({"src": vec!["ipset:a"; 10_000], "dst": vec!["ipset:a"; 10_000], "ip": ["80"]});
+    let repeated = json!({"ipsets": {"ipset:a": addresses(900)}, "grants": [grant]});
+    let ports = Vec::from_iter((1..=10_000).map(|port| port.to_string()));
+    let product = json!({"grants": [{"src": ["*"], "dst": addresses(10_000), "ip": ports}]});
+
+    let before = peak_kib();
+    cluster.ok(1, &["policy", "check", "--access", "-f", &cluster.file("repeated.json", &repeated.to_string())]);
+    let error = cluster.fails(1, &["policy", "check", "-f", &cluster.file("product.json", &product.to_string())]);
+    assert!(error.contains("grants[0]: the policy expands to more than"), "{error}");
+    let growth = peak_kib().saturating_sub(before);
+    assert!(growth < 64 << 10, "the replica grew by {growth} KiB");
+    unharmed(&cluster).await;
+}

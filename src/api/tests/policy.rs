@@ -149,3 +149,28 @@ async fn a_proposed_policy_is_compared_with_the_one_in_force() {
     let (status, text) = world.error("POST", "/policy/compare", json!({"policy": "{\"acl\": []}"})).await;
     assert!(status == 409 && text.contains("unknown field: \"acl\""), "{text}");
 }
+
+#[tokio::test]
+async fn every_operation_rejects_an_oversized_policy() {
+    let world = World::new();
+    let ports = (1..=1500).map(|port| port.to_string()).collect::<Vec<_>>();
+    let policy = json!({"grants": [{"src": ["*"], "dst": vec!["alice@"; 1500], "ip": ports}]});
+    let text = policy.to_string();
+    for (method, path, body) in [
+        ("PUT", "/policy", json!({"policy": text})),
+        ("POST", "/policy/check", json!({"policy": text})),
+        ("POST", "/policy/test", json!({"policy": text})),
+        ("POST", "/policy/compare", json!({"policy": text})),
+        ("POST", "/policy/explain/access", json!({"policy": text, "source": "a", "destination": "b:1"})),
+        ("POST", "/policy/explain/ssh", json!({"policy": text, "source": "a", "destination": "a@b"})),
+        ("POST", "/policy/explain/route", json!({"policy": text, "prefix": "10.0.0.0/8", "node": "1"})),
+        ("POST", "/policy/explain/tag", json!({"policy": text, "tag": "tag:a", "user": "a"})),
+    ] {
+        let (status, error) = world.error(method, path, body).await;
+        assert!(status == 409 && error.contains("grants[0]: the policy expands to more than"), "{path}: {error}");
+    }
+    let request = Request::post("/api/v2/tailnet/-/acl").body(Body::from(text)).unwrap();
+    let answer = send(&world.api, request).await;
+    assert!(answer.status == 409 && answer.text.contains("grants[0]: the policy expands"), "{}", answer.text);
+    assert!(world.cluster.view().policy().is_none());
+}

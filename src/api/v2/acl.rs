@@ -3,7 +3,7 @@
 use super::super::Options;
 use super::super::body::{MAX_BODY, read_up_to};
 use super::super::operation::Operation;
-use super::super::policy::{examine, refuse_in_file_mode, refused};
+use super::super::policy::{examine_for_write, refuse_in_file_mode, refused};
 use super::super::problem::ApiError;
 use super::super::request::{ReadState, RequestAuthor, WriteContext};
 use super::only_ours;
@@ -57,7 +57,7 @@ async fn set(
     if expected.is_some_and(|tag| !matches(tag, current(&view))) {
         return Err(changed());
     }
-    examine(&view, &text).map_err(|error| refused(ACTION, &error))?;
+    examine_for_write(view.clone(), text.clone()).await?.map_err(|error| refused(ACTION, &error))?;
     let expected_version = expected.filter(|tag| *tag != "*").map(|_| view.policy_version());
     let command = Command::PutPolicy { text, author: author.0, expected_version, restores: None };
     match options.cluster.write_once(once.0, command).await {

@@ -1,0 +1,102 @@
+//! Runs policy evaluation on blocking threads, a few requests at a time.
+//!
+//! A [`Budget`] limits one request, and these queues limit how many run together, which bounds the total memory.
+
+use super::super::problem::ApiError;
+use crate::policy::{Budget, Cancellation};
+use crate::state::State as View;
+use axum::http::StatusCode;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+
+/// Runs checks, tests, comparisons, explanations and diffs, which any reader may request.
+pub static READS: Workers = Workers::new(2, 32);
+/// Validates a policy that is about to be written. Separate, so that readers cannot delay a policy change.
+pub static WRITES: Workers = Workers::new(1, 32);
+
+/// A queue in front of a fixed number of threads.
+pub struct Workers {
+    running: Semaphore,
+    /// Requests that run or wait. Each holds its body in memory.
+    admitted: Semaphore,
+    max_admitted: usize,
+}
+
+impl Workers {
+    const fn new(max_running: usize, max_admitted: usize) -> Self {
+        Self { running: Semaphore::const_new(max_running), admitted: Semaphore::const_new(max_admitted), max_admitted }
+    }
+
+    /// Runs `work` when a thread is free. Dropping the future, as a disconnecting client does, cancels the work.
+    pub async fn run<T: Send + 'static>(
+        &'static self,
+        view: Arc<View>,
+        work: impl FnOnce(&View, &Budget) -> T + Send + 'static,
+    ) -> Result<T, ApiError> {
+        self.spawn(move |cancellation| work(&view, &Budget::new(&view, cancellation))).await
+    }
+
+    async fn spawn<T: Send + 'static>(
+        &'static self,
+        work: impl FnOnce(Cancellation) -> T + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let admitted = self.admitted.try_acquire().map_err(|_| {
+            let text = format!("this replica is already evaluating {} policy requests; retry later", self.max_admitted);
+            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
+        })?;
+        let running = self.running.acquire().await.expect("the semaphore is never closed");
+        let guard = CancelOnDrop(Cancellation::default());
+        let cancellation = guard.0.clone();
+        let task = tokio::task::spawn_blocking(move || {
+            // The thread holds the permits, so canceled work counts until it has really stopped.
+            let _permits = (admitted, running);
+            work(cancellation)
+        });
+        task.await
+            .map_err(|_| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "evaluating the policy failed; see the log"))
+    }
+}
+
+struct CancelOnDrop(Cancellation);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.cancel();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::poll;
+    use tokio::sync::oneshot;
+
+    #[tokio::test]
+    async fn excess_requests_wait_or_are_rejected() {
+        static WORKERS: Workers = Workers::new(1, 2);
+        let (finish, finished) = oneshot::channel();
+        let mut first = Box::pin(WORKERS.spawn(|_| finished.blocking_recv()));
+        let mut second = Box::pin(WORKERS.spawn(|_| 2));
+        assert!(poll!(&mut first).is_pending() && poll!(&mut second).is_pending());
+        let error = WORKERS.spawn(|_| 3).await.unwrap_err();
+        assert_eq!(error.status(), StatusCode::SERVICE_UNAVAILABLE);
+        finish.send(1).unwrap();
+        assert_eq!((first.await.unwrap(), second.await.unwrap()), (Ok(1), 2));
+        assert_eq!(WORKERS.spawn(|_| 4).await.unwrap(), 4);
+    }
+
+    #[tokio::test]
+    async fn dropping_a_request_cancels_its_work() {
+        static WORKERS: Workers = Workers::new(1, 2);
+        let ((resume, resumed), (report, reported)) = (oneshot::channel(), oneshot::channel());
+        let mut request = Box::pin(WORKERS.spawn(|cancellation| {
+            resumed.blocking_recv().unwrap();
+            report.send(cancellation.is_cancelled()).unwrap();
+        }));
+        assert!(poll!(&mut request).is_pending());
+        drop(request);
+        assert_eq!(WORKERS.running.available_permits(), 0, "the thread is still busy");
+        resume.send(()).unwrap();
+        assert!(reported.await.unwrap());
+    }
+}
