@@ -1,6 +1,6 @@
 //! API keys: what lets administrators in over the network.
 
-use super::auth::REVOKED_EVERYWHERE;
+use super::auth::{Principal, REVOKED_EVERYWHERE};
 use super::body::Body;
 use super::operation::Operation;
 use super::problem::{ApiError, unexpected};
@@ -9,7 +9,7 @@ use super::request::{ReadState, WriteContext, id};
 use super::schema::{KEY_OWNER, ObjectSchema, Property, PropertyType, ROLE};
 use super::secret::NewKey;
 use super::{Options, render, types};
-use crate::state::{ApiKeyId, ApiKeyRole, Command, Done, Refused, shown_part};
+use crate::state::{ApiKeyId, Command, Done, Refused, Role, STRICT_ACCESS_FORMAT, shown_part};
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -63,12 +63,14 @@ struct CreateKey {
 /// The longest owner of a key, in characters: a name, an address, a team.
 const MAX_OWNER: usize = 64;
 
-impl CreateKey {
-    fn role(&self) -> Result<ApiKeyRole, ApiError> {
-        if self.role.is_empty() {
-            return Ok(ApiKeyRole::default());
-        }
-        self.role.parse().map_err(|error| wrong("role", error, &self.role))
+/// Parses the role of a new API key or sign-in link, which is admin by default.
+pub fn checked_role(text: &str) -> Result<Role, ApiError> {
+    const ROLES: &str = "use admin, network-admin or auditor";
+    match text.parse() {
+        _ if text.is_empty() => Ok(Role::Admin),
+        Ok(Role::Member) => Err(wrong("role", format!("members sign in through the identity provider: {ROLES}"), text)),
+        Ok(role) => Ok(role),
+        Err(_) => Err(wrong("role", format!("{text:?} is not a role: {ROLES}"), text)),
     }
 }
 
@@ -95,7 +97,7 @@ impl ObjectSchema for CreateKey {
         (
             "role",
             PropertyType::Formed(&ROLE),
-            "`admin` unless given; `read-only` may look at everything and change nothing.",
+            "`admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.",
         ),
         ("owner", PropertyType::Formed(&KEY_OWNER), "Whose key it is, for the record of changes."),
     ];
@@ -140,28 +142,33 @@ impl ObjectSchema for KeyId {
 
 async fn create(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    principal: Principal,
+    ctx: WriteContext,
     Body(body): Body<CreateKey>,
 ) -> Result<Json<ApiKeyAnswer>, ApiError> {
     const ACTION: &str = "creating api key";
-    let (role, owner) = (body.role()?, checked_owner(&body.owner)?);
-    let key = NewKey::make(&options.cluster, KEY_START, "apikey", &once);
-    let view = options.cluster.linearizable().await?;
-    let existing = |view: &crate::state::State| view.api_key_by_prefix(&key.prefix).and_then(|key| key.expiration);
-    let command = |expiration| {
-        let (prefix, hash, owner) = (key.prefix.clone(), key.hash(), owner.clone());
-        Command::CreateApiKey { prefix, hash, expiration: Some(expiration), role, owner }
+    let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
+    let user = principal.operator()?.user.filter(|_| options.cluster.supports(STRICT_ACCESS_FORMAT));
+    let command = |key: &NewKey| {
+        let expiration = Some(key.expiration(body.expiration, DEFAULT_LIFETIME));
+        Command::CreateApiKey {
+            prefix: key.prefix.clone(),
+            hash: key.hash(),
+            expiration,
+            role,
+            owner: owner.clone(),
+            user,
+        }
     };
-    let lifetime = (body.expiration, DEFAULT_LIFETIME);
-    match key.create((&options.cluster, &view), once, lifetime, existing, command).await {
-        Ok(Done::ApiKey(created)) => Ok(Json(ApiKeyAnswer { api_key: key.reveal(&created.prefix)? })),
-        Ok(other) => Err(unexpected(ACTION, &other)),
-        Err(error) => Err(key.failed(ACTION, error)),
+    match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
+        Ok((key, Done::ApiKey(_))) => Ok(Json(ApiKeyAnswer { api_key: key.text() })),
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
     }
 }
 
 async fn list(ReadState(view): ReadState) -> Json<ApiKeysAnswer> {
-    Json(ApiKeysAnswer { api_keys: view.api_keys().map(|key| render::api_key(key)).collect() })
+    Json(ApiKeysAnswer { api_keys: view.api_keys().map(|key| render::api_key(&view, key)).collect() })
 }
 
 async fn expire(
@@ -176,7 +183,7 @@ async fn expire(
     Ok(Json(types::Empty {}))
 }
 
-/// Returns when no replica accepts a key or an OAuth client any more that this one knows to be revoked.
+/// Waits until no replica accepts a credential that has been revoked on this one.
 pub async fn revoked_everywhere(options: &Options) {
     options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
 }

@@ -3,9 +3,9 @@
 mod encrypted_backup;
 mod network;
 
-use super::access::Access;
 use super::admin_actions::AdminActions;
 use super::audit::admin_action;
+use super::auth::Permission;
 use super::body::Body;
 use super::operation::Operation;
 use super::problem::ApiError;
@@ -41,7 +41,7 @@ pub fn operations() -> Vec<Operation> {
         Operation::post("/cluster/secret", "rotateSecret", "Goes over to the new shared secret", rotate)
             .more("When all replicas accept it."),
         Operation::get("/cluster/snapshot", "getBackup", "Takes a backup", backup)
-            .needs(Access::Secrets)
+            .needs(Permission::TakeBackups)
             .more("It holds the server's keys in the clear. With `stale` it can also be had without a quorum."),
         Operation::post(
             "/cluster/snapshot",
@@ -49,7 +49,7 @@ pub fn operations() -> Vec<Operation> {
             "Takes a backup that is encrypted",
             encrypted_backup::take,
         )
-        .needs(Access::Secrets)
+        .needs(Permission::TakeBackups)
         .more("A file as `cluster snapshot save` writes it, which was read back and found whole."),
     ]
 }

@@ -1,17 +1,15 @@
 //! Sign-in to the web console.
 //!
-//! A browser has a cookie instead of an API key. Sessions are part of the replicated state, so every replica accepts
-//! them, and whoever may list API keys sees them and can end them. A session begins with an API key, or with a link
-//! that an administrator made and that is valid once; or the browser comes back from the OpenID provider
-//! (`oidc`).
+//! A browser has a cookie instead of an API key. Sessions are replicated, so every replica accepts them. A session starts
+//! with an API key, a single-use link, or a login at the identity provider (`oidc`), and is revoked with that credential.
 
-use super::access::{self, Access};
-use super::auth::{Authenticator, PresentedKey, key_in_cookie};
-use super::auth_limiter::AuthAttempts;
+use super::apikeys::{checked_owner, checked_role, revoked_everywhere};
+use super::auth::{
+    AuthAttempts, Authenticator, Caller, CurrentSession, Permission, PresentedKey, Principal, key_in_cookie, now,
+};
 use super::body::{Body, read_up_to};
-use super::members::MemberAccess;
 use super::operation::Operation;
-use super::problem::ApiError;
+use super::problem::{ApiError, unexpected};
 use super::request::{ReadState, RequestAuthor, WriteContext, peer_address};
 use super::schema::{KEY_OWNER, ObjectSchema, Property, PropertyType, ROLE};
 use super::secret::NewKey;
@@ -19,7 +17,8 @@ use super::{Options, types};
 use crate::cluster::{Cluster, RequestContext, WriteError};
 use crate::sensitive::Sensitive;
 use crate::state::{
-    ApiKeyRole, Command, ConsoleSession, ConsoleSessionKind, Origin, Refused, State as View, Time, UserId, key_parts,
+    Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, STRICT_ACCESS_FORMAT,
+    State as View, Time, UserId, key_parts,
 };
 use axum::extract::{Extension, Path, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -52,15 +51,13 @@ const MAX_SIGN_IN: usize = 1 << 10;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/console/session", "getConsoleSession", "Shows the session that asks", current)
-            .for_members(MemberAccess::OwnThings),
-        Operation::delete("/console/session", "signOut", "Ends the session that asks", sign_out)
-            .needs(Access::Read)
-            .for_members(MemberAccess::OwnThings),
+            .needs(Permission::OwnSession),
+        Operation::delete("/console/session", "signOut", "Ends the session that asks", sign_out).needs(Permission::OwnSession),
         Operation::get("/console/sessions", "listConsoleSessions", "Lists who is signed in to the console", list),
         Operation::delete("/console/sessions/{id}", "endConsoleSession", "Ends a session", end)
             .more("From the answer on, no replica accepts it."),
         Operation::post("/console/links", "createConsoleLink", "Makes a link that signs in to the console once", link)
-            .more("It is valid for five minutes."),
+            .more("It is valid for five minutes. The link and its session are revoked with the credential that creates it."),
     ]
 }
 
@@ -69,15 +66,11 @@ pub fn router(options: Options, authenticator: Authenticator) -> Router {
     Router::new().route(SIGN_IN_PATH, post(sign_in).get(ways_to_sign_in)).with_state((Arc::new(options), authenticator))
 }
 
-/// The session with which a request came: an extension of it.
-#[derive(Clone, Debug)]
-pub struct CurrentSession(pub Arc<ConsoleSession>);
-
 fn shown(view: &View, session: &ConsoleSession) -> types::ConsoleSession {
     types::ConsoleSession {
         id: session.id.clone(),
         owner: session.owner.clone(),
-        role: session.rights(view).to_string(),
+        role: session.nominal_role(view).wire_name().into(),
         is_link: session.is_link(),
         created_at: session.created.to_string(),
         expiration: session.expires.to_string(),
@@ -105,8 +98,10 @@ fn no_session() -> ApiError {
     ApiError::not_found("this request came with an API key or over the socket, not from the console")
 }
 
-async fn list(ReadState(view): ReadState) -> Json<types::ConsoleSessions> {
-    Json(types::ConsoleSessions { sessions: view.console_sessions().map(|session| shown(&view, session)).collect() })
+async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<types::ConsoleSessions> {
+    let now = now(&options.cluster, &view);
+    let valid = view.console_sessions().filter(|session| view.session_authority(session, now).is_some());
+    Json(types::ConsoleSessions { sessions: valid.map(|session| shown(&view, session)).collect() })
 }
 
 async fn end(
@@ -120,7 +115,7 @@ async fn end(
 async fn end_session(options: &Options, context: WriteContext, id: String) -> Result<Json<types::Empty>, ApiError> {
     let written = options.cluster.write_once(context.0, Command::EndConsoleSession { id }).await;
     written.map_err(|error| ApiError::write("ending the session", error))?;
-    tokio::time::sleep(super::auth::REVOKED_EVERYWHERE).await;
+    revoked_everywhere(options).await;
     Ok(Json(types::Empty {}))
 }
 
@@ -136,7 +131,7 @@ impl ObjectSchema for NewLink {
         (
             "role",
             PropertyType::Formed(&ROLE),
-            "`admin` unless given; `read-only` shows everything and changes nothing.",
+            "`admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.",
         ),
         ("owner", PropertyType::Formed(&KEY_OWNER), "Who signs in, for the audit log; whoever asks unless given."),
     ];
@@ -145,34 +140,55 @@ impl ObjectSchema for NewLink {
 
 async fn link(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     author: RequestAuthor,
-    context: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<NewLink>,
 ) -> Result<Json<types::ConsoleLink>, ApiError> {
     const ACTION: &str = "creating a sign-in link";
-    let role = match body.role.as_str() {
-        "" => ApiKeyRole::default(),
-        text => text.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?,
-    };
-    let owner = super::apikeys::checked_owner(&body.owner)?;
-    let owner = if owner.is_empty() { author.0 } else { owner };
-    let key = NewKey::make(&options.cluster, SESSION_START, "console", &context);
-    let link = ConsoleSession {
-        id: key.prefix.clone(),
-        hash: key.hash(),
-        kind: ConsoleSessionKind::Link,
-        role,
-        owner,
-        created: Time::default(),
-        expires: Time::now() + LINK_LIFETIME,
-    };
-    let expiration = link.expires.to_string();
-    let command = Command::StartConsoleSession { session: link, link: None };
-    let written = options.cluster.write_once(context.0, command).await;
-    written.map_err(|error| key.failed(ACTION, error))?;
-    let key = key.reveal(&key.prefix)?;
-    let url = format!("{}/console/#signin={key}", options.server_url.trim_end_matches('/'));
-    Ok(Json(types::ConsoleLink { url, key, expiration }))
+    let (creator, role) = (principal.operator()?, checked_role(&body.role)?);
+    let owners = [checked_owner(&body.owner)?, creator.owner.clone(), author.0];
+    let owner = owners.into_iter().find(|owner| !owner.is_empty()).unwrap_or_default();
+    let link = NewSession { kind: ConsoleSessionKind::Link, role, owner, issuer: Some(creator.credential.clone()) };
+    let (key, link) = link.start(&options.cluster, ctx, None).await.map_err(|error| ApiError::write(ACTION, error))?;
+    let link = link.ok_or_else(|| unexpected(ACTION, &Done::Nothing))?;
+    let url = format!("{}/console/#signin={}", options.server_url.trim_end_matches('/'), key.text());
+    Ok(Json(types::ConsoleLink { url, key: key.text(), expiration: link.expires.to_string() }))
+}
+
+/// A session or link to be started.
+struct NewSession {
+    kind: ConsoleSessionKind,
+    role: Role,
+    owner: String,
+    issuer: Option<Issuer>,
+}
+
+impl NewSession {
+    /// Starts the session, using up `link` if there is one. Returns its secret and, unless it has ended already, its record.
+    async fn start(
+        self,
+        cluster: &Cluster,
+        ctx: WriteContext,
+        link: Option<String>,
+    ) -> Result<(NewKey, Option<ConsoleSession>), WriteError> {
+        let Self { kind, role, owner, issuer } = self;
+        // People must be able to sign in during a rolling upgrade. The first revocation after it ends such a session.
+        let issuer = issuer.filter(|_| cluster.supports(STRICT_ACCESS_FORMAT));
+        let lifetime = if kind == ConsoleSessionKind::Link { LINK_LIFETIME } else { SESSION_LIFETIME };
+        let command = |key: &NewKey| {
+            let (id, hash, expires) = (key.prefix.clone(), key.hash(), key.expiration(None, lifetime));
+            let (owner, issuer, created) = (owner.clone(), issuer.clone(), Time::default());
+            let session = ConsoleSession { id, hash, kind, role, owner, created, expires, issuer };
+            Command::StartConsoleSession { session, link: link.clone() }
+        };
+        let (key, done) = NewKey::create(cluster, SESSION_START, ctx, command).await?;
+        let session = match done {
+            Done::ConsoleSession(session) => Some(session),
+            _ => cluster.view().console_session(&key.prefix).map(|session| ConsoleSession::clone(session)),
+        };
+        Ok((key, session))
+    }
 }
 
 #[derive(Deserialize)]
@@ -211,14 +227,14 @@ async fn sign_in(
     }
 }
 
-/// A session that has begun, with its secret.
-struct NewSession {
+/// A session that has started, with its secret.
+struct SignedIn {
     text: String,
     session: types::ConsoleSession,
     has_tls: bool,
 }
 
-impl NewSession {
+impl SignedIn {
     fn response(self, headers: &HeaderMap) -> Response {
         // Behind a proxy with TLS this server speaks plain HTTP.
         let has_tls = self.has_tls || headers.get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");
@@ -236,78 +252,52 @@ impl NewSession {
     }
 }
 
-async fn start(
-    options: &Options,
-    authenticator: &Authenticator,
-    text: &str,
-    from: &str,
-) -> Result<NewSession, ApiError> {
+async fn start(options: &Options, authenticator: &Authenticator, text: &str, from: &str) -> Result<SignedIn, ApiError> {
     const ACTION: &str = "signing in";
-    let (link, role, owner) = if text.starts_with(SESSION_START) {
-        let link = authenticator.console_link(text).await?;
-        (Some(link.id.clone()), link.role, link.owner.clone())
+    let kind = ConsoleSessionKind::Browser;
+    let (caller, session, link) = if text.starts_with(SESSION_START) {
+        let (link, authority) = authenticator.console_link(text).await?;
+        let session = NewSession { kind, role: link.role, owner: link.owner.clone(), issuer: link.issuer.clone() };
+        (Caller::with_session(&options.cluster.view(), &link, &authority), session, Some(link.id.clone()))
     } else {
         let key = PresentedKey::parse(text).ok_or_else(not_a_key)?;
-        let key = authenticator.check(&key).await.map_err(|error| match error.status() {
+        let (key, authority) = authenticator.api_key(&key).await.map_err(|error| match error.status() {
             StatusCode::UNAUTHORIZED => not_a_key(),
             _ => error,
         })?;
         let owner = if key.owner.is_empty() { format!("API key {}", key.prefix) } else { key.owner.clone() };
-        (None, key.role, owner)
+        let session = NewSession { kind, role: authority.role, owner, issuer: Some(Issuer::ApiKey(key.id)) };
+        (Caller::with_key(&key, &authority), session, None)
     };
-    let origin = Origin::new(owner.clone(), from);
-    let begun = begin(&options.cluster, ConsoleSessionKind::Browser, role, owner, link, origin.into()).await;
-    let key = begun.map_err(|error| match error {
+    let origin = Origin { by: caller.name, from: from.into(), actor: Some(caller.actor) };
+    let started = session.start(&options.cluster, WriteContext(origin.into()), link).await;
+    let (key, session) = started.map_err(|error| match error {
         WriteError::Refused(refused @ Refused::SignInLinkInvalid) => {
             ApiError::new(StatusCode::UNAUTHORIZED, refused.to_string())
         }
         other => ApiError::write(ACTION, other),
     })?;
-    let view: Arc<View> = options.cluster.view();
-    let session = view.console_session(&key.prefix).ok_or_else(no_session)?;
-    Ok(NewSession { text: key.text(), session: shown(&view, session), has_tls: options.has_tls })
+    let session = shown(&options.cluster.view(), &session.ok_or_else(no_session)?);
+    Ok(SignedIn { text: key.text(), session, has_tls: options.has_tls })
 }
 
-/// A browser is signed in from now on: the key that its cookie has to carry.
-async fn begin(
-    cluster: &Cluster,
-    kind: ConsoleSessionKind,
-    role: ApiKeyRole,
-    owner: String,
-    link: Option<String>,
-    asked: RequestContext,
-) -> Result<NewKey, WriteError> {
-    let key = NewKey::make(cluster, SESSION_START, "console", &WriteContext::default());
-    let session = ConsoleSession {
-        id: key.prefix.clone(),
-        hash: key.hash(),
-        kind,
-        role,
-        owner,
-        created: Time::default(),
-        expires: Time::now() + SESSION_LIFETIME,
-    };
-    cluster.write_once(asked, Command::StartConsoleSession { session, link }).await?;
-    Ok(key)
-}
-
-/// Signs in somebody whom the OpenID provider knows: the text of the cookie [`COOKIE`].
+/// Starts the session of a user who logged in at the identity provider, and returns the value of the cookie [`COOKIE`].
 pub async fn sign_in_from_provider(
     cluster: &Cluster,
     user: UserId,
     owner: String,
-    asked: RequestContext,
+    ctx: RequestContext,
 ) -> Result<Sensitive<String>, WriteError> {
-    // The session has the user's role. The stored one is not used, so it is the weaker one.
-    Ok(Sensitive::new(
-        begin(cluster, ConsoleSessionKind::Member(user), ApiKeyRole::ReadOnly, owner, None, asked).await?.text(),
-    ))
+    // The session has the user's current role. The stored one is ignored, so it is the lowest that every release can read.
+    let session = NewSession { kind: ConsoleSessionKind::Member(user), role: Role::Auditor, owner, issuer: None };
+    let (key, _) = session.start(cluster, WriteContext(ctx), None).await?;
+    Ok(Sensitive::new(key.text()))
 }
 
 fn not_a_key() -> ApiError {
     ApiError::new(
         StatusCode::UNAUTHORIZED,
-        "this is no valid API key: run \"quorumscale console\" on a server for a new link, or \"quorumscale apikeys \
+        "this is not a valid API key: run \"quorumscale console\" on a server for a new link, or \"quorumscale apikeys \
          create\" for a key",
     )
 }
@@ -317,23 +307,4 @@ pub fn is_known(view: &View, headers: &HeaderMap) -> Option<bool> {
     let text = key_in_cookie(headers)?;
     let id = text.strip_prefix(SESSION_START).and_then(key_parts).map(|(id, _)| id);
     Some(id.is_some_and(|id| view.console_session(id).is_some()))
-}
-
-/// Refuses what a session with this role may not do.
-pub fn check_role(role: ApiKeyRole, needed: Option<Access>) -> Result<(), ApiError> {
-    let Some(why) = access::refusal(role, needed) else { return Ok(()) };
-    Err(ApiError::forbidden(format!(
-        "you are signed in with the role {role}, which {why}: sign in as an administrator"
-    )))
-}
-
-/// Refuses what a network administrator may not do.
-pub fn check_network_admin(needed: Option<Access>) -> Result<(), ApiError> {
-    match needed {
-        None | Some(Access::Read | Access::Network) => Ok(()),
-        Some(Access::Write | Access::Secrets) => Err(ApiError::forbidden(
-            "you are signed in with the role network-admin, which changes only the policy, DNS, routes and addresses: ask an \
-             administrator",
-        )),
-    }
 }

@@ -1,18 +1,18 @@
 //! What changed, as it changes: for programs that show the cluster and should not ask again and again.
 
 use super::Options;
-use super::principal::Principal;
+use super::auth::Principal;
 use super::problem::ApiError;
 use super::types::ChangeEvent;
-use crate::state::{Batch, Change, NodeId, Owner, State as View, UserId};
+use crate::state::{Actor, Batch, Change, NodeId, Origin, Owner, State as View, UserId};
 use axum::body::{Body, Bytes};
-use axum::extract::State;
+use axum::extract::{Extension, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::{Semaphore, broadcast, mpsc};
+use tokio::sync::{broadcast, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// Changes of this time are one event: a person cannot read faster.
@@ -30,19 +30,46 @@ const MAX_STREAMS: usize = 256;
 /// Where it is, below `/api/v1`. Its answer has no end, so it is none of the operations that the API's description lists.
 pub const PATH: &str = "/events";
 
-static STREAMS: Semaphore = Semaphore::const_new(MAX_STREAMS);
-/// Counted apart, so that members, who are many, do not keep administrators out.
-static MEMBER_STREAMS: Semaphore = Semaphore::const_new(MAX_STREAMS);
+/// Open event streams of one principal on one replica, so that it cannot use up those of the others.
+const MAX_STREAMS_PER_ACTOR: usize = 32;
 
-/// Server-sent events ([`ChangeEvent`]) for as long as the connection is open.
-pub async fn watch(State(options): State<Arc<Options>>, principal: Principal) -> Result<Response, ApiError> {
-    let streams = if principal.member().is_some() { &MEMBER_STREAMS } else { &STREAMS };
-    let Ok(permit) = streams.try_acquire() else {
-        return Err(ApiError::new(
-            axum::http::StatusCode::SERVICE_UNAVAILABLE,
-            format!("{MAX_STREAMS} event streams are open on this replica: try another one, or again later"),
-        ));
-    };
+/// The open event streams of each principal.
+#[derive(Clone, Default)]
+pub struct Streams(Arc<Mutex<Vec<OpenStream>>>);
+
+/// The principal of a stream, which is open while its permit exists.
+type OpenStream = (Option<Actor>, Weak<()>);
+
+impl Streams {
+    /// Returns a permit for one more stream. Members are counted apart, so that they cannot lock out admins.
+    fn acquire(&self, actor: Option<Actor>) -> Result<Arc<()>, ApiError> {
+        let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        open.retain(|(_, permit)| permit.strong_count() > 0);
+        if open.iter().filter(|(other, _)| *other == actor).count() >= MAX_STREAMS_PER_ACTOR {
+            let limit = format!("you have {MAX_STREAMS_PER_ACTOR} event streams open on this replica");
+            return Err(ApiError::too_many_requests(&limit, KEEP_ALIVE));
+        }
+        let is_member = |actor: &Option<Actor>| matches!(actor, Some(Actor::Member(_)));
+        if open.iter().filter(|(other, _)| is_member(other) == is_member(&actor)).count() >= MAX_STREAMS {
+            return Err(ApiError::new(
+                axum::http::StatusCode::SERVICE_UNAVAILABLE,
+                format!("{MAX_STREAMS} event streams are open on this replica: try another one, or again later"),
+            ));
+        }
+        let permit = Arc::new(());
+        open.push((actor, Arc::downgrade(&permit)));
+        Ok(permit)
+    }
+}
+
+/// Sends server-sent events ([`ChangeEvent`]) until the connection closes or the credential is revoked.
+pub async fn watch(
+    State(options): State<Arc<Options>>,
+    Extension(streams): Extension<Streams>,
+    Extension(origin): Extension<Origin>,
+    principal: Principal,
+) -> Result<Response, ApiError> {
+    let permit = streams.acquire(origin.actor)?;
     let changes = options.cluster.subscribe();
     let reader = Reader::new(&options.cluster.view(), principal.member());
     let (send, events) = mpsc::channel::<Result<Bytes, std::convert::Infallible>>(1);
@@ -51,7 +78,8 @@ pub async fn watch(State(options): State<Arc<Options>>, principal: Principal) ->
         let _permit = permit;
         tokio::select! {
             () = leaving.cancelled() => {}
-            () = send_events(reader, changes, send) => {}
+            () = send.closed() => {}
+            () = send_events(reader, changes, send.clone()) => {}
         }
     });
     let body = Body::from_stream(tokio_stream::wrappers::ReceiverStream::new(events));

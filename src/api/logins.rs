@@ -1,10 +1,9 @@
 //! Pending logins: somebody decides what becomes of a machine that asked.
 
+use super::auth::{Permission, Principal, members};
 use super::body::Body;
-use super::members::{self, MemberAccess};
 use super::nodes::NodeAnswer;
 use super::operation::Operation;
-use super::principal::Principal;
 use super::problem::{ApiError, unexpected};
 use super::query::Query;
 use super::request::{RequestAuthor, WriteContext};
@@ -33,7 +32,7 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/auth/register", "authRegister", "Lets a machine join that waits for it", auth_register)
             .more("It will belong to the tags that it asked for, all of which the user must be allowed to give, or to the user.")
-            .for_members(MemberAccess::OwnThings),
+            .needs(Permission::RegisterNodes),
         Operation::post("/auth/approve", "authApprove", "Approves a login or an SSH session that waits for it", approve),
         Operation::post("/auth/reject", "authReject", "Rejects a login or an SSH session that waits for it", reject),
         Operation::post("/node/register", "registerNode", "The older form of authRegister", node_register),
@@ -124,7 +123,7 @@ async fn register(
         };
         let login = view.login(&auth_id).ok_or_else(|| ApiError::refused(ACTION, &Refused::LoginNotFound))?;
         if principal.member().is_some() && !login.hostinfo.request_tags.is_empty() {
-            return Err(members::tagged(&login.hostinfo.request_tags));
+            return Err(members::tags_refused());
         }
         let policy = options.policies.in_force(view);
         let owner =

@@ -8,18 +8,15 @@
 //!   `?stale=true` (or the header `X-Quorumscale-Stale: true`) reads what this
 //!   replica has, which also works without a quorum.
 //! - **Writes** may carry an `Idempotency-Key` (1 to 128 visible ASCII
-//!   characters): a repetition within a day, through any replica, changes
+//!   characters): a retry by the same principal within a day, through any replica, changes
 //!   nothing and gets the first one's answer, a created key's text included. (What
 //!   names a key by its prefix finds nothing once the key is deleted.)
 //! - **Errors** are RFC 9457 problems ([`types::Problem`]), with `code` and
 //!   `message` beside for clients of Headscale 0.29. Without a quorum: 503 and
 //!   `Retry-After`. A request that fits the description and names nothing that is not there
 //!   fails with 409, unless programs for Headscale look for another status.
-//! - **API keys** have a role: `admin`, or `read-only`, which gets 403 from every operation
-//!   that changes something. Revoking one is answered when no replica accepts it any more,
-//!   and a replica without a quorum accepts none.
-//! - **Members**, who signed in to the console through the OpenID provider, see and manage their own machines by the same
-//!   operations. Those that do not say so (`Operation::for_members`) are closed to them.
+//! - **Access** is decided in `auth`, by one table of what each role and OAuth scope allows. A revocation is answered
+//!   when no replica accepts the credential any more.
 //! - Keys that are created without an `expiration` get one:
 //!   [`preauthkeys::DEFAULT_LIFETIME`], [`apikeys::DEFAULT_LIFETIME`].
 //!
@@ -32,7 +29,6 @@ mod admin_actions;
 pub mod apikeys;
 mod audit;
 mod auth;
-mod auth_limiter;
 mod body;
 mod cluster;
 mod console;
@@ -41,9 +37,7 @@ mod events;
 mod health;
 pub mod import;
 mod invitations;
-mod key_usage;
 mod logins;
-mod members;
 mod node_connection;
 mod node_peers;
 mod nodes;
@@ -54,7 +48,6 @@ mod policy;
 mod policy_explain;
 mod policy_history;
 pub mod preauthkeys;
-mod principal;
 mod problem;
 mod query;
 mod render;
@@ -63,7 +56,6 @@ mod roles;
 mod routes;
 mod schema;
 mod secret;
-mod token;
 pub mod types;
 mod users;
 mod v2;
@@ -74,12 +66,13 @@ mod tests;
 
 use crate::cluster::Cluster;
 use crate::policy::CompiledPolicies;
-pub use auth_limiter::limited;
+use auth::Permission;
+pub use auth::limited;
 use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
 pub use console::{COOKIE, SESSION_LIFETIME, sign_in_from_provider};
 pub use logins::owner_of_login;
-use operation::Operation;
+use operation::{Operation, group};
 use problem::ApiError;
 pub use request::SocketUser;
 use std::sync::Arc;
@@ -115,18 +108,16 @@ pub enum PolicyMode {
 
 /// The API without authentication: for the unix socket.
 pub fn router(options: Options) -> Router {
-    let names = axum::middleware::from_fn_with_state(options.cluster.id(), request::name_socket_user);
+    let names = axum::middleware::from_fn_with_state(options.cluster.id(), auth::trust_socket);
     let version =
         |(root, operations)| Router::new().nest(root, routes(root, operations, &options).layer(names.clone()));
     versions().into_iter().map(version).fold(openapi::router(), Router::merge)
 }
 
-/// The API for the network: every operation wants `Authorization: Bearer
-/// hskey-api-PREFIX-SECRET`, and those that change something a key with the role admin. Programs
-/// may have the token of an OAuth client instead.
+/// Returns the API for the network, where a request needs an API key, an OAuth token or a console session.
 pub fn authenticated(options: Options) -> Router {
     let gate = auth::Authenticator::new(options.cluster.clone());
-    let guard = axum::middleware::from_fn_with_state(gate.clone(), auth::require_key);
+    let guard = axum::middleware::from_fn_with_state(auth::Gate::new(gate.clone()), auth::authorize);
     let version = |(root, operations)| {
         let guarded = routes(root, operations, &options).layer(guard.clone());
         Router::new().nest(root, guarded.layer(axum::middleware::from_fn(problem::as_readable)))
@@ -144,29 +135,30 @@ fn versions() -> [(&'static str, Vec<Operation>); 2] {
     [(ROOT, operations()), (v2::ROOT, v2::operations())]
 }
 
-/// The operations of [`ROOT`].
+/// Returns the operations of [`ROOT`], with the default permissions of each group.
 fn operations() -> Vec<Operation> {
-    let network = |group: Vec<Operation>| group.into_iter().map(Operation::for_network_admins).collect();
+    use Permission::*;
+    let admin = |operations| group(operations, ReadTailnet, Administer);
     let groups = [
-        users::operations(),
-        roles::operations(),
-        preauthkeys::operations(),
-        apikeys::operations(),
-        nodes::operations(),
-        logins::operations(),
-        network(policy::operations()),
-        network(policy_history::operations()),
-        policy_explain::operations(),
-        audit::operations(),
-        health::operations(),
-        cluster::operations(),
-        invitations::operations(),
-        import::operations(),
-        pending::operations(),
-        console::operations(),
-        network(dns::operations()),
-        network(addresses::operations()),
-        wireguard::operations(),
+        group(users::operations(), ReadUsers, Administer),
+        admin(roles::operations()),
+        group(preauthkeys::operations(), ReadAuthKeys, ManageAuthKeys),
+        admin(apikeys::operations()),
+        group(nodes::operations(), ReadTailnet, ManageNodes),
+        admin(logins::operations()),
+        group(policy::operations(), ReadPolicy, ManagePolicy),
+        group(policy_history::operations(), ReadPolicy, ManagePolicy),
+        group(policy_explain::operations(), ReadPolicy, ReadPolicy),
+        admin(audit::operations()),
+        admin(health::operations()),
+        admin(cluster::operations()),
+        admin(invitations::operations()),
+        admin(import::operations()),
+        admin(pending::operations()),
+        admin(console::operations()),
+        group(dns::operations(), ReadTailnet, ManageNetwork),
+        group(addresses::operations(), ReadTailnet, ManageNetwork),
+        admin(wireguard::operations()),
     ];
     groups.into_iter().flatten().collect()
 }
@@ -175,7 +167,7 @@ fn routes(root: &'static str, operations: Vec<Operation>, options: &Options) -> 
     operations
         .into_iter()
         .fold(Router::new(), |router, operation| router.route(operation.path, operation.route))
-        .route(events::PATH, axum::routing::get(events::watch))
+        .route(events::PATH, axum::routing::get(events::watch).layer(axum::Extension(events::Streams::default())))
         .fallback(async move |method: Method, uri: Uri| {
             ApiError::not_found(format!("no such operation: {method} {root}{}", uri.path()))
         })

@@ -1,9 +1,8 @@
 //! Nodes.
 
+use super::auth::{self, Permission, Principal, members};
 use super::body::Body;
-use super::members::{self, MemberAccess};
 use super::operation::Operation;
-use super::principal::Principal;
 use super::problem::{ApiError, unexpected};
 use super::query::{LegacyParams, Query, UserParam};
 use super::request::{ReadState, WriteContext};
@@ -24,22 +23,22 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/node", "listNodes", "Lists nodes", list)
             .more("`user` is a name; tagged-devices names the nodes that have tags.")
-            .for_members(MemberAccess::OwnThings),
-        Operation::get("/node/{nodeId}", "getNode", "Shows a node", show).for_members(MemberAccess::OwnNode),
+            .needs(Permission::ReadNodes),
+        Operation::get("/node/{nodeId}", "getNode", "Shows a node", show).needs(Permission::ReadNodes),
         Operation::get(
             "/node/{nodeId}/connection",
             "getNodeConnection",
             "Shows to which replica, by which relay and at which endpoints a node is connected",
             node_connection::show,
         )
-        .for_members(MemberAccess::OwnNode),
+        .needs(Permission::ReadNodes),
         Operation::get("/node/{nodeId}/peers", "getNodePeers", "Lists a node's peers and the ports that are open between them", node_peers::show),
-        Operation::delete("/node/{nodeId}", "deleteNode", "Deletes a node", destroy).for_members(MemberAccess::OwnNode),
+        Operation::delete("/node/{nodeId}", "deleteNode", "Deletes a node", destroy).needs(Permission::EditNodes),
         Operation::post("/node/{nodeId}/expire", "expireNode", "Says until when a node's login is good", expire)
             .more("Without a body: until now.")
-            .for_members(MemberAccess::OwnNode),
+            .needs(Permission::EditNodes),
         Operation::post("/node/{nodeId}/rename/{newName}", "renameNode", "Gives a node another name", rename)
-            .for_members(MemberAccess::OwnNode),
+            .needs(Permission::EditNodes),
         Operation::post("/node/{nodeId}/tags", "setTags", "Replaces a node's tags", set_tags)
             .more("Any tag that the policy defines can be given; another one is 409. A node that has tags belongs to them for good."),
         Operation::post(
@@ -48,7 +47,7 @@ pub fn operations() -> Vec<Operation> {
             "Replaces the approved routes",
             approve_routes,
         )
-        .more("0.0.0.0/0 and ::/0 make an exit node, and come together.").for_network_admins(),
+        .more("0.0.0.0/0 and ::/0 make an exit node, and come together.").needs(Permission::ManageRoutes),
         Operation::get("/approvals", "listUnapprovedNodes", "Lists the nodes that wait for approval", list_unapproved),
         Operation::post("/node/{nodeId}/approve", "approveNode", "Gives a node that waits for approval access", approve),
         Operation::post("/node/backfillips", "backfillNodeIPs", "Gives nodes the addresses that they lack", backfill)
@@ -223,10 +222,14 @@ async fn expire(
         (false, Some(time)) => Expiry::At(Time::from_jiff(time)),
         (false, None) => Expiry::Now,
     };
-    if principal.member().is_some() {
-        members::only_shorter(node, expiry)?;
+    let command = match principal.member() {
+        Some(_) => members::shorten_expiry(node, expiry, auth::now(&options.cluster, &view))?,
+        None => Some(Command::SetNodeExpiry { id, expiry }),
+    };
+    match command {
+        Some(command) => write(&options, once, "expiring node", id, command).await,
+        None => NodeAnswer::of(&view, id),
     }
-    write(&options, once, "expiring node", id, Command::SetNodeExpiry { id, expiry }).await
 }
 
 #[derive(Default, Deserialize)]

@@ -2,8 +2,7 @@
 //! API's description says of it. What it takes and gives is read from its function's signature.
 
 use super::Options;
-use super::access::Access;
-use super::members::MemberAccess;
+use super::auth::Permission;
 use super::openapi::{Describe, Draft};
 use axum::handler::Handler;
 use axum::http::Method;
@@ -21,10 +20,8 @@ pub struct Operation {
     pub summary: &'static str,
     /// What more there is to know.
     pub more: &'static str,
-    pub access: Access,
-    /// An OAuth token with one of these may ask for it, if any.
-    pub scopes: &'static [&'static str],
-    pub members: MemberAccess,
+    /// A caller needs one of these. Empty until the operation or its group names one.
+    pub permissions: Vec<Permission>,
     /// The statuses of errors that do not follow from its signature.
     pub errors: &'static [u16],
     pub describe: fn(&mut Draft),
@@ -32,9 +29,9 @@ pub struct Operation {
 }
 
 macro_rules! methods {
-    ($($name:ident $method:ident $access:ident)*) => {
+    ($($name:ident $method:ident)*) => {
         $(
-            #[doc = concat!("`", stringify!($method), "`; it needs [`Access::", stringify!($access), "`] unless told otherwise.")]
+            #[doc = concat!("Creates a `", stringify!($method), "` operation.")]
             pub fn $name<H, T, P>(path: &'static str, id: &'static str, summary: &'static str, handler: H) -> Self
             where
                 H: Handler<T, Arc<Options>> + Endpoint<P>,
@@ -46,9 +43,7 @@ macro_rules! methods {
                     id,
                     summary,
                     more: "",
-                    access: Access::$access,
-                    scopes: &[],
-                    members: MemberAccess::Closed,
+                    permissions: Vec::new(),
                     errors: &[],
                     describe: H::describe,
                     route: on(MethodFilter::$method, handler),
@@ -60,31 +55,26 @@ macro_rules! methods {
 
 impl Operation {
     methods! {
-        get GET Read
-        post POST Write
-        put PUT Write
-        patch PATCH Write
-        delete DELETE Write
+        get GET
+        post POST
+        put PUT
+        patch PATCH
+        delete DELETE
     }
 
-    /// Another [`Access`] than the method's.
-    pub fn needs(self, access: Access) -> Self {
-        Self { access, ..self }
+    /// Names a permission that allows the operation.
+    pub fn needs(mut self, permission: Permission) -> Self {
+        self.permissions.push(permission);
+        self
     }
 
-    /// Lets network administrators make this change, too.
-    pub fn for_network_admins(self) -> Self {
-        if self.access == Access::Write { self.needs(Access::Network) } else { self }
+    /// Names another permission that is enough. The handler checks which one applies to the request.
+    pub fn or(self, permission: Permission) -> Self {
+        self.needs(permission)
     }
 
-    /// Lets OAuth tokens with one of these scopes ask for it, too.
-    pub fn scopes(self, scopes: &'static [&'static str]) -> Self {
-        Self { scopes, ..self }
-    }
-
-    /// Lets members ask for it, too, as far as it is about what is theirs.
-    pub fn for_members(self, members: MemberAccess) -> Self {
-        Self { members, ..self }
+    pub fn scopes(self, _: &'static [&'static str]) -> Self {
+        self
     }
 
     /// Documents more statuses of errors.
@@ -96,6 +86,16 @@ impl Operation {
     pub fn more(self, more: &'static str) -> Self {
         Self { more, ..self }
     }
+}
+
+/// Sets the permission of each operation that names none: `read` for `GET`, and `write` for other methods.
+pub fn group(operations: Vec<Operation>, read: Permission, write: Permission) -> Vec<Operation> {
+    let complete = |operation: Operation| match (operation.permissions.is_empty(), operation.method == Method::GET) {
+        (false, _) => operation,
+        (true, true) => operation.needs(read),
+        (true, false) => operation.needs(write),
+    };
+    operations.into_iter().map(complete).collect()
 }
 
 /// A function that answers requests, and can tell what it takes and gives.

@@ -1,9 +1,7 @@
 //! What waits for an administrator's decision.
 
-use super::access::Access;
-use super::members::MemberAccess;
+use super::auth::{Permission, Principal};
 use super::operation::Operation;
-use super::principal::Principal;
 use super::problem::ApiError;
 use super::query::Query;
 use super::request::ReadState;
@@ -18,8 +16,7 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/auth", "listPendingAuth", "Lists logins and SSH sessions that wait for a decision", list)
             .more("A member of the tailnet gets the login that `authId` names, and no other.")
-            .needs(Access::Secrets)
-            .for_members(MemberAccess::OwnThings),
+            .needs(Permission::RegisterNodes),
     ]
 }
 

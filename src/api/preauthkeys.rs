@@ -1,9 +1,8 @@
 //! Pre-authenticated keys: with one, a client joins without anybody's decision.
 
+use super::auth::{self, Permission, Principal, members};
 use super::body::Body;
-use super::members::{self, MemberAccess};
 use super::operation::Operation;
-use super::principal::Principal;
 use super::problem::{ApiError, unexpected};
 use super::query::{Query, UserParam};
 use super::request::{ReadState, WriteContext, id};
@@ -12,7 +11,7 @@ use super::secret::NewKey;
 use super::{Options, render, types};
 use crate::cluster::{Unavailable, WriteError};
 use crate::state::{
-    AuthKeyId, Command, Done, KeyNote, Owner, PreAuthKey, Refused, State as View, Tag, UserId, shown_part,
+    AuthKeyId, Command, Done, KeyNote, Owner, PreAuthKey, Refused, State as View, Tag, Time, UserId, shown_part,
 };
 use axum::Json;
 use axum::extract::State;
@@ -34,12 +33,12 @@ pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(60 * 60);
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/preauthkey", "listPreAuthKeys", "Lists pre-authenticated keys", list)
-            .more("`user` is an id or a name."),
+            .more("`user` is an ID or a name. Members see the keys for their own nodes."),
         Operation::post("/preauthkey", "createPreAuthKey", "Creates a key with which machines join", create)
-            .more("Only this answer has the whole key. Its nodes belong to its tags, or else to its user.")
-            .for_members(MemberAccess::OwnThings),
+            .more("Only this answer has the whole key. Its nodes belong to its tags, or else to its user."),
         Operation::post("/preauthkey/expire", "expirePreAuthKey", "Lets nobody join with a key any more", expire),
-        Operation::delete("/preauthkey", "deletePreAuthKey", "Deletes a pre-authenticated key", destroy),
+        Operation::delete("/preauthkey", "deletePreAuthKey", "Deletes a pre-authenticated key", destroy)
+            .needs(Permission::Administer),
     ]
 }
 
@@ -120,47 +119,43 @@ async fn create(
     Body(body): Body<CreateKey>,
 ) -> Result<Json<PreAuthKeyAnswer>, ApiError> {
     const ACTION: &str = "creating pre-auth key";
-    let key = NewKey::make(&options.cluster, KEY_START, "preauthkey", &once);
     let view = options.cluster.linearizable().await?;
     let (owner, mut creator) = match principal.member() {
         None => owner(&view, ACTION, &body)?,
-        Some(_) if !body.acl_tags.is_empty() => return Err(members::tagged(&body.acl_tags)),
+        Some(_) if !body.acl_tags.is_empty() => return Err(members::tags_refused()),
         Some(_) if body.preapproved => {
-            return Err(ApiError::forbidden("a pre-approved key needs the permission of an administrator"));
+            return Err(ApiError::forbidden("members cannot create pre-approved keys: ask an admin"));
         }
         Some(member) => {
-            members::check_key_limit(&view, member, &key.prefix)?;
-            (Owner::User(members::only_self(&view, member, &body.user)?), None)
+            members::only_self(&view, member, &body.user)?;
+            members::check_key_lifetime(body.expiration.map(Time::from_jiff), auth::now(&options.cluster, &view))?;
+            (Owner::User(member), Some(member))
         }
     };
-    let existing = |view: &View| view.pre_auth_key_by_prefix(&key.prefix).and_then(|key| key.expiration);
-    let lifetime = (body.expiration, DEFAULT_LIFETIME);
     let created = loop {
-        let note = KeyNote { creator, description: String::new() };
-        let command = |expiration| Command::CreatePreAuthKey {
+        let command = |key: &NewKey| Command::CreatePreAuthKey {
             prefix: key.prefix.clone(),
             hash: key.hash(),
             owner: owner.clone(),
             reusable: body.reusable,
             ephemeral: body.ephemeral,
-            expiration: Some(expiration),
-            note: note.clone(),
+            expiration: Some(key.expiration(body.expiration, DEFAULT_LIFETIME)),
+            note: KeyNote { creator, description: String::new() },
             preapproved: body.preapproved,
         };
-        match key.create((&options.cluster, &view), once.clone(), lifetime, existing, command).await {
+        match NewKey::create(&options.cluster, KEY_START, once.clone(), command).await {
             // While replicas are upgraded, a key without its creator is better than none.
             Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if creator.is_some() => creator = None,
             created => break created,
         }
     };
     match created {
-        Ok(Done::PreAuthKey(created)) => {
-            let mut answer = render::pre_auth_key(&options.cluster.view(), &created);
-            answer.key = key.reveal(&created.prefix)?;
-            Ok(Json(PreAuthKeyAnswer { pre_auth_key: answer }))
+        Ok((key, Done::PreAuthKey(created))) => {
+            let shown = render::pre_auth_key(&options.cluster.view(), &created);
+            Ok(Json(PreAuthKeyAnswer { pre_auth_key: types::PreAuthKey { key: key.text(), ..shown } }))
         }
-        Ok(other) => Err(unexpected(ACTION, &other)),
-        Err(error) => Err(key.failed(ACTION, error)),
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
     }
 }
 
@@ -189,9 +184,17 @@ fn owner(view: &View, action: &str, body: &CreateKey) -> Result<(Owner, Option<U
 
 /// Headscale since 0.28 does not look at the filter; programs for older ones add up what they get for each user.
 async fn list(
+    principal: Principal,
     Query(filter): Query<UserParam>,
     ReadState(view): ReadState,
 ) -> Result<Json<PreAuthKeysAnswer>, ApiError> {
+    if let Some(member) = principal.member() {
+        let owner = Owner::User(members::only_self(&view, member, &filter.user)?);
+        let own = view.pre_auth_keys().filter(|key| key.owner == owner);
+        return Ok(Json(PreAuthKeysAnswer {
+            pre_auth_keys: own.map(|key| render::pre_auth_key(&view, key)).collect(),
+        }));
+    }
     let by_id = id::<UserId>("", &filter.user).ok().filter(|id| view.user(*id).is_some());
     let wanted = by_id.or_else(|| view.user_by_name(&filter.user).map(|user| user.id));
     let is_of = |user: UserId, key: &PreAuthKey| key.owner == Owner::User(user) || key.note.creator == Some(user);
@@ -202,13 +205,20 @@ async fn list(
 
 async fn expire(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     once: WriteContext,
     Body(body): Body<WhichKey>,
 ) -> Result<Json<types::Empty>, ApiError> {
+    let view = options.cluster.linearizable().await?;
     let id = match body.id.as_str() {
-        "" => id_of(&*options.cluster.linearizable().await?, &body.key),
+        "" => id_of(&view, &body.key),
         id => key_id(id)?,
     };
+    if let Some(member) = principal.member()
+        && view.pre_auth_key(id).is_none_or(|key| key.owner != Owner::User(member))
+    {
+        return Err(ApiError::refused("expiring pre-auth key", &Refused::AuthKeyNotFound));
+    }
     let command = Command::ExpirePreAuthKey { id };
     let written = options.cluster.write_once(once.0, command).await;
     written.map_err(|error| ApiError::write("expiring pre-auth key", error))?;

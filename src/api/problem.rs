@@ -19,12 +19,15 @@ pub struct ApiError {
     /// What was tried, or the whole story where there is no cause.
     detail: String,
     causes: Vec<ProblemDetail>,
+    /// The value of the `Retry-After` header, in seconds.
+    retry_after: Option<u64>,
 }
 
 impl ApiError {
     /// An error without a cause.
     pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
-        Self { status, detail: detail.into(), causes: Vec::new() }
+        let retry_after = (status == StatusCode::SERVICE_UNAVAILABLE).then_some(RETRY_AFTER_SECONDS);
+        Self { status, detail: detail.into(), causes: Vec::new(), retry_after }
     }
 
     /// 400.
@@ -47,6 +50,13 @@ impl ApiError {
         Self::new(StatusCode::CONFLICT, detail)
     }
 
+    /// 429: the request exceeds a limit, and can be retried after `wait`.
+    pub fn too_many_requests(limit: &str, wait: std::time::Duration) -> Self {
+        let seconds = wait.as_secs() + 1;
+        let error = Self::new(StatusCode::TOO_MANY_REQUESTS, format!("{limit}: try again in {seconds} seconds"));
+        Self { retry_after: Some(seconds), ..error }
+    }
+
     /// Adds the cause: what Headscale puts into `errors`.
     pub fn because(mut self, cause: impl Display) -> Self {
         self.causes.push(ProblemDetail { message: cause.to_string(), ..ProblemDetail::default() });
@@ -64,6 +74,11 @@ impl ApiError {
         match refused {
             // Headscale says these without what was tried.
             Refused::UserExists | Refused::NoTags => Self::new(status_of(refused), refused.to_string()),
+            // The stored key ends with the principal, which the caller did not send.
+            Refused::IdempotencyKeyReused(stored) => {
+                let key = stored.split(' ').next().unwrap_or_default();
+                Self::conflict(action).because(Refused::IdempotencyKeyReused(key.into()))
+            }
             _ => Self::new(status_of(refused), action).because(refused),
         }
     }
@@ -165,8 +180,8 @@ impl IntoResponse for ApiError {
         let mut response = (self.status, axum::Json(self.problem())).into_response();
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM));
-        if self.status == StatusCode::SERVICE_UNAVAILABLE {
-            headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_AFTER_SECONDS));
+        if let Some(seconds) = self.retry_after {
+            headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
         }
         if self.status == StatusCode::UNAUTHORIZED {
             headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"quorumscale\""));
@@ -191,7 +206,7 @@ fn status_of(refused: &Refused) -> StatusCode {
         | Refused::SshCheckNotFound
         | Refused::Missing(_)
         | Refused::InvitationNotFound => StatusCode::NOT_FOUND,
-        Refused::SignInLinkInvalid => StatusCode::UNAUTHORIZED,
+        Refused::SignInLinkInvalid | Refused::CredentialRevoked => StatusCode::UNAUTHORIZED,
         Refused::InvalidUserName { .. }
         | Refused::InvalidName(_)
         | Refused::NoTags

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 pub fn user(user: &User) -> types::User {
     types::User {
         created_at: user.created.to_string(),
+        disabled: user.is_disabled(),
         display_name: user.display_name.clone(),
         email: user.email.clone(),
         id: user.id.to_string(),
@@ -41,7 +42,7 @@ pub fn pre_auth_key(view: &State, key: &PreAuthKey) -> types::PreAuthKey {
 }
 
 /// An API key, its secret masked. Uses are recorded by the minute, which may have begun before the key was made.
-pub fn api_key(key: &ApiKey) -> types::ApiKey {
+pub fn api_key(view: &State, key: &ApiKey) -> types::ApiKey {
     types::ApiKey {
         created_at: key.created.to_string(),
         expiration: time(key.expiration),
@@ -49,7 +50,8 @@ pub fn api_key(key: &ApiKey) -> types::ApiKey {
         last_seen: time(key.last_used.map(|used| used.max(key.created))),
         owner: key.owner.clone(),
         prefix: format!("{}{}-***", super::apikeys::KEY_START, key.prefix),
-        role: key.role.to_string(),
+        role: key.role.wire_name().into(),
+        user: key.user.map(|id| view.user(id).map_or_else(|| format!("deleted user {id}"), |user| user.name.clone())),
     }
 }
 

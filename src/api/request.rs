@@ -1,11 +1,10 @@
 //! What operations take from a request beside its body.
 
 use super::Options;
-use super::principal::Principal;
 use super::problem::ApiError;
 use super::schema::MAX_ID_DIGITS;
 use crate::cluster::RequestContext;
-use crate::state::{ApiKey, OauthClient, Origin, ReplicaId, State};
+use crate::state::{Origin, State};
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{Extensions, StatusCode};
@@ -15,49 +14,13 @@ use std::net::SocketAddr;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Who asks: `API key PREFIX`, with its owner if it has one; `OAuth client ID`, with its description; or
-/// `USER on replica N` for somebody at the socket.
+/// The caller's name in the audit log.
 #[derive(Clone, Debug)]
 pub struct RequestAuthor(pub String);
 
 /// The operating system's user at the other end of the socket: an extension of each request there.
 #[derive(Clone, Copy, Debug)]
 pub struct SocketUser(pub u32);
-
-impl RequestAuthor {
-    /// Somebody at the socket of this replica.
-    pub fn at_socket(user: Option<&SocketUser>, replica: ReplicaId) -> Self {
-        match user {
-            None => Self("socket".into()),
-            Some(user) => Self(format!("{} on replica {replica}", user.name())),
-        }
-    }
-
-    /// A program with a token of this client.
-    pub fn with_token(client: &OauthClient) -> Self {
-        Self(client.to_string())
-    }
-
-    /// The holder of this API key.
-    pub fn with_key(key: &ApiKey) -> Self {
-        let ApiKey { prefix, owner, .. } = key;
-        Self(if owner.is_empty() { format!("API key {prefix}") } else { format!("API key {prefix} ({owner})") })
-    }
-}
-
-/// Middleware for the socket: says in each request who asks.
-pub async fn name_socket_user(
-    axum::extract::State(replica): axum::extract::State<ReplicaId>,
-    mut request: axum::extract::Request,
-    next: axum::middleware::Next,
-) -> axum::response::Response {
-    let author = RequestAuthor::at_socket(request.extensions().get::<SocketUser>(), replica);
-    let origin = Origin::new(author.0.clone(), format!("socket of replica {replica}"));
-    request.extensions_mut().insert(author);
-    request.extensions_mut().insert(Principal::Administrator { owner: String::new() });
-    request.extensions_mut().insert(origin);
-    next.run(request).await
-}
 
 /// The address that a request came from, as far as it is known.
 pub fn peer_address(extensions: &Extensions) -> String {
@@ -67,7 +30,7 @@ pub fn peer_address(extensions: &Extensions) -> String {
 
 impl SocketUser {
     /// As `/etc/passwd` has it, else the number.
-    fn name(self) -> String {
+    pub(super) fn name(self) -> String {
         let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
         let found = passwd.lines().find_map(|line| {
             let mut fields = line.split(':');
@@ -106,9 +69,9 @@ impl<S: Send + Sync> FromRequestParts<S> for WriteContext {
             )));
         }
         let text = value.to_str().unwrap_or_default();
-        // Keys that members choose are their own: new secrets and remembered answers follow from them.
-        let key = match parts.extensions.get::<Principal>().and_then(Principal::member) {
-            Some(member) => format!("{text} of member {member}"),
+        // Each principal has its own keys, so that nobody can replay or block another's request.
+        let key = match origin.as_ref().and_then(|origin| origin.actor.as_ref()) {
+            Some(actor) => format!("{text} of {actor}"),
             None => text.to_owned(),
         };
         Ok(Self(RequestContext { idempotency_key: Some(key), origin }))

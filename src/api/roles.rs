@@ -6,7 +6,7 @@ use super::problem::ApiError;
 use super::request::{self, ReadState, WriteContext};
 use super::schema::{ObjectSchema, Property, PropertyType};
 use super::{Options, types};
-use crate::state::{Command, Refused, UserAccess};
+use crate::state::{Command, Refused, RoleError, UserAccess};
 use axum::Json;
 use axum::extract::{Path, State};
 use serde::Deserialize;
@@ -23,9 +23,11 @@ pub fn operations() -> Vec<Operation> {
 
 async fn list(ReadState(view): ReadState) -> Json<types::UserRoles> {
     let users = view.users().map(|user| types::UserRole {
-        disabled: user.access.disabled,
+        disabled: user.is_disabled(),
+        disabled_by_admin: user.suspended,
         groups: user.access.groups.iter().cloned().collect(),
         id: user.id.to_string(),
+        login_deadline: view.login_deadline(user.id).map(|deadline| deadline.to_string()),
         name: user.name.clone(),
         refreshed_at: view.refresh_token(user.id).map(|token| token.refreshed.to_string()),
         role: user.access.role.name().into(),
@@ -60,7 +62,8 @@ async fn set(
             user.name
         )));
     }
-    let access = UserAccess { role: body.role.parse().map_err(ApiError::conflict)?, ..UserAccess::default() };
+    let role = body.role.parse().map_err(|error: RoleError| ApiError::conflict(error.to_string()))?;
+    let access = UserAccess { role, ..user.access.clone() };
     let command = Command::SetUserAccess { user: user.id, access, token: None, used_token: None };
     options.cluster.write_once(once.0, command).await.map_err(|error| ApiError::write(ACTION, error))?;
     Ok(Json(types::Empty {}))

@@ -67,7 +67,7 @@ pub static NODE_NAME: TextFormat = form("^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$", 
 pub static ANY_TEXT: TextFormat = form("", "");
 pub static TAG: TextFormat = form(r"^tag:[A-Za-z][^\s\x00-\x1f\x7f-\x9f]*$", "tag:server");
 pub static AUTH_ID: TextFormat = form("^hskey-authreq-[0-9a-f]{24}$", "hskey-authreq-0123456789abcdef01234567");
-pub static ROLE: TextFormat = form("^(admin|read-only)?$", "read-only");
+pub static ROLE: TextFormat = form("^(admin|network-admin|auditor|read-only)?$", "auditor");
 pub static KEY_OWNER: TextFormat =
     TextFormat { longest: Some(64), ..form(r"^[^\x00-\x1f\x7f-\x9f]*$", "backup script") };
 pub static PASSPHRASE: TextFormat = form(r"^[\s\S]{8,}$", "four words and a number 7");

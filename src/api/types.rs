@@ -19,6 +19,9 @@ pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 #[serde(rename_all = "camelCase", default)]
 pub struct User {
     pub created_at: String,
+    /// Whether an admin or the identity provider disabled the user. Absent if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub disabled: bool,
     pub display_name: String,
     pub email: String,
     pub id: String,
@@ -58,8 +61,11 @@ pub struct ApiKey {
     pub owner: String,
     /// `hskey-api-PREFIX-***`.
     pub prefix: String,
-    /// `admin` or `read-only`.
+    /// `admin`, `network-admin`, or `read-only` for an auditor.
     pub role: String,
+    /// The name of the user who created the key in the console. The key never has more rights than this user.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
 }
 
 /// A key as `/api/v2` has it, in Tailscale's shape: one for machines (`auth`), or an OAuth client (`client`).
@@ -160,7 +166,7 @@ pub struct ConsoleSession {
     /// Whether it is a link that nobody has used yet.
     pub is_link: bool,
     pub owner: String,
-    /// `admin` or `read-only`.
+    /// `admin`, `network-admin`, `member`, or `read-only` for an auditor.
     pub role: String,
 }
 
@@ -629,11 +635,15 @@ pub struct UserRoles {
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct UserRole {
-    /// Whether the identity provider no longer confirms the user.
+    /// Whether an admin or the identity provider disabled the user.
     pub disabled: bool,
+    /// Whether an admin disabled the user, which a login does not undo.
+    pub disabled_by_admin: bool,
     /// The groups at the identity provider, as policies name them.
     pub groups: Vec<String>,
     pub id: String,
+    /// If the identity provider refuses the user's token during a grace period: when they have to log in again.
+    pub login_deadline: Option<String>,
     pub name: String,
     /// When the provider last described the user; `null` without a refresh token.
     pub refreshed_at: Option<String>,

@@ -1,9 +1,9 @@
 //! Users.
 
+use super::apikeys::revoked_everywhere;
+use super::auth::Principal;
 use super::body::Body;
-use super::members::MemberAccess;
 use super::operation::Operation;
-use super::principal::Principal;
 use super::problem::ApiError;
 use super::query::Query;
 use super::request::{ReadState, WriteContext, id};
@@ -20,10 +20,14 @@ use std::sync::Arc;
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/user", "listUsers", "Lists users", list)
-            .more("Of several filters one is used: name, else e-mail address, else id.")
-            .for_members(MemberAccess::OwnThings),
+            .more("Of several filters one is used: name, else e-mail address, else id."),
         Operation::post("/user", "createUser", "Creates a user", create),
         Operation::post("/user/{oldId}/rename/{newName}", "renameUser", "Gives a user another name", rename),
+        Operation::post("/user/{id}/disable", "disableUser", "Disables a user until an admin enables them", disable).more(
+            "Their personal nodes, auth keys, console sessions and the API keys that they created in the console lose access.",
+        ),
+        Operation::post("/user/{id}/enable", "enableUser", "Enables a user", enable)
+            .more("This also applies to a user whom the identity provider refused."),
         Operation::delete("/user/{id}", "deleteUser", "Deletes a user that has no nodes, with its keys", destroy),
     ]
 }
@@ -96,6 +100,30 @@ async fn rename(
     write(&options, once, "renaming user", Command::RenameUser { id: user, name }).await
 }
 
+async fn disable(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Path(user): Path<String>,
+) -> Result<Json<UserAnswer>, ApiError> {
+    let user: UserId = id("invalid user id", &user)?;
+    if principal.operator()?.user == Some(user) {
+        return Err(ApiError::conflict("you cannot disable yourself: ask another admin"));
+    }
+    let answer = write(&options, ctx, "disabling user", Command::SetUserDisabled { user, disabled: true }).await?;
+    revoked_everywhere(&options).await;
+    Ok(answer)
+}
+
+async fn enable(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(user): Path<String>,
+) -> Result<Json<UserAnswer>, ApiError> {
+    let user: UserId = id("invalid user id", &user)?;
+    write(&options, ctx, "enabling user", Command::SetUserDisabled { user, disabled: false }).await
+}
+
 async fn write(
     options: &Options,
     once: WriteContext,
@@ -117,6 +145,7 @@ async fn destroy(
     let user: UserId = id("invalid user id", &user)?;
     let written = options.cluster.write_once(once.0, Command::DeleteUser { id: user }).await;
     written.map_err(|error| ApiError::write("deleting user", error))?;
+    revoked_everywhere(&options).await;
     Ok(Json(types::Empty {}))
 }
 

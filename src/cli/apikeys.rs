@@ -6,7 +6,9 @@ use super::error::Error;
 use super::go_format;
 use super::preauthkeys::{expiration, from_now};
 use super::table::Table;
+use super::users::role_name;
 use crate::api::types::ApiKey;
+use crate::state::Role;
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -38,7 +40,7 @@ struct Create {
     /// How long the key is valid, such as 30m, 24h or 90d
     #[arg(short, long, value_name = "string", default_value = "90d")]
     expiration: String,
-    /// What the key lets its holder do: 'admin' or 'read-only'
+    /// Role of the key: admin, network-admin or auditor
     #[arg(long, value_name = "string", default_value = "admin")]
     role: String,
     /// Whose key it is; the audit record names them
@@ -82,7 +84,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             // Default values are not sent, so that the command also works with an older server that
             // does not know these fields.
             if args.role != "admin" {
-                body["role"] = args.role.as_str().into();
+                body["role"] = wire_role(&args.role).into();
             }
             if !args.owner.is_empty() {
                 body["owner"] = args.owner.as_str().into();
@@ -113,7 +115,7 @@ impl Which {
     }
 }
 
-async fn keys(client: &Client) -> Result<Vec<ApiKey>, Error> {
+pub(super) async fn keys(client: &Client) -> Result<Vec<ApiKey>, Error> {
     let answer: Many = client.get("listing api keys", "/api/v1/apikey").await?;
     Ok(answer.api_keys)
 }
@@ -127,12 +129,27 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
             key.prefix.as_str().into(),
             expiration(key.expiration.as_deref()),
             go_format::table_time(&key.created_at).into(),
-            if key.role.is_empty() { "-" } else { &key.role }.into(),
-            if key.owner.is_empty() { "-" } else { &key.owner }.into(),
+            if key.role.is_empty() { "-" } else { role_name(&key.role) }.into(),
+            owner(key).into(),
             key.last_seen.as_deref().map_or_else(|| "-".into(), go_format::table_time).into(),
         ]);
     }
     context.show(table.render(context.terminal.colour), &keys)
+}
+
+/// Returns the key's label, and the user whose access the key depends on.
+fn owner(key: &ApiKey) -> String {
+    match (key.owner.as_str(), &key.user) {
+        ("", None) => "-".into(),
+        ("", Some(user)) => format!("user {user}"),
+        (owner, None) => owner.into(),
+        (owner, Some(user)) => format!("{owner} (user {user})"),
+    }
+}
+
+/// Returns the name of a role that servers of every release accept for a key or a link.
+pub(super) fn wire_role(text: &str) -> &str {
+    text.parse().map_or(text, |role: Role| role.wire_name())
 }
 
 /// Deletes a key. The API needs its prefix, so an id is looked up first.

@@ -8,7 +8,7 @@ use serde_json::json;
 
 #[derive(Debug, Args)]
 pub(super) struct Console {
-    /// What may be done in the console: 'admin', or 'read-only' to look at everything and change nothing
+    /// Role of the session: admin, network-admin or auditor
     #[arg(long, value_name = "string", default_value = "admin")]
     role: String,
     /// Who signs in, for the audit log (default: you)
@@ -17,7 +17,7 @@ pub(super) struct Console {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, args: &Console) -> Result<(), Error> {
-    let body = json!({"role": args.role, "owner": args.owner});
+    let body = json!({"role": super::apikeys::wire_role(&args.role), "owner": args.owner});
     let link: ConsoleLink = context.client()?.post("creating a sign-in link", "/api/v1/console/links", &body).await?;
     context.show(link.url.clone(), &link)?;
     if context.format == super::output::Format::Human {

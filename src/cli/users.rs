@@ -4,9 +4,11 @@ use super::client::{Client, segment};
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
-use super::table::{Cell, Table};
-use crate::api::types::{User, UserRoles};
+use super::table::{Cell, Colour, Table};
+use crate::api::types::{ApiKey, User, UserRole, UserRoles};
+use crate::state::Role;
 use clap::{Args, Subcommand};
+use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -30,6 +32,11 @@ enum Command {
     /// Rename a user
     #[command(visible_alias = "mv")]
     Rename(Rename),
+    /// Disable a user: their nodes, auth keys and console sessions lose access until they are enabled
+    #[command(visible_alias = "suspend")]
+    Disable(Which),
+    /// Enable a user whom an admin or the identity provider disabled
+    Enable(Which),
     /// List the roles of users, and their groups at the identity provider
     #[command(visible_alias = "groups")]
     Roles,
@@ -107,6 +114,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::List(filter) => list(context, &filter).await,
         Command::Destroy(which) => destroy(context, &which).await,
         Command::Rename(args) => rename(context, args).await,
+        Command::Disable(which) => disable(context, &which).await,
+        Command::Enable(which) => enable(context, &which).await,
         Command::Roles => roles(context).await,
         Command::SetRole { role, which } => set_role(context, &which, &role).await,
     }
@@ -166,6 +175,35 @@ async fn rename(context: &mut Context<'_>, args: Rename) -> Result<(), Error> {
     context.show("User renamed", &answer.user)
 }
 
+async fn disable(context: &mut Context<'_>, which: &Which) -> Result<(), Error> {
+    let client = context.client()?;
+    let User { id, name, email, .. } = the_one(&client, which).await?;
+    let answer: One = client.post("disabling user", &format!("/api/v1/user/{id}/disable"), &json!({})).await?;
+    let mut text =
+        format!("User {name} is disabled. To undo this, run \"quorumscale users enable --identifier {id}\".");
+    // Only the label connects these keys to the user, and scripts may depend on them.
+    let is_labeled =
+        |key: &ApiKey| key.user.is_none() && !key.owner.is_empty() && [&name, &email].contains(&&key.owner);
+    let is_valid = |key: &ApiKey| {
+        let expiration = key.expiration.as_deref().and_then(|time| time.parse::<Timestamp>().ok());
+        expiration.is_none_or(|end| end > Timestamp::now())
+    };
+    for key in super::apikeys::keys(&client).await?.iter().filter(|key| is_labeled(key) && is_valid(key)) {
+        let (prefix, id) = (&key.prefix, &key.id);
+        text += &format!(
+            "\nTheir API key {prefix} is still valid. To revoke it, run \"quorumscale apikeys expire --id {id}\"."
+        );
+    }
+    context.show(text, &answer.user)
+}
+
+async fn enable(context: &mut Context<'_>, which: &Which) -> Result<(), Error> {
+    let client = context.client()?;
+    let User { id, name, .. } = the_one(&client, which).await?;
+    let answer: One = client.post("enabling user", &format!("/api/v1/user/{id}/enable"), &json!({})).await?;
+    context.show(format!("User {name} is enabled"), &answer.user)
+}
+
 async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
     let UserRoles { users } = context.client()?.get("listing roles", "/api/v1/roles").await?;
     let mut table = Table::new(&["ID", "Username", "Role", "Groups", "Status", "Refreshed"]);
@@ -175,11 +213,27 @@ async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
             user.name.as_str().into(),
             user.role.as_str().into(),
             Cell::list(&user.groups),
-            Cell::good(if user.disabled { "disabled" } else { "active" }, !user.disabled),
+            status(user),
             user.refreshed_at.as_deref().map(go_format::table_time).unwrap_or_default().into(),
         ]);
     }
     context.show(table.render(context.terminal.colour), &users)
+}
+
+fn status(user: &UserRole) -> Cell {
+    match user {
+        UserRole { disabled_by_admin: true, .. } => Cell::good("disabled by an admin", false),
+        UserRole { disabled: true, .. } => Cell::good("disabled", false),
+        UserRole { login_deadline: Some(deadline), .. } => {
+            Cell::coloured(format!("must log in by {}", go_format::table_time(deadline)), Colour::Yellow)
+        }
+        _ => Cell::good("active", true),
+    }
+}
+
+/// Returns the current name of a role that may be given by an alias.
+pub(super) fn role_name(text: &str) -> &str {
+    text.parse().map_or(text, |role: Role| role.name())
 }
 
 async fn set_role(context: &mut Context<'_>, which: &Which, role: &str) -> Result<(), Error> {
@@ -187,7 +241,7 @@ async fn set_role(context: &mut Context<'_>, which: &Which, role: &str) -> Resul
     let user = the_one(&client, which).await?;
     let answer: Value =
         client.put("setting the role", &format!("/api/v1/roles/{}", user.id), &json!({ "role": role })).await?;
-    context.show(format!("User {} has the role {role}", user.name), &answer)
+    context.show(format!("User {} has the role {}", user.name, role_name(role)), &answer)
 }
 
 async fn find(client: &Client, query: &str) -> Result<Vec<User>, Error> {

@@ -35,17 +35,22 @@ impl Replica {
             proposal.origin = None;
         }
         proposal.format = Proposal::format_of(&proposal.command, proposal.origin.as_ref());
-        if self.supports(STRICT_ACCESS_FORMAT) {
+        // A replica's record decides whether the cluster is upgraded, so writing one must not assume that it is.
+        let is_startup = matches!(proposal.command, Command::Bootstrap { .. } | Command::ReplicaUp(_));
+        if !is_startup && self.supports(STRICT_ACCESS_FORMAT) {
             proposal.format = proposal.format.max(STRICT_ACCESS_FORMAT);
         }
     }
 
-    /// Returns true if the log already has a command of this format, or every other member has reported that it knows
-    /// the format.
+    /// Returns true if every other member has reported that it knows this format. A member that has not reported yet
+    /// counts if the log already has such a command.
     pub fn supports(&self, format: u32) -> bool {
         let view = self.feed.view();
+        if view.command_format() >= format {
+            return self.too_old_for(format).is_none();
+        }
         let knows = |id: &ReplicaId| *id == self.id || view.replica(*id).is_some_and(|it| it.command_format >= format);
-        view.command_format() >= format || members(self.metrics().membership_config.membership()).keys().all(knows)
+        members(self.metrics().membership_config.membership()).keys().all(knows)
     }
 
     /// Returns a member that does not know this format, if there is one.

@@ -49,6 +49,12 @@ impl Cluster {
         done.recv().expect("the replica runs")
     }
 
+    /// Sets the replica's clock, which keeps running.
+    pub fn set_clock(&self, time: crate::state::Time) {
+        let offset = time.0 - crate::state::Time::now().0;
+        self.replica.clocks.off.store(offset, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// Simulates the loss of the quorum, or ends that.
     pub fn set_quorum(&self, is_there: bool) {
         self.replica.peers.quorum.take_away(!is_there);

@@ -2,6 +2,7 @@
 
 use super::SourceNetwork;
 use std::collections::HashMap;
+use std::hash::Hash;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -10,12 +11,12 @@ use std::time::{Duration, Instant};
 const MAX_SOURCES: usize = 65_536;
 
 /// A budget of failures for each source. It is refilled continuously within a minute.
-pub struct FailureLimiter {
+pub struct FailureLimiter<Source = SourceNetwork> {
     most: u32,
     /// The time after which one failure is forgiven.
     each: Duration,
     /// When all failures of a source will be forgiven.
-    free_at: Mutex<HashMap<SourceNetwork, Instant>>,
+    free_at: Mutex<HashMap<Source, Instant>>,
 }
 
 /// A failure that was counted.
@@ -27,7 +28,7 @@ struct CountedFailure {
     until: Instant,
 }
 
-impl FailureLimiter {
+impl<Source: Copy + Eq + Hash> FailureLimiter<Source> {
     /// Creates a limiter that allows `per_minute` failures, at least 1.
     pub fn new(per_minute: u32) -> Self {
         let most = per_minute.max(1);
@@ -35,33 +36,38 @@ impl FailureLimiter {
     }
 
     /// Returns how long this source has to wait until it may fail again, or `None` if it may now.
-    pub fn wait(&self, source: SourceNetwork) -> Option<Duration> {
+    pub fn wait(&self, source: Source) -> Option<Duration> {
         self.wait_at(source, Instant::now())
     }
 
     /// Counts a failure.
-    pub fn spend(&self, source: SourceNetwork) {
+    pub fn spend(&self, source: Source) {
         self.spend_at(source, Instant::now());
+    }
+
+    /// Counts a use of the budget if any is left. Otherwise returns how long the source has to wait.
+    pub fn try_spend(&self, source: Source) -> Result<(), Duration> {
+        self.wait(source).map_or(Ok(()), Err).inspect(|()| self.spend(source))
     }
 
     /// Runs an attempt and returns its result. The attempt counts as a failure until it ends, so
     /// that many concurrent attempts do not count as one, and a cancelled attempt remains counted.
     /// The caller counts a real failure separately.
-    pub async fn attempt<T>(&self, source: SourceNetwork, attempt: impl Future<Output = T>) -> T {
+    pub async fn attempt<T>(&self, source: Source, attempt: impl Future<Output = T>) -> T {
         let spent = self.spend_at(source, Instant::now());
         let outcome = attempt.await;
         self.refund_at(source, &spent, Instant::now());
         outcome
     }
 
-    fn wait_at(&self, source: SourceNetwork, now: Instant) -> Option<Duration> {
+    fn wait_at(&self, source: Source, now: Instant) -> Option<Duration> {
         let free_at = *self.sources().get(&source)?;
         let debt = free_at.saturating_duration_since(now);
         let allowed = self.each * (self.most - 1);
         (debt > allowed).then(|| debt - allowed)
     }
 
-    fn spend_at(&self, source: SourceNetwork, now: Instant) -> CountedFailure {
+    fn spend_at(&self, source: Source, now: Instant) -> CountedFailure {
         let mut sources = self.sources();
         if sources.len() >= MAX_SOURCES && !sources.contains_key(&source) {
             make_room(&mut sources, now);
@@ -75,23 +81,23 @@ impl FailureLimiter {
 
     /// Removes a failure that was counted. The part that was forgiven in the meantime is not given
     /// back, because that would forgive another failure.
-    fn refund_at(&self, source: SourceNetwork, spent: &CountedFailure, now: Instant) {
+    fn refund_at(&self, source: Source, spent: &CountedFailure, now: Instant) {
         if let Some(free_at) = self.sources().get_mut(&source) {
             *free_at -= spent.until.saturating_duration_since(now).min(spent.took);
         }
     }
 
-    fn sources(&self) -> MutexGuard<'_, HashMap<SourceNetwork, Instant>> {
+    fn sources(&self) -> MutexGuard<'_, HashMap<Source, Instant>> {
         self.free_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Removes sources whose failures are forgiven. If there are none, removes random ones, because the
 /// order of a map is random.
-fn make_room(sources: &mut HashMap<SourceNetwork, Instant>, now: Instant) {
+fn make_room<Source: Copy + Eq + Hash>(sources: &mut HashMap<Source, Instant>, now: Instant) {
     sources.retain(|_, free_at| *free_at > now);
     if sources.len() >= MAX_SOURCES {
-        let some: Vec<SourceNetwork> = sources.keys().take(MAX_SOURCES / 16).copied().collect();
+        let some: Vec<Source> = sources.keys().take(MAX_SOURCES / 16).copied().collect();
         for source in some {
             sources.remove(&source);
         }

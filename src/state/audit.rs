@@ -1,6 +1,8 @@
-//! Who did what: records that the cluster keeps of changes that people make.
+//! The audit log: who changed what, and when.
 
+use super::index::Indexes;
 use super::{Time, UserId};
+use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 /// On whose behalf something is written, and where they are. For the record alone:
@@ -31,7 +33,7 @@ pub enum Actor {
     Operator(String),
     /// A user who manages their own nodes.
     Member(UserId),
-    /// Tagged nodes, by their tags.
+    /// Tagged nodes, by their first tag.
     Tagged(String),
 }
 
@@ -67,32 +69,97 @@ pub struct AuditRecord {
     pub actor: Option<Actor>,
 }
 
-/// Records are kept in two lists with a bound for each, so that machines that come and go
-/// cannot push out what administrators did.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum AuditList {
-    /// What people change: users, keys, nodes, policy, the cluster; and what they decide.
-    Administration = 1,
-    /// Machines that register by themselves, or log out.
-    Machines = 2,
-}
-
-impl AuditList {
-    pub const ALL: [Self; 2] = [Self::Administration, Self::Machines];
-
-    /// How many records are kept; the oldest go first. At some 300 bytes each they are a few
-    /// megabytes, in memory and in each snapshot.
-    pub fn bound(self) -> u64 {
+impl std::fmt::Display for Actor {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Administration => 10_000,
-            Self::Machines => 5_000,
+            Self::Operator(name) | Self::Tagged(name) => f.write_str(name),
+            Self::Member(user) => write!(f, "member {user}"),
         }
     }
 }
 
-/// Finds the entries of each actor.
-#[derive(Clone, Debug, Default)]
-pub(super) struct AuditIndex;
+/// Entries are stored in one list for each kind of [`Actor`], so that members and nodes never affect the entries of admins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum AuditList {
+    Administration = 1,
+    Machines = 2,
+    Members = 3,
+}
 
-pub(super) fn reindex(_: &mut super::index::Indexes, _: &(u64, u64), _: Option<&AuditRecord>, _: Option<&AuditRecord>) {
+impl AuditList {
+    pub const ALL: [Self; 3] = [Self::Administration, Self::Machines, Self::Members];
+
+    pub fn of(actor: &Actor) -> Self {
+        match actor {
+            Actor::Operator(_) => Self::Administration,
+            Actor::Tagged(_) => Self::Machines,
+            Actor::Member(_) => Self::Members,
+        }
+    }
+
+    /// Returns the number of entries that are kept for each actor.
+    pub fn quota(self) -> u64 {
+        match self {
+            Self::Administration => 10_000,
+            Self::Machines => 5_000,
+            Self::Members => 1_000,
+        }
+    }
+
+    /// Returns the number of entries that are kept in all. They are held in memory and in each snapshot.
+    fn ceiling(self) -> u64 {
+        match self {
+            Self::Administration => 50_000,
+            Self::Machines | Self::Members => 25_000,
+        }
+    }
+}
+
+/// The entries of each actor, by list. Entries from before 0.3.0 count as those of one actor, `None`.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AuditIndex([ListIndex; AuditList::ALL.len()]);
+
+#[derive(Clone, Debug, Default)]
+struct ListIndex {
+    numbers: OrdMap<Option<Actor>, OrdSet<u64>>,
+    by_count: OrdSet<(usize, Option<Actor>)>,
+    total: u64,
+}
+
+impl AuditIndex {
+    /// Returns the number of the entry to evict after `writer` has added one, if a limit is exceeded.
+    pub fn excess(&self, list: AuditList, writer: Actor) -> Option<u64> {
+        let index = &self.0[list as usize - 1];
+        let own = index.numbers.get(&Some(writer))?;
+        if own.len() as u64 > list.quota() {
+            return own.get_min().copied();
+        }
+        let (most, largest) = index.by_count.get_max().filter(|_| index.total > list.ceiling())?;
+        if own.len() == *most && *most > 1 { own } else { index.numbers.get(largest)? }.get_min().copied()
+    }
+}
+
+impl ListIndex {
+    fn edit(&mut self, actor: &Option<Actor>, edit: impl FnOnce(&mut OrdSet<u64>)) {
+        let mut numbers = self.numbers.remove(actor).unwrap_or_default();
+        self.by_count.remove(&(numbers.len(), actor.clone()));
+        self.total -= numbers.len() as u64;
+        edit(&mut numbers);
+        self.total += numbers.len() as u64;
+        if !numbers.is_empty() {
+            self.by_count.insert((numbers.len(), actor.clone()));
+            self.numbers.insert(actor.clone(), numbers);
+        }
+    }
+}
+
+pub(super) fn reindex(ix: &mut Indexes, key: &(u64, u64), old: Option<&AuditRecord>, new: Option<&AuditRecord>) {
+    let (list, number) = *key;
+    let Some(at) = AuditList::ALL.iter().position(|known| *known as u64 == list) else { return };
+    if let Some(old) = old {
+        ix.audit.0[at].edit(&old.actor, |numbers| _ = numbers.remove(&number));
+    }
+    if let Some(new) = new {
+        ix.audit.0[at].edit(&new.actor, |numbers| _ = numbers.insert(number));
+    }
 }

@@ -3,7 +3,7 @@
 use super::record::*;
 use super::{
     AcmeDigest, AdminAction, AdoptedKey, ApiKeyId, AuthId, AuthKeyId, CertificateId, CertificateStep, ConsoleSession,
-    DnsEdit, InvitationStep, KeyNote, NodeId, Origin, PackedImport, ProviderUser, RefreshToken, ReplicaId, Scope,
+    DnsEdit, InvitationStep, KeyNote, NodeId, Origin, PackedImport, ProviderUser, RefreshToken, ReplicaId, Role, Scope,
     SshCheck, Time, UserAccess, UserId, WireguardPeer,
 };
 use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
@@ -96,6 +96,11 @@ pub enum Command {
         /// The sealed token that a refresh used. Refused as stale if a login has stored another one since.
         used_token: Option<String>,
     },
+    /// An admin disables a user, or enables a user whom an admin or the identity provider disabled.
+    SetUserDisabled {
+        user: UserId,
+        disabled: bool,
+    },
 
     CreatePreAuthKey {
         prefix: String,
@@ -123,11 +128,15 @@ pub enum Command {
         prefix: String,
         hash: SecretHash,
         expiration: Option<Time>,
-        #[serde(default, skip_serializing_if = "ApiKeyRole::is_admin")]
-        role: ApiKeyRole,
+        #[serde(default = "Role::admin", skip_serializing_if = "Role::is_admin")]
+        #[serde(serialize_with = "Role::serialize_wire_name")]
+        role: Role,
         /// As [`ApiKey::owner`].
         #[serde(default, skip_serializing_if = "String::is_empty")]
         owner: String,
+        /// As [`ApiKey::user`].
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        user: Option<UserId>,
     },
     ExpireApiKey {
         id: ApiKeyId,
@@ -205,14 +214,14 @@ pub enum Command {
         node_key: NodeKey,
         machine_key: MachineKey,
     },
-    /// A client asks for an earlier expiry of its own key.
+    /// A client, or a member for their own node, asks for an earlier expiry.
     ShortenExpiry {
         node_key: NodeKey,
         machine_key: MachineKey,
         expiry: Time,
     },
 
-    /// `None`: never. `At(past)` is stored as now.
+    /// An admin sets a node's expiry. `At(past)` is stored as now.
     SetNodeExpiry {
         id: NodeId,
         expiry: Expiry,
@@ -463,6 +472,7 @@ impl Command {
             Command::DeleteUser { .. } => "DeleteUser",
             Command::PutProviderUser(_) => "PutProviderUser",
             Command::SetUserAccess { .. } => "SetUserAccess",
+            Command::SetUserDisabled { .. } => "SetUserDisabled",
             Command::CreatePreAuthKey { .. } => "CreatePreAuthKey",
             Command::ExpirePreAuthKey { .. } => "ExpirePreAuthKey",
             Command::RevokePreAuthKey { .. } => "RevokePreAuthKey",
@@ -521,6 +531,9 @@ impl Command {
     /// would not give.
     pub fn format(&self) -> u32 {
         match self {
+            Command::SetUserDisabled { .. } => 10,
+            Command::CreateApiKey { role, user, .. } if user.is_some() || !role.is_known_to_old_keys() => 10,
+            Command::StartConsoleSession { session, .. } => session.format(),
             Command::SetUserAccess { access, token, .. } => {
                 access.format().max(token.as_ref().map_or(1, RefreshToken::format))
             }
@@ -531,7 +544,7 @@ impl Command {
             Command::ReplicaUp(replica) if replica.device_approval => 9,
             Command::AdvanceInvitation { .. } | Command::PutAcmeChallenge { .. } => 8,
             Command::RegisterWithKey { registration, .. } if registration.applies_key => 8,
-            Command::StartConsoleSession { .. } | Command::EndConsoleSession { .. } => 8,
+            Command::EndConsoleSession { .. } => 8,
             Command::CreatePreAuthKey { owner, .. }
             | Command::ApproveLogin { owner, .. }
             | Command::ApproveRoutes { owner, .. }

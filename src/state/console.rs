@@ -1,75 +1,67 @@
 //! Sessions of the web console.
 
-use super::{ApiKeyRole, Role, SecretHash, State, Time, UserId};
+use super::{ApiKeyId, Role, SecretHash, State, Time, UserId};
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
-/// A browser that is signed in to the console, or a link with which one can sign in.
+/// A browser that is signed in to the console, or a sign-in link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsoleSession {
-    /// Unique, shown; 12 hex digits.
+    /// Unique and public; 12 hex digits.
     pub id: String,
     pub hash: SecretHash,
     pub kind: ConsoleSessionKind,
-    /// What a link or a browser may do. It says nothing of a member: ask [`Self::rights`].
-    pub role: ApiKeyRole,
-    /// Who it is, for the audit log.
+    /// The role that the session was created with. A user's own session has the user's current role instead.
+    #[serde(serialize_with = "Role::serialize_wire_name")]
+    pub role: Role,
+    /// The name for the audit log.
     pub owner: String,
     pub created: Time,
-    /// It is deleted at this time.
+    /// The session is deleted at this time.
     pub expires: Time,
+    /// The credential that created the session. Absent for a user's own session, and for sessions from before 0.3.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub issuer: Option<Issuer>,
 }
 
-/// Whether a session has begun.
+/// How a session is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ConsoleSessionKind {
-    /// A link that is valid once.
+    /// A link that signs in once.
     Link,
-    /// A browser's cookie.
+    /// The cookie of a browser that signed in with a link or an API key.
     Browser,
-    /// The cookie of a user of the tailnet. It has the user's current role, and ends with the user.
+    /// The cookie of a user who signed in through the identity provider, whatever their role.
     Member(UserId),
 }
 
-/// What a session lets its browser do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConsoleRole {
-    /// The same as an API key with this role.
-    Key(ApiKeyRole),
-    /// To see everything, and to change the policy, DNS, routes and addresses.
-    NetworkAdmin,
-    /// To manage this user's own machines, and nothing else.
-    Member(UserId),
+/// The credential that a session or link derives from, and is revoked with.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Issuer {
+    /// The admin socket, which cannot be revoked.
+    Socket,
+    ApiKey(ApiKeyId),
+    /// Another session, by its ID.
+    Session(String),
 }
 
 impl ConsoleSession {
-    /// What it lets its browser do.
-    pub fn rights(&self, state: &State) -> ConsoleRole {
-        match self.kind {
-            ConsoleSessionKind::Member(user) => match state.user(user).map(|user| user.access.role).unwrap_or_default()
-            {
-                Role::Admin => ConsoleRole::Key(ApiKeyRole::Admin),
-                Role::NetworkAdmin => ConsoleRole::NetworkAdmin,
-                Role::Auditor => ConsoleRole::Key(ApiKeyRole::ReadOnly),
-                Role::Member => ConsoleRole::Member(user),
-            },
-            ConsoleSessionKind::Link | ConsoleSessionKind::Browser => ConsoleRole::Key(self.role),
-        }
-    }
-
-    /// Whether nobody is signed in with it yet.
+    /// Returns true for a link that has not been used yet.
     pub fn is_link(&self) -> bool {
         self.kind == ConsoleSessionKind::Link
     }
-}
 
-impl fmt::Display for ConsoleRole {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Key(role) => role.fmt(f),
-            Self::NetworkAdmin => f.write_str(Role::NetworkAdmin.name()),
-            Self::Member(_) => f.write_str("member"),
+    /// Returns the role that the session has as long as it is valid.
+    pub fn nominal_role(&self, state: &State) -> Role {
+        match self.kind {
+            ConsoleSessionKind::Member(user) => state.user(user).map(|user| user.access.role).unwrap_or_default(),
+            ConsoleSessionKind::Link | ConsoleSessionKind::Browser => self.role,
         }
+    }
+
+    /// Returns the oldest [command format](super::Command::format) that can store this session.
+    pub(super) fn format(&self) -> u32 {
+        if self.issuer.is_none() && self.role.is_known_to_old_keys() { 8 } else { 10 }
     }
 }

@@ -59,6 +59,19 @@ id! {
 impl UserId {
     /// The synthetic user that tagged nodes are shown under (Headscale's number).
     pub const TAGGED_DEVICES: UserId = UserId(2_147_455_555);
+
+    /// The synthetic users of jailed WireGuard peers are numbered from here on.
+    const JAILED_PEERS: u64 = 3_000_000_000;
+
+    /// Returns the synthetic user that a jailed WireGuard peer is shown under.
+    pub fn of_jailed_peer(peer: NodeId) -> Self {
+        Self(Self::JAILED_PEERS + peer.0)
+    }
+
+    /// Returns the peer if this is the synthetic user of a jailed WireGuard peer.
+    pub fn jailed_peer(self) -> Option<NodeId> {
+        self.0.checked_sub(Self::JAILED_PEERS).map(NodeId)
+    }
 }
 
 /// The id of a pending login: `hskey-authreq-` and 24 hex digits.

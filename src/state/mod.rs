@@ -14,6 +14,7 @@ mod acme_challenge;
 mod addresses;
 mod apply;
 mod audit;
+mod authority;
 mod bookkeeping;
 mod certificate;
 mod change;
@@ -28,6 +29,7 @@ mod key_hash;
 mod names;
 mod node_access;
 mod oauth;
+mod old_roles;
 mod outcome;
 mod provider;
 mod record;
@@ -53,6 +55,7 @@ pub use apply::{
     REVOKED_KEPT,
 };
 pub use audit::{Actor, AdminAction, AuditRecord, Origin};
+pub use authority::{Authority, Root};
 pub use bookkeeping::LEADER_TICK_INTERVAL;
 pub use certificate::{
     Certificate, CertificateChallenge, CertificateFailure, CertificateId, CertificateOrder, CertificateStep,
@@ -63,7 +66,7 @@ pub use command::{
     COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,
     STRICT_ACCESS_FORMAT, login_source,
 };
-pub use console::{ConsoleRole, ConsoleSession, ConsoleSessionKind};
+pub use console::{ConsoleSession, ConsoleSessionKind, Issuer};
 pub use dns::*;
 pub use id::{ApiKeyId, AuthId, AuthIdError, AuthKeyId, NodeId, ReplicaId, UserId};
 pub use import::{
@@ -73,14 +76,14 @@ pub use invitation::{Admission, Invitation, InvitationStep};
 pub use key_hash::{Argon2id, KeyHash, KeyHashError, SlowHash, key_parts, shown_part};
 pub use node_access::NodeAccess;
 pub use oauth::{KeyNote, OauthClient};
+pub use old_roles::{ApiKeyRole, ConsoleRole};
 pub use outcome::{Done, Outcome, Refused, tagged_devices};
 pub use provider::ProviderUser;
 pub use record::{
-    Allocation, ApiKey, ApiKeyRole, Endpoint, LoginDecision, Node, Owner, PendingLogin, PolicyText, PreAuthKey,
-    RegisterMethod, Relay, Replica, Reservation, RoleError, SecretHash, ServerKeys, SessionId, Settings, Standing, Tag,
-    TagError,
+    Allocation, ApiKey, Endpoint, LoginDecision, Node, Owner, PendingLogin, PolicyText, PreAuthKey, RegisterMethod,
+    Relay, Replica, Reservation, SecretHash, ServerKeys, SessionId, Settings, Standing, Tag, TagError,
 };
-pub use role::Role;
+pub use role::{Role, RoleError};
 pub use scope::{Scope, ScopeError};
 pub use ssh_check::{SshApproval, SshCheck, SshVerdict};
 pub use state_hash::{KindHash, StateHash};

@@ -1,7 +1,7 @@
 //! What became of a command: for the one who asked.
 
 use super::record::*;
-use super::{NodeId, OauthClient, ReplicaId, User, UserId};
+use super::{ConsoleSession, NodeId, OauthClient, ReplicaId, User, UserId};
 use serde::{Deserialize, Serialize};
 
 /// A command's outcome: the same on every replica, and for every retry.
@@ -16,6 +16,7 @@ pub enum Done {
     PreAuthKey(PreAuthKey),
     ApiKey(ApiKey),
     OauthClient(OauthClient),
+    ConsoleSession(ConsoleSession),
     /// The node that was registered or changed; read it from a view.
     Node(NodeId),
     /// An ephemeral node logged out, and is gone.
@@ -48,6 +49,8 @@ pub enum Refused {
     ConsoleSessionNotFound,
     #[error("this link was used before or has expired: run \"quorumscale console\" again")]
     SignInLinkInvalid,
+    #[error("your access has been revoked: ask an admin")]
+    CredentialRevoked,
     #[error("oauth client not found")]
     OauthClientNotFound,
     #[error("node not found")]

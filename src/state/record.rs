@@ -10,7 +10,7 @@
 //! command of a format that all members know sets it ([`Command::format`](super::Command::format)).
 //! `tests/fixtures/golden` holds the bytes that each release writes.
 
-use super::{ApiKeyId, AuthId, AuthKeyId, KeyHash, KeyNote, NodeId, ReplicaId, Time, UserId, Wireguard};
+use super::{ApiKeyId, AuthId, AuthKeyId, KeyHash, KeyNote, NodeId, ReplicaId, Role, Time, UserId, Wireguard};
 use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
@@ -172,6 +172,13 @@ pub struct PreAuthKey {
     pub preapproved: bool,
 }
 
+impl PreAuthKey {
+    /// Returns true if a member created the key for their own nodes.
+    pub fn is_self_service(&self) -> bool {
+        self.note.creator.is_some_and(|creator| self.owner == Owner::User(creator))
+    }
+}
+
 /// An API key: `hskey-api-PREFIX-SECRET`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiKey {
@@ -182,58 +189,21 @@ pub struct ApiKey {
     /// `None`: never.
     pub expiration: Option<Time>,
     pub created: Time,
-    /// What it lets its holder do.
-    #[serde(default, skip_serializing_if = "ApiKeyRole::is_admin")]
-    pub role: ApiKeyRole,
-    /// Whose key it is, in an administrator's words; may be empty.
+    #[serde(
+        default = "Role::admin",
+        skip_serializing_if = "Role::is_admin",
+        serialize_with = "Role::serialize_wire_name"
+    )]
+    pub role: Role,
+    /// A label for the key's holder, for the audit log; may be empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub owner: String,
     /// When it last let somebody in, to the minute; `None`: never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_used: Option<Time>,
-}
-
-/// What an API key lets its holder do.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ApiKeyRole {
-    /// Everything. Keys of releases without roles have this one.
-    #[default]
-    Admin,
-    /// To look, and nothing else.
-    ReadOnly,
-}
-
-/// A text was no [`ApiKeyRole`].
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no role: it must be admin or read-only")]
-pub struct RoleError(pub String);
-
-impl ApiKeyRole {
-    /// Whether it is the role that keys have unless told otherwise.
-    pub fn is_admin(&self) -> bool {
-        *self == Self::Admin
-    }
-}
-
-impl std::str::FromStr for ApiKeyRole {
-    type Err = RoleError;
-    fn from_str(text: &str) -> Result<Self, RoleError> {
-        match text {
-            "admin" => Ok(Self::Admin),
-            "read-only" => Ok(Self::ReadOnly),
-            other => Err(RoleError(other.into())),
-        }
-    }
-}
-
-impl std::fmt::Display for ApiKeyRole {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Admin => "admin",
-            Self::ReadOnly => "read-only",
-        })
-    }
+    /// The user who created the key in the console. The key never has more rights than this user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<UserId>,
 }
 
 /// How a node came in.
@@ -303,6 +273,13 @@ pub struct Node {
     /// Set if it is a plain WireGuard peer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wireguard: Option<Box<Wireguard>>,
+    /// Whether the node waits for its first approval, which a pre-approved key can give. Only an admin can restore an
+    /// approval that was revoked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_approved: bool,
+    /// Whether an admin set `expiry`, so that a member's auth key cannot extend it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub expiry_set_by_admin: bool,
 }
 
 impl Node {

@@ -1,20 +1,30 @@
-//! The roles of users, API keys and console sessions.
+//! The roles of users, API keys and console sessions. `api/auth/permission.rs` lists what each role may do.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
+use std::fmt;
 
-/// What a user may do in the console, and the autogroup that they are in. Ordered by rights.
+/// A role, ordered by its rights over the tailnet. A user's role is also the name of their autogroup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
     #[default]
     Member,
+    #[serde(alias = "read-only")]
     Auditor,
     NetworkAdmin,
     Admin,
 }
 
+/// A text is not the name of a [`Role`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} is not a role: use admin, network-admin, auditor or member")]
+pub struct RoleError(pub String);
+
 impl Role {
-    /// Returns the name, which is also that of its autogroup.
+    /// All roles, from the most rights to the fewest.
+    pub const ALL: [Self; 4] = [Self::Admin, Self::NetworkAdmin, Self::Auditor, Self::Member];
+
+    /// Returns the name, which is also that of the role's autogroup.
     pub fn name(self) -> &'static str {
         match self {
             Self::Member => "member",
@@ -23,14 +33,60 @@ impl Role {
             Self::Admin => "admin",
         }
     }
+
+    /// Returns the name in the JSON of API keys and console sessions. Scripts and older replicas expect `read-only` for
+    /// an auditor there.
+    pub fn wire_name(self) -> &'static str {
+        if self == Self::Auditor { "read-only" } else { self.name() }
+    }
+
+    /// Returns true for the admin role.
+    pub fn is_admin(&self) -> bool {
+        *self == Self::Admin
+    }
+
+    /// Returns the role of an API key that was stored without one.
+    pub(super) fn admin() -> Self {
+        Self::Admin
+    }
+
+    pub(super) fn serialize_wire_name<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.wire_name())
+    }
+
+    /// Returns true if releases before 0.3.0 accept the role for an API key or a console session.
+    pub(super) fn is_known_to_old_keys(self) -> bool {
+        matches!(self, Self::Admin | Self::Auditor)
+    }
 }
 
 impl std::str::FromStr for Role {
-    type Err = String;
+    type Err = RoleError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let mut all = [Self::Member, Self::Auditor, Self::NetworkAdmin, Self::Admin].into_iter();
-        all.find(|role| role.name().eq_ignore_ascii_case(text))
-            .ok_or_else(|| format!("{text:?} is no role: use admin, network-admin, auditor or member"))
+    fn from_str(text: &str) -> Result<Self, RoleError> {
+        match text.to_ascii_lowercase().replace('_', "-").as_str() {
+            "read-only" | "viewer" => Ok(Self::Auditor),
+            name => Self::ALL.into_iter().find(|role| role.name() == name).ok_or_else(|| RoleError(text.into())),
+        }
+    }
+}
+
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn old_names_are_aliases() {
+        for name in ["auditor", "read-only", "Viewer"] {
+            assert_eq!(name.parse(), Ok(Role::Auditor));
+        }
+        assert_eq!("network_admin".parse(), Ok(Role::NetworkAdmin));
+        assert_eq!("root".parse::<Role>(), Err(RoleError("root".into())));
     }
 }

@@ -454,16 +454,15 @@ impl State {
         self.tables.acme_challenges.get(&node).map_or(&[], |known| &known.challenges)
     }
 
-    /// The record of what people changed, from the newest on.
+    /// Returns the entries of the audit log, newest first.
     pub fn audit(&self) -> impl Iterator<Item = &Arc<AuditRecord>> + '_ {
-        let [mut one, mut other] = audit::AuditList::ALL.map(|list| {
+        let mut lists = audit::AuditList::ALL.map(|list| {
             let list = list as u64;
             self.tables.audit.range((list, 0)..=(list, u64::MAX)).rev().map(|(_, record)| record).peekable()
         });
-        std::iter::from_fn(move || match (one.peek(), other.peek()) {
-            (Some(a), Some(b)) if a.id < b.id => other.next(),
-            (None, _) => other.next(),
-            (Some(_), _) => one.next(),
+        std::iter::from_fn(move || {
+            let heads = lists.iter_mut().filter_map(|list| Some((list.peek()?.id, list)));
+            heads.max_by_key(|(id, _)| *id)?.1.next()
         })
     }
 

@@ -289,7 +289,7 @@ async fn people_sign_in_to_the_console_though_the_replica_dies_at_which_they_beg
     assert_eq!((nodes.as_array().map(Vec::len), &nodes[0]["givenName"]), (Some(1), &"laptop".into()), "{nodes}");
     for (method, path) in [("GET", "/cluster"), ("GET", "/policy"), ("POST", "/apikey"), ("DELETE", "/node/2")] {
         let answer = dave.ask(&cluster, 2, method, path, "").await;
-        assert!(answer.status == 403 && answer.body.contains("permission of an administrator"), "{path}: {answer:?}");
+        assert!(answer.status == 403 && answer.body.contains("ask an admin"), "{path}: {answer:?}");
     }
 
     // He lets another machine of his in, and logs it out.

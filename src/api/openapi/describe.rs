@@ -1,9 +1,9 @@
 //! What the parts of an operation's signature tell of it.
 
 use super::super::Options;
+use super::super::auth::CurrentSession;
+use super::super::auth::Principal;
 use super::super::body::Body;
-use super::super::console::CurrentSession;
-use super::super::principal::Principal;
 use super::super::problem::ApiError;
 use super::super::query::{LegacyParams, Query};
 use super::super::request::{AllowStale, MAX_IDEMPOTENCY_KEY, ReadState, RequestAuthor, WriteContext};

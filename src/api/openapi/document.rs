@@ -1,11 +1,11 @@
 //! The whole description.
 
 use super::super::ROOT;
-use super::super::access::Access;
 use super::super::operation::Operation;
 use super::super::schema::{NODE_NAME, USER_NAME};
 use super::super::types::Problem;
 use super::describe::{Draft, formed, id_in_text};
+use crate::state::Role;
 use axum::http::StatusCode;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
@@ -66,7 +66,7 @@ fn describe(
         // No key, too many wrong ones, no quorum.
         errors: BTreeSet::from([401, 429, 503]),
     };
-    if operation.access != Access::Read {
+    if operation.permissions.iter().all(|permission| permission.least_role() > Role::Auditor) {
         draft.errors.insert(403);
     }
     (operation.describe)(&mut draft);

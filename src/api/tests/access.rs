@@ -1,8 +1,9 @@
 //! Who may do what over the network, and the record of what was done.
 
-use super::super::access::Access;
+use super::super::auth::{Permission, permissions};
 use super::super::{Operation, operations};
 use super::*;
+use crate::state::Role;
 use axum::http::Method;
 
 /// A path of this template that names something.
@@ -45,25 +46,31 @@ async fn key(world: &World, body: Value) -> String {
 }
 
 #[test]
-fn no_get_needs_the_right_to_change_something() {
-    let reads: Vec<_> = operations().into_iter().filter(|operation| operation.method == Method::GET).collect();
-    assert!(reads.len() > 10 && reads.iter().all(|operation| operation.access != Access::Write));
+fn every_operation_names_a_permission() {
+    for Operation { id, permissions, .. } in super::super::versions().into_iter().flat_map(|(_, operations)| operations)
+    {
+        assert!(!permissions.is_empty(), "{id}");
+    }
 }
 
 #[tokio::test]
-async fn a_read_only_key_may_look_at_everything_and_change_nothing() {
+async fn auditor_key_reads_everything_but_secrets() {
+    const SECRETS: [&str; 2] = ["getBackup", "listPendingAuth"];
     let network = Network::new().await;
     let before = network.world.cluster.view().state_hash().clone();
-    for Operation { method, path, access, .. } in operations() {
+    for Operation { method, path, id, .. } in operations() {
+        let is_query = ["signOut", "checkPolicy", "testPolicy"].contains(&id)
+            || path.starts_with("/policy/explain")
+            || path == "/policy/compare";
         let path = example(path);
         let answer = network.ask(&network.read_only, method.as_str(), &path, Value::Null).await;
-        if access == Access::Read {
+        if is_query || (method == Method::GET && !SECRETS.contains(&id)) {
             assert_ne!(answer.status, StatusCode::FORBIDDEN, "{method} {path}: {}", answer.text);
             assert_ne!(answer.status, StatusCode::UNAUTHORIZED, "{method} {path}: {}", answer.text);
         } else {
             let (status, text) = answer.problem();
             assert_eq!(status, 403, "{method} {path}");
-            assert!(text.contains("role read-only") && text.contains("--role admin"), "{method} {path}: {text}");
+            assert!(text.contains("role auditor") && text.contains("apikeys create --role"), "{method} {path}: {text}");
         }
     }
     let after = network.world.cluster.view();
@@ -71,12 +78,40 @@ async fn a_read_only_key_may_look_at_everything_and_change_nothing() {
     assert!(differences.is_empty(), "{differences:?}");
 }
 
+#[test]
+fn network_admins_change_only_the_network() {
+    let allowed = |operation: &Operation| operation.permissions.iter().any(|it| it.least_role() == Role::NetworkAdmin);
+    let mut ids: Vec<_> = operations().into_iter().filter(allowed).map(|operation| operation.id).collect();
+    ids.sort_unstable();
+    let expected = "addDnsRecord addNameserver releaseAddresses removeDnsRecords removeNameservers reserveAddresses \
+                    rollBackPolicy setApprovedRoutes setBaseDomain setNodeAddresses setPolicy";
+    assert_eq!(ids.join(" "), expected);
+}
+
 #[tokio::test]
-async fn an_operation_that_nobody_thought_of_needs_an_admin_key() {
-    let needs = |method: &Method, path| super::super::access::needed(method, path);
-    assert_eq!(needs(&Method::POST, Some("/api/v1/new")), Some(Access::Write));
-    assert_eq!(needs(&Method::GET, Some("/api/v1/new")), Some(Access::Write));
-    assert_eq!(needs(&Method::HEAD, Some("/api/v1/user")), Some(Access::Read));
+async fn every_role_name_works_everywhere() {
+    let world = World::new();
+    world.user("alice").await;
+    for (name, of_user, of_key) in [
+        ("auditor", "auditor", "read-only"),
+        ("read-only", "auditor", "read-only"),
+        ("network-admin", "network-admin", "network-admin"),
+    ] {
+        world.ok("PUT", "/roles/1", json!({"role": name})).await;
+        assert_eq!(world.ok("GET", "/roles", Value::Null).await["users"][0]["role"], of_user);
+        world.ok("POST", "/console/links", json!({"role": name})).await;
+        key(&world, json!({"role": name})).await;
+        let keys = world.ok("GET", "/apikey", Value::Null).await;
+        assert_eq!(keys["apiKeys"].as_array().unwrap().last().unwrap()["role"], of_key);
+    }
+    assert_eq!(world.error("POST", "/console/links", json!({"role": "member"})).await.0, 422);
+}
+
+#[tokio::test]
+async fn unlisted_route_needs_an_admin() {
+    assert_eq!(permissions(&Method::POST, "/api/v1/new"), [Permission::Administer]);
+    assert_eq!(permissions(&Method::GET, "/api/v1/new"), [Permission::Administer]);
+    assert_eq!(permissions(&Method::HEAD, "/api/v1/user"), [Permission::ReadUsers]);
     let network = Network::new().await;
     let (status, text) = network.ask(&network.read_only, "GET", "/nothing", Value::Null).await.problem();
     assert_eq!((status, text.as_str()), (404, "no such operation: GET /api/v1/nothing"));
@@ -88,7 +123,7 @@ async fn an_operation_that_nobody_thought_of_needs_an_admin_key() {
 async fn a_key_of_an_older_release_is_an_admins() {
     let old = json!({"id": 1, "prefix": "0123456789ab", "hash": "00".repeat(32), "expiration": null, "created": 7});
     let key: crate::state::ApiKey = serde_json::from_value(old.clone()).unwrap();
-    assert_eq!((key.role, key.owner.as_str(), key.last_used), (crate::state::ApiKeyRole::Admin, "", None));
+    assert_eq!((key.role, key.owner.as_str(), key.last_used), (Role::Admin, "", None));
     assert_eq!(serde_json::to_value(&key).unwrap(), old, "and is stored as that release wrote it");
 }
 
@@ -127,7 +162,7 @@ async fn roles_and_owners_that_make_no_sense_are_refused_by_name() {
     let world = World::new();
     let (status, text) = world.error("POST", "/apikey", json!({"role": "root"})).await;
     assert_eq!(status, 422);
-    assert!(text.contains("\"root\" is no role: it must be admin or read-only"), "{text}");
+    assert!(text.contains("\"root\" is not a role: use admin, network-admin or auditor"), "{text}");
     for owner in ["x".repeat(65), "a\nb".into()] {
         let (status, text) = world.error("POST", "/apikey", json!({"owner": owner})).await;
         assert!(status == 422 && text.contains("owner: expected at most 64 characters"), "{text}");

@@ -1,23 +1,24 @@
 //! Who is signed in to the console, and what members may do.
 
-use super::super::members::MemberAccess;
 use super::super::{COOKIE, Operation, sign_in_from_provider, versions};
 use super::*;
 use crate::cluster::RequestContext;
-use crate::state::{ConsoleSession, Expiry, Origin};
+use crate::state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// What is open to members, so that nobody opens more by mistake.
-const OPEN: [&str; 12] = [
+const OPEN: [&str; 14] = [
     "authRegister",
     "createPreAuthKey",
     "deleteNode",
     "expireNode",
+    "expirePreAuthKey",
     "getConsoleSession",
     "getNode",
     "getNodeConnection",
     "listNodes",
     "listPendingAuth",
+    "listPreAuthKeys",
     "listUsers",
     "renameNode",
     "signOut",
@@ -64,7 +65,7 @@ impl Member {
     /// What is refused, and says whose permission it needs.
     async fn refused(&self, method: &str, path: &str, body: Value) {
         let (status, text) = self.ask(method, path, body).await.problem();
-        assert!(status == 403 && text.contains("permission of an administrator"), "{method} {path}: {status} {text}");
+        assert!(status == 403 && text.contains("ask an admin"), "{method} {path}: {status} {text}");
     }
 }
 
@@ -90,18 +91,19 @@ async fn every_operation_is_closed_to_members_until_it_says_otherwise() {
     let before = member.world.cluster.view().state_hash().clone();
     let mut open = BTreeSet::new();
     for (root, operations) in versions() {
-        for Operation { method, path, id, members, .. } in operations {
-            let path = format!("{root}{}", access::example(path));
-            if members != MemberAccess::Closed {
+        for Operation { method, path, id, permissions, .. } in operations {
+            let is_open = root == "/api/v1" && permissions.iter().any(|it| it.extent(Role::Member).is_some());
+            if is_open {
                 open.insert(id);
             }
-            if members == MemberAccess::OwnThings {
+            if is_open && !path.contains("{nodeId}") {
                 continue;
             }
+            let path = format!("{root}{}", access::example(path));
             let answer = send(&member.api, member.request(method.as_str(), &path).body(Body::empty()).unwrap()).await;
             let (status, text) = answer.problem();
             assert_eq!(status, 403, "{method} {path}: {text}");
-            assert!(text.contains("permission of an administrator"), "{method} {path}: {text}");
+            assert!(text.contains("ask an admin"), "{method} {path}: {text}");
         }
     }
     assert_eq!(open, BTreeSet::from(OPEN));
@@ -257,6 +259,6 @@ fn a_session_that_was_stored_without_members_is_read() {
         "created": 1, "expires": 2,
     });
     let session: ConsoleSession = serde_json::from_value(old.clone()).unwrap();
-    assert_eq!(session.rights(&Default::default()).to_string(), "read-only");
+    assert_eq!(session.role, Role::Auditor);
     assert_eq!(serde_json::to_value(&session).unwrap(), old);
 }

@@ -1,11 +1,9 @@
 //! Moving in through the API.
 
 use super::*;
-use crate::api::auth_limiter;
+use crate::api::limited;
 use crate::limits::Limits;
-use crate::state::{
-    ApiKey, ApiKeyId, ApiKeyRole, Import, KeyHash, KeyNote, LastNumbers, OauthClient, PackedImport, User,
-};
+use crate::state::{ApiKey, ApiKeyId, Import, KeyHash, KeyNote, LastNumbers, OauthClient, PackedImport, Role, User};
 use crate::tailcfg::PrivateKey;
 use crate::web::ClientIp;
 
@@ -20,9 +18,10 @@ fn content(noise: &PrivateKey, settings: &Settings) -> Import {
         hash: KeyHash::try_from(hash.to_owned()).unwrap(),
         expiration: None,
         created: Time(1),
-        role: ApiKeyRole::Admin,
+        role: Role::Admin,
         owner: String::new(),
         last_used: None,
+        user: None,
     };
     Import {
         source: "Headscale 0.29.2".into(),
@@ -190,7 +189,7 @@ async fn guesses_at_an_imported_key_are_limited_until_it_was_used() {
     let content = Import { oauth_clients: vec![client], ..content(&noise, &settings(&world)) };
     world.ok("POST", "/import", body(&noise, &content, false)).await;
     let limits = Limits { failed_keys_per_minute: 1, ..Limits::default() };
-    let api = auth_limiter::limited(world.network(), world.cluster.clone(), limits);
+    let api = limited(world.network(), world.cluster.clone(), limits);
     let ask = async |from: u8, key: &str| {
         let asked = if key.starts_with("hskey-client-") {
             Request::post("/api/v2/oauth/token").body(Body::from(format!("client_secret={key}")))

@@ -2,16 +2,19 @@
 
 mod access;
 mod audit;
+mod callers;
 mod console;
 mod edges;
 mod import;
 mod invitations;
 mod keys;
 mod logins;
+mod model;
 mod nodes;
 mod oauth;
 mod openapi;
 mod policy;
+mod revocation;
 mod tailnet_keys;
 mod users;
 mod v2;

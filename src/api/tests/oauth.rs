@@ -2,7 +2,7 @@
 
 use super::v2::Client;
 use super::*;
-use crate::api::auth_limiter;
+use crate::api::limited;
 use crate::limits::Limits;
 use crate::web::ClientIp;
 use base64::Engine;
@@ -104,7 +104,18 @@ async fn who_has_no_good_secret_gets_an_error_of_rfc_6749() {
 async fn a_token_does_what_its_scopes_say_and_nothing_else() {
     let client = Client::new().await;
     let operations = super::super::v2::operations();
-    assert!(operations.len() > 15 && operations.iter().all(|operation| !operation.scopes.is_empty()));
+    let needed = |operation: &crate::api::Operation| {
+        let areas: &[&str] = match operation.path.rsplit('/').find(|part| !part.starts_with('{')).unwrap() {
+            "keys" => &["auth_keys", "oauth_keys"],
+            "acl" => &["policy_file"],
+            "routes" => &["devices:routes"],
+            "settings" => &["feature_settings"],
+            "users" => &["users"],
+            _ => &["devices:core"],
+        };
+        let suffix = if operation.method == "GET" { ":read" } else { "" };
+        areas.iter().map(|area| format!("{area}{suffix}")).collect::<Vec<_>>()
+    };
     let mut held: Vec<String> =
         crate::state::Scope::ASKED_FOR.iter().flat_map(|area| [(*area).into(), format!("{area}:read")]).collect();
     held.extend(["all".into(), "all:read".into()]);
@@ -115,7 +126,7 @@ async fn a_token_does_what_its_scopes_say_and_nothing_else() {
         for operation in &operations {
             let path = operation.path.replace("{tailnet}", "-").replace("{id}", "99");
             let answer = program.ask(operation.method.as_str(), &path, &[], "{}").await;
-            let may = operation.scopes.iter().any(|scope| own.gives(scope));
+            let may = needed(operation).iter().any(|scope| own.gives(scope));
             // Of keys, the kind decides in the end.
             if may && path.contains("/keys") {
                 continue;
@@ -277,7 +288,7 @@ async fn secrets_that_are_none_are_limited_by_address_and_good_ones_are_not() {
     let client = Client::new().await;
     let (id, secret) = client_of(&client, &["auth_keys"], &["tag:ci"]).await;
     let limits = Limits { failed_keys_per_minute: 3, ..Limits::default() };
-    let api = auth_limiter::limited(client.api.clone(), client.world.cluster.clone(), limits);
+    let api = limited(client.api.clone(), client.world.cluster.clone(), limits);
     let ask = async |from: &str, secret: &str| {
         let mut request = Request::post("/api/v2/oauth/token").body(format!("client_secret={secret}").into()).unwrap();
         request.extensions_mut().insert(ClientIp(from.parse().unwrap()));

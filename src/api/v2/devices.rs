@@ -1,9 +1,9 @@
 //! Nodes, as Tailscale calls and shows them.
 
+use super::super::auth::{Permission, Principal};
 use super::super::body::Body;
 use super::super::nodes::{self, SetRoutes, SetTags};
 use super::super::operation::Operation;
-use super::super::principal::Principal;
 use super::super::problem::ApiError;
 use super::super::query::Query;
 use super::super::request::{ReadState, WriteContext};
@@ -20,27 +20,23 @@ use std::sync::Arc;
 /// The operations on devices.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/tailnet/{tailnet}/devices", "listDevices", "Lists devices", list)
-            .scopes(&["devices:core:read"]),
-        Operation::get("/device/{id}", "getDevice", "Shows a device", show).scopes(&["devices:core:read"]),
-        Operation::delete("/device/{id}", "deleteDevice", "Deletes a device", destroy).scopes(&["devices:core"]),
+        Operation::get("/tailnet/{tailnet}/devices", "listDevices", "Lists devices", list),
+        Operation::get("/device/{id}", "getDevice", "Shows a device", show),
+        Operation::delete("/device/{id}", "deleteDevice", "Deletes a device", destroy).needs(Permission::EditNodes),
         Operation::post(
             "/device/{id}/authorized",
             "authorizeDevice",
             "Approves a device, or revokes its approval",
             authorize,
-        )
-        .scopes(&["devices:core"]),
+        ),
         Operation::post("/device/{id}/name", "setDeviceName", "Gives a device another name", set_name)
-            .scopes(&["devices:core"]),
-        Operation::post("/device/{id}/tags", "setDeviceTags", "Replaces a device's tags", set_tags)
-            .scopes(&["devices:core"]),
-        Operation::post("/device/{id}/key", "setDeviceKey", "Makes a device's login good for ever", set_key)
-            .scopes(&["devices:core"]),
+            .needs(Permission::EditNodes),
+        Operation::post("/device/{id}/tags", "setDeviceTags", "Replaces a device's tags", set_tags),
+        Operation::post("/device/{id}/key", "setDeviceKey", "Makes a device's login good for ever", set_key),
         Operation::get("/device/{id}/routes", "getDeviceRoutes", "Shows a device's routes", show_routes)
-            .scopes(&["devices:routes:read"]),
+            .needs(Permission::ReadRoutes),
         Operation::post("/device/{id}/routes", "setDeviceRoutes", "Replaces the approved routes", set_routes)
-            .scopes(&["devices:routes"]),
+            .needs(Permission::ManageRoutes),
     ]
 }
 
@@ -171,7 +167,8 @@ async fn authorize(
     Body(body): Body<Authorized>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let node = device(&view, &id)?;
-    if node.awaits_approval == body.authorized {
+    // Refusing a node that waits for its first approval also stops a pre-approved key from approving it.
+    if node.awaits_approval == body.authorized || node.never_approved {
         let command = Command::SetNodeApproval { id: node.id, approved: body.authorized };
         let _ = nodes::write(&options, once, "authorizing the device", node.id, command).await?;
     }

@@ -2,14 +2,14 @@
 
 use super::super::Options;
 use super::super::apikeys::revoked_everywhere;
-use super::super::auth::CLIENT_START;
+use super::super::auth::Permission::{ManageAuthKeys, ManageOauthClients, ReadAuthKeys, ReadOauthClients};
+use super::super::auth::{CLIENT_START, Principal};
 use super::super::body::{MAX_BODY, read_up_to};
 use super::super::operation::Operation;
 use super::super::preauthkeys::KEY_START;
-use super::super::principal::Principal;
 use super::super::problem::{ApiError, unexpected};
 use super::super::request::{ReadState, WriteContext, read_id};
-use super::super::secret::NewKey;
+use super::super::secret::{Lifetime, NewKey};
 use super::super::types::{DeviceCapabilities, Empty, KeyCapabilities, NewDevices, TailnetKey};
 use super::{only_ours, tags};
 use crate::state::{AuthKeyId, Command, Done, KeyNote, OauthClient, Owner, PreAuthKey, Scope, State as View, Time};
@@ -40,15 +40,18 @@ const PREAPPROVED_FORMAT: u32 = 9;
 
 /// The operations on keys. Which of their scopes is needed depends on the kind of the key.
 pub fn operations() -> Vec<Operation> {
-    const LOOK: &[&str] = &["auth_keys:read", "oauth_keys:read"];
-    const CHANGE: &[&str] = &["auth_keys", "oauth_keys"];
     const ONE: &str = "/tailnet/{tailnet}/keys/{id}";
     vec![
-        Operation::get("/tailnet/{tailnet}/keys", "listKeys", "Lists keys and OAuth clients", list).scopes(LOOK),
+        Operation::get("/tailnet/{tailnet}/keys", "listKeys", "Lists keys and OAuth clients", list)
+            .needs(ReadAuthKeys)
+            .or(ReadOauthClients),
         Operation::post("/tailnet/{tailnet}/keys", "createKey", "Creates a key or an OAuth client", create)
-            .scopes(CHANGE),
-        Operation::get(ONE, "getKey", "Shows a key or an OAuth client", show).scopes(LOOK),
-        Operation::delete(ONE, "deleteKey", "Revokes a key or deletes an OAuth client", destroy).scopes(CHANGE),
+            .needs(ManageAuthKeys)
+            .or(ManageOauthClients),
+        Operation::get(ONE, "getKey", "Shows a key or an OAuth client", show).needs(ReadAuthKeys).or(ReadOauthClients),
+        Operation::delete(ONE, "deleteKey", "Revokes a key or deletes an OAuth client", destroy)
+            .needs(ManageAuthKeys)
+            .or(ManageOauthClients),
     ]
 }
 
@@ -102,7 +105,7 @@ async fn create_auth_key(
     description: String,
 ) -> Result<Json<TailnetKey>, ApiError> {
     const ACTION: &str = "creating auth key";
-    principal.needs(&["auth_keys"])?;
+    principal.require(&[ManageAuthKeys])?;
     let NewDevices { ephemeral, reusable, tags: texts, preauthorized } =
         asked.capabilities.unwrap_or_default().devices.create;
     let tags = tags(&texts)?;
@@ -111,39 +114,39 @@ async fn create_auth_key(
     let owner = match (principal, principal.user(&view)) {
         _ if !tags.is_empty() => Owner::Tags(tags),
         (_, Some(user)) => Owner::User(user),
-        (Principal::Administrator { .. } | Principal::Member(_), None) => return Err(nobodys()),
+        (Principal::Operator(_) | Principal::Member(_), None) => return Err(nobodys()),
         (Principal::Program(_), None) => {
             return Err(ApiError::forbidden("an OAuth client must create tagged auth keys"));
         }
     };
-    let key = NewKey::make(&options.cluster, KEY_START, "preauthkey", &once);
     let seconds = asked.expiry_seconds.and_then(|seconds| u64::try_from(seconds).ok()).filter(|seconds| *seconds > 0);
     let wanted = seconds.map(Duration::from_secs);
-    // A repetition gets the key that is there, but not one with another lifetime than it names.
-    let existing = |view: &View| {
-        let known = view.pre_auth_key_by_prefix(&key.prefix)?;
-        let fits = |end: Time| wanted.is_none_or(|wanted| end.since(known.created).abs_diff(wanted) < CLOCKS_DIFFER);
-        known.expiration.filter(|end| fits(*end))
+    // A retry gets the original key, unless it asks for another lifetime.
+    let fits = |first: &Lifetime| {
+        wanted.is_none_or(|wanted| first.expires.since(first.created).abs_diff(wanted) < CLOCKS_DIFFER)
     };
-    let command = |expiration| Command::CreatePreAuthKey {
+    let expiration = |key: &NewKey| {
+        key.original
+            .filter(fits)
+            .map_or_else(|| Time::now() + wanted.unwrap_or(DEFAULT_LIFETIME), |first| first.expires)
+    };
+    let command = |key: &NewKey| Command::CreatePreAuthKey {
         prefix: key.prefix.clone(),
         hash: key.hash(),
         owner: owner.clone(),
         reusable,
         ephemeral,
-        expiration: Some(expiration),
+        expiration: Some(expiration(key)),
         note: KeyNote { creator: None, description: description.clone() },
         // Many programs always set it, and have to work while replicas are upgraded.
         preapproved: preauthorized && view.replicas().all(|replica| replica.command_format >= PREAPPROVED_FORMAT),
     };
-    let lifetime = (None, wanted.unwrap_or(DEFAULT_LIFETIME));
-    match key.create((&options.cluster, &view), once, lifetime, existing, command).await {
-        Ok(Done::PreAuthKey(created)) => {
-            let text = key.reveal(&created.prefix)?;
-            Ok(Json(TailnetKey { key: Some(text), ..auth_key(&view, &created, Time::now()) }))
+    match NewKey::create(&options.cluster, KEY_START, once, command).await {
+        Ok((key, Done::PreAuthKey(created))) => {
+            Ok(Json(TailnetKey { key: Some(key.text()), ..auth_key(&view, &created, Time::now()) }))
         }
-        Ok(other) => Err(unexpected(ACTION, &other)),
-        Err(error) => Err(key.failed(ACTION, error)),
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
     }
 }
 
@@ -160,7 +163,7 @@ async fn create_client(
     description: String,
 ) -> Result<Json<TailnetKey>, ApiError> {
     const ACTION: &str = "creating oauth client";
-    principal.needs(&["oauth_keys"])?;
+    principal.require(&[ManageOauthClients])?;
     let scopes = asked.scopes.unwrap_or_default().into_iter().map(Scope::try_from).collect::<Result<BTreeSet<_>, _>>();
     let scopes = scopes.map_err(|error| ApiError::bad_request(ACTION).because(error))?;
     let tags = tags(&asked.tags.unwrap_or_default())?;
@@ -173,15 +176,18 @@ async fn create_client(
     scopes.iter().try_for_each(|scope| principal.gives_scope(scope))?;
     let view = options.cluster.linearizable().await?;
     principal.gives_tags(&options.policies.in_force(&view), &tags)?;
-    let key = NewKey::make(&options.cluster, CLIENT_START, "oauthclient", &once);
-    let (id, hash, note) = (key.prefix.clone(), key.hash(), KeyNote { creator: principal.user(&view), description });
-    match options.cluster.write_once(once.0, Command::CreateOauthClient { id, hash, scopes, tags, note }).await {
-        Ok(Done::OauthClient(created)) => {
-            let text = key.reveal(&created.id)?;
-            Ok(Json(TailnetKey { key: Some(text), ..client(&created) }))
-        }
-        Ok(other) => Err(unexpected(ACTION, &other)),
-        Err(error) => Err(key.failed(ACTION, error)),
+    let note = KeyNote { creator: principal.user(&view), description };
+    let command = |key: &NewKey| Command::CreateOauthClient {
+        id: key.prefix.clone(),
+        hash: key.hash(),
+        scopes: scopes.clone(),
+        tags: tags.clone(),
+        note: note.clone(),
+    };
+    match NewKey::create(&options.cluster, CLIENT_START, once, command).await {
+        Ok((key, Done::OauthClient(created))) => Ok(Json(TailnetKey { key: Some(key.text()), ..client(&created) })),
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
     }
 }
 
@@ -193,8 +199,8 @@ async fn list(
 ) -> Result<Json<KeysAnswer>, ApiError> {
     only_ours(&tailnet)?;
     let now = Time::now().max(view.clock());
-    let keys = view.pre_auth_keys().filter(|_| principal.may("auth_keys:read")).map(|key| auth_key(&view, key, now));
-    let mut clients: Vec<_> = view.oauth_clients().filter(|_| principal.may("oauth_keys:read")).collect();
+    let keys = view.pre_auth_keys().filter(|_| principal.has(ReadAuthKeys)).map(|key| auth_key(&view, key, now));
+    let mut clients: Vec<_> = view.oauth_clients().filter(|_| principal.has(ReadOauthClients)).collect();
     clients.sort_by_key(|client| client.created);
     Ok(Json(KeysAnswer { keys: keys.chain(clients.into_iter().map(|known| client(known))).collect() }))
 }
@@ -206,10 +212,10 @@ async fn show(
     ReadState(view): ReadState,
 ) -> Result<Json<TailnetKey>, ApiError> {
     only_ours(&tailnet)?;
-    if let Some(known) = view.oauth_client(&id).filter(|_| principal.may("oauth_keys:read")) {
+    if let Some(known) = view.oauth_client(&id).filter(|_| principal.has(ReadOauthClients)) {
         return Ok(Json(client(known)));
     }
-    principal.needs(&["auth_keys:read"])?;
+    principal.require(&[ReadAuthKeys])?;
     let key = auth_key_id(&id).ok().and_then(|id| view.pre_auth_key(id)).ok_or_else(not_found)?;
     Ok(Json(auth_key(&view, key, Time::now().max(view.clock()))))
 }
@@ -223,13 +229,13 @@ async fn destroy(
 ) -> Result<Json<Empty>, ApiError> {
     only_ours(&tailnet)?;
     // Not by what is there: a repetition finds no client any more, and has to ask for the same as the first time.
-    if principal.may("oauth_keys") && id.len() == CLIENT_ID {
+    if principal.has(ManageOauthClients) && id.len() == CLIENT_ID {
         let written = options.cluster.write_once(once.0, Command::DeleteOauthClient { id }).await;
         written.map_err(|error| ApiError::write("deleting oauth client", error))?;
         revoked_everywhere(&options).await;
         return Ok(Json(Empty {}));
     }
-    principal.needs(&["auth_keys"])?;
+    principal.require(&[ManageAuthKeys])?;
     let command = Command::RevokePreAuthKey { id: auth_key_id(&id)? };
     let written = options.cluster.write_once(once.0, command).await;
     written.map_err(|error| ApiError::write("revoking auth key", error))?;

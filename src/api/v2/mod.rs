@@ -14,7 +14,8 @@ pub mod oauth;
 mod settings;
 mod users;
 
-use super::operation::Operation;
+use super::auth::Permission;
+use super::operation::{Operation, group};
 use super::problem::ApiError;
 use crate::state::{Node, NodeId, State, Tag};
 use std::collections::BTreeSet;
@@ -25,8 +26,14 @@ pub const ROOT: &str = "/api/v2";
 
 /// All operations. Their description is Tailscale's: the one of `/api/v1` does not have them.
 pub fn operations() -> Vec<Operation> {
-    let groups =
-        [devices::operations(), users::operations(), keys::operations(), settings::operations(), acl::operations()];
+    use Permission::*;
+    let groups = [
+        group(devices::operations(), ReadNodes, ManageNodes),
+        group(users::operations(), ReadUsers, Administer),
+        keys::operations(),
+        group(settings::operations(), ReadSettings, ManageSettings),
+        group(acl::operations(), ReadPolicy, ManagePolicy),
+    ];
     groups.into_iter().flatten().collect()
 }
 

@@ -1,9 +1,8 @@
 //! Where OAuth clients get their tokens: RFC 6749, section 4.4, with its own forms and errors.
 
-use super::super::auth::{Authenticator, ClientSecret, basic};
-use super::super::auth_limiter::AuthAttempts;
+use super::super::auth::token::{LIFETIME, Token};
+use super::super::auth::{AuthAttempts, Authenticator, ClientSecret, basic};
 use super::super::body::read_up_to;
-use super::super::token::{LIFETIME, Token};
 use crate::sensitive::Sensitive;
 use crate::state::{OauthClient, Scope, Tag};
 use axum::extract::{Extension, Request, State};

@@ -17,10 +17,8 @@ use std::time::Duration;
 pub fn operations() -> Vec<Operation> {
     const PATH: &str = "/tailnet/{tailnet}/settings";
     vec![
-        Operation::get(PATH, "getTailnetSettings", "Shows the tailnet's settings", show)
-            .scopes(&["feature_settings:read"]),
-        Operation::patch(PATH, "updateTailnetSettings", "Refuses to change settings", change)
-            .scopes(&["feature_settings"]),
+        Operation::get(PATH, "getTailnetSettings", "Shows the tailnet's settings", show),
+        Operation::patch(PATH, "updateTailnetSettings", "Refuses to change settings", change),
     ]
 }
 

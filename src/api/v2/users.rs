@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 /// The operations on users.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/tailnet/{tailnet}/users", "listUsers", "Lists users", list).scopes(&["users:read"]),
-        Operation::get("/users/{id}", "getUser", "Shows a user", show).scopes(&["users:read"]),
+        Operation::get("/tailnet/{tailnet}/users", "listUsers", "Lists users", list),
+        Operation::get("/users/{id}", "getUser", "Shows a user", show),
     ]
 }
 

@@ -42,14 +42,19 @@ pub(super) fn nodes(nodes: &[Node], now: Timestamp) -> Table {
             node.last_seen.as_deref().map(go_format::table_time).unwrap_or_default().into(),
             if expired { Cell::good(expiry_text, false) } else { expiry_text.into() },
             connected(node),
-            Cell::good(if expired { "yes" } else { "no" }, !expired),
+            if expired || is_disabled(node) { Cell::good("yes", false) } else { Cell::good("no", true) },
         ]);
     }
     table
 }
 
+fn is_disabled(node: &Node) -> bool {
+    node.user.as_ref().is_some_and(|user| user.disabled)
+}
+
 fn connected(node: &Node) -> Cell {
     match node {
+        _ if is_disabled(node) => Cell::good("user disabled", false),
         Node { awaits_approval: true, .. } => Cell::coloured("needs approval", Colour::Yellow),
         Node { wireguard: true, .. } => "wireguard".into(),
         Node { online, .. } => Cell::good(if *online { "online" } else { "offline" }, *online),

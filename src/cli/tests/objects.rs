@@ -279,8 +279,8 @@ fn api_keys_are_created_listed_and_deleted() {
     assert_eq!(call("apikeys create").at(&fake), prints("hskey-api-1c6101ec7372-secret\n"));
     assert_eq!(call("apikeys create -e 1h -o json").at(&fake), prints("\"hskey-api-1c6101ec7372-secret\"\n"));
     let table = "\
-ID | Prefix                     | Expiration          | Created             | Role      | Owner | Last used          
-1  | hskey-api-1c6101ec7372-*** | 2027-02-22 07:49:00 | 2026-11-24 07:49:00 | read-only | alice | 2026-11-24 08:10:00
+ID | Prefix                     | Expiration          | Created             | Role    | Owner | Last used          
+1  | hskey-api-1c6101ec7372-*** | 2027-02-22 07:49:00 | 2026-11-24 07:49:00 | auditor | alice | 2026-11-24 08:10:00
 
 ";
     assert_eq!(call("api ls").at(&fake), prints(table));

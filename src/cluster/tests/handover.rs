@@ -294,7 +294,7 @@ async fn what_a_member_does_not_know_is_refused_by_name_until_it_is_upgraded() {
     let upgraded = || replicas.at(other).view().replica(ReplicaId(old)).is_some_and(|it| it.version != "0.0.9");
     eventually("the other one knows of the upgrade", upgraded).await;
     replicas.at(other).write(standing()).await.unwrap();
-    eventually("all have it", || [1, 2, 3].iter().all(|id| replicas.at(*id).view().command_format() == 2)).await;
+    eventually("all have it", || [1, 2, 3].iter().all(|id| replicas.at(*id).view().has_strict_access())).await;
     let error = running(&replicas, leader).check_release(ReplicaId(4), "0.0.9", 0).unwrap_err();
     assert!(error.contains("replica 4 runs 0.0.9") && error.contains("upgrade it first"), "{error}");
     replicas.stop_all().await;

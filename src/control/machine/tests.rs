@@ -386,10 +386,10 @@ async fn a_secret_that_clients_do_not_exchange_is_explained() {
 #[tokio::test]
 async fn machines_join_and_come_back_while_a_replica_runs_the_release_before() {
     let world = World::new();
-    let alice = world.user("alice").await;
     let old = Replica { command_format: 7, ..replica(2, 1) };
     world.cluster.add_silent(old.id);
     world.write(Command::ReplicaUp(old)).await;
+    let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), false, false).await;
     for text in [key.as_str(), &key, "x"] {
         assert_in(&register(&world.one, MACHINE, node_key(1), with_key(text)).await, "alice");

@@ -4,8 +4,8 @@ use super::ImportReport;
 use super::database::{Database, DatabaseError};
 use super::row::{Row, ValueError};
 use crate::state::{
-    ApiKey, ApiKeyId, ApiKeyRole, AuthKeyId, KeyHash, KeyNote, OauthClient, Owner, PreAuthKey, Scope, SecretHash, Time,
-    User, UserId,
+    ApiKey, ApiKeyId, AuthKeyId, KeyHash, KeyNote, OauthClient, Owner, PreAuthKey, Role, Scope, SecretHash, Time, User,
+    UserId,
 };
 use std::collections::BTreeSet;
 
@@ -49,8 +49,8 @@ pub fn api_keys(database: &Database, report: &mut ImportReport) -> Result<Vec<Ap
         }
         let created = row.time("created_at")?.unwrap_or_default();
         let expiration = row.end("expiration")?;
-        let (role, owner, last_used) = (ApiKeyRole::Admin, String::new(), row.time("last_seen")?);
-        Ok(Ok(ApiKey { id: ApiKeyId(id), prefix, hash, expiration, created, role, owner, last_used }))
+        let (role, owner, last_used) = (Role::Admin, String::new(), row.time("last_seen")?);
+        Ok(Ok(ApiKey { id: ApiKeyId(id), prefix, hash, expiration, created, role, owner, last_used, user: None }))
     })?;
     let mut keys = Vec::new();
     for row in rows {

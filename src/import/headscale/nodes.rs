@@ -96,6 +96,8 @@ impl Reader<'_> {
             silent_in: None,
             version: 0,
             awaits_approval: false,
+            never_approved: false,
+            expiry_set_by_admin: false,
             wireguard: None,
         }))
     }

@@ -23,8 +23,8 @@ async fn everybody_gets_the_role_of_the_configuration_or_their_own_machines() {
     for (subject, change, role) in [
         ("admin", json!({ "email": "ADMIN@example.com", "groups": [] }), "admin"),
         ("boss", json!({ "groups": ["staff", "operators"] }), "admin"),
-        ("viewer", json!({ "groups": [] }), "read-only"),
-        ("dave", json!({}), "read-only"),
+        ("viewer", json!({ "groups": [] }), "auditor"),
+        ("dave", json!({}), "auditor"),
         ("carol", json!({ "groups": ["guests"] }), "member"),
         ("eve", json!({ "email": "admin@example.com", "email_verified": false, "groups": [] }), "member"),
     ] {
@@ -36,7 +36,7 @@ async fn everybody_gets_the_role_of_the_configuration_or_their_own_machines() {
         let cookie = done.headers["set-cookie"].to_str().unwrap();
         assert!(cookie.ends_with("; HttpOnly; SameSite=Strict; Secure"), "{cookie}");
         let session = session(&world, &browser).unwrap();
-        assert_eq!(session.rights(&world.cluster.view()).to_string(), role, "{subject}");
+        assert_eq!(session.nominal_role(&world.cluster.view()).name(), role, "{subject}");
 
         let view = world.cluster.view();
         let record = view.audit().find(|record| record.subject.contains(&session.id)).unwrap();

@@ -1,7 +1,6 @@
 //! The record of what people change.
 
-use super::super::audit::AuditList;
-use super::super::table::{AuditTable, Nodes};
+use super::super::table::Nodes;
 use super::super::*;
 use super::transaction::Transaction;
 use std::collections::BTreeSet;
@@ -13,18 +12,6 @@ const MAX_TEXT: usize = 200;
 pub(super) fn record(step: &mut Transaction, proposal: &Proposal, done: &Done) {
     let Some(origin) = &proposal.origin else { return };
     let Some(AuditEvent { action, subject, detail }) = describe(step, &proposal.command, done) else { return };
-    let list = match proposal.command {
-        // Whoever has an account at the provider can log in as often as they like.
-        Command::PutProviderUser(_) | Command::ApproveLogin { method: RegisterMethod::Oidc, .. } => AuditList::Machines,
-        Command::RegisterWithKey { .. } | Command::Logout { .. } => AuditList::Machines,
-        Command::StartConsoleSession { ref session, .. } if is_members(step, session) => AuditList::Machines,
-        Command::EndConsoleSession { ref id }
-            if step.before().console_session(id).is_some_and(|s| is_members(step, s)) =>
-        {
-            AuditList::Machines
-        }
-        _ => AuditList::Administration,
-    };
     let record = AuditRecord {
         id: step.index(),
         time: step.now(),
@@ -35,25 +22,7 @@ pub(super) fn record(step: &mut Transaction, proposal: &Proposal, done: &Done) {
         detail: clip(&detail),
         actor: None,
     };
-    append(step, list, record);
-}
-
-fn is_members(state: &State, session: &ConsoleSession) -> bool {
-    matches!(session.rights(state), ConsoleRole::Member(_))
-}
-
-fn append(step: &mut Transaction, list: AuditList, record: AuditRecord) {
-    let (first, last) = {
-        let mut kept = step.tables.audit.range((list as u64, 0)..=(list as u64, u64::MAX)).map(|((_, n), _)| *n);
-        let first = kept.next();
-        (first, kept.next_back().or(first))
-    };
-    // Numbers have no gaps, so that counting costs nothing.
-    let number = last.map_or(1, |last| last + 1);
-    step.put::<AuditTable>((list as u64, number), record);
-    if let Some(first) = first.filter(|first| number - first >= list.bound()) {
-        step.delete::<AuditTable>(&(list as u64, first));
-    }
+    super::audit_quota::append(step, proposal, done, record);
 }
 
 /// What a record says.
@@ -89,6 +58,10 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
                 ),
             }
         }
+        Command::SetUserDisabled { user, disabled } => {
+            step.before().user(*user).filter(|before| step.user(*user) != Some(before))?;
+            event(if *disabled { "user.disable" } else { "user.enable" }, user_name(step, *user), "")
+        }
 
         Command::PutProviderUser(_) => match done {
             Done::User(user) => provider_user(step, user),
@@ -104,7 +77,7 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
         Command::DeletePreAuthKey { id } => event("preauthkey.delete", auth_key(step.before().pre_auth_key(*id)?), ""),
 
         Command::CreateApiKey { .. } => match done {
-            Done::ApiKey(key) => event("apikey.create", api_key(key), api_key_terms(key)),
+            Done::ApiKey(key) => event("apikey.create", api_key(key), api_key_terms(step, key)),
             _ => None,
         },
         Command::ExpireApiKey { id } => event("apikey.expire", api_key(step.before().api_key(*id)?), ""),
@@ -122,7 +95,7 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
             let session = step.console_session(&session.id)?;
             let who = if session.owner.is_empty() { "somebody" } else { &session.owner };
             let action = if session.is_link() { "console.link" } else { "console.signin" };
-            event(action, format!("session {} ({who})", session.id), format!("role {}", session.rights(step)))
+            event(action, format!("session {} ({who})", session.id), role_terms(step, session.nominal_role(step)))
         }
         Command::EndConsoleSession { id } => {
             let session = step.before().console_session(id)?;
@@ -150,6 +123,11 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
                 Expiry::At(time) => format!("at {time}"),
             };
             event("node.expire", node_name(step.before(), *id), detail)
+        }
+        Command::ShortenExpiry { node_key, expiry, .. } => {
+            let node = step.node_by_key(node_key).filter(|_| step.has_strict_access())?;
+            let detail = if node.expired { "now".into() } else { format!("at {expiry}") };
+            event("node.expire", node_name(step, node.id), detail)
         }
         Command::SetNodeApproval { id, approved } => {
             event(if *approved { "node.approve" } else { "node.unapprove" }, node_name(step.before(), *id), "")
@@ -216,7 +194,6 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
         | Command::ReplicaRemoved(_)
         | Command::StartLogin(_)
         | Command::StartBoundedLogin { .. }
-        | Command::ShortenExpiry { .. }
         | Command::ApproveRoutes { .. }
         | Command::StartSshCheck(_)
         | Command::UseApiKeys(_)
@@ -317,8 +294,13 @@ fn api_key(key: &ApiKey) -> String {
     format!("API key {} ({})", key.id, key.prefix)
 }
 
-fn api_key_terms(key: &ApiKey) -> String {
-    let mut words = vec![format!("role {}", key.role)];
+fn role_terms(state: &State, role: Role) -> String {
+    format!("role {}", if state.has_strict_access() { role.name() } else { role.wire_name() })
+}
+
+fn api_key_terms(state: &State, key: &ApiKey) -> String {
+    let mut words = vec![role_terms(state, key.role)];
+    words.extend(key.user.map(|user| format!("depends on {}", user_name(state, user))));
     words.extend((!key.owner.is_empty()).then(|| format!("owner {}", key.owner)));
     words.extend(key.expiration.map(|end| format!("until {end}")));
     words.join(", ")

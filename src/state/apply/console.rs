@@ -1,64 +1,104 @@
-//! Sessions of the web console.
+//! Starts and ends sessions of the web console.
 
-use super::super::table::ConsoleSessions;
+use super::super::table::{ConsoleSessions, Users};
 use super::super::*;
 use super::transaction::Transaction;
-use std::sync::Arc;
 
-/// How many browsers of one member are signed in at a time; the one that signed in first is signed out for the next.
-/// Whoever has an account at the provider can sign in as often as they like.
-const MAX_OF_MEMBER: usize = 20;
+/// The number of browsers that one user can be signed in with. The oldest is signed out for the next.
+const MAX_PER_USER: usize = 20;
+/// The same limit for the sessions and links of one API key or session.
+const MAX_PER_ISSUER: usize = 100;
+/// The longest chain of sessions that each come from a link of the one before. Every request walks its chain.
+const MAX_DEPTH: usize = 4;
 
-/// `session` as it is to be, but for the time. With `link`, the session is that link's, which is used up.
-pub(super) fn start(step: &mut Transaction, session: ConsoleSession, link: Option<&str>) -> Outcome {
-    if step.console_session(&session.id).is_some() {
+/// Stores a session or link. With `link`, the session takes over that link's role and issuer, and the link is used up.
+pub(super) fn start(txn: &mut Transaction, mut session: ConsoleSession, link: Option<&str>) -> Outcome {
+    if txn.console_session(&session.id).is_some() {
         return Err(Refused::KeyPrefixTaken);
     }
     if let ConsoleSessionKind::Member(user) = session.kind {
-        step.user(user).ok_or(Refused::UserNotFound)?;
-        let begun = sessions_of(step, user);
-        end_all(step, begun.iter().rev().skip(MAX_OF_MEMBER - 1));
+        txn.user(user).ok_or(Refused::UserNotFound)?;
+        keep_newest(txn, MAX_PER_USER - 1, |other| other.kind == session.kind);
     }
-    let (role, owner) = match link {
-        None => (session.role, session.owner),
-        Some(id) => {
-            let link = step.console_session(id).filter(|link| link.is_link());
-            let link = link.filter(|link| step.now() < link.expires).ok_or(Refused::SignInLinkInvalid)?;
-            let of_link = (link.role, link.owner.clone());
-            step.delete::<ConsoleSessions>(&id.to_owned());
-            of_link
-        }
-    };
-    let session = ConsoleSession { role, owner, created: step.now(), ..session };
-    step.put::<ConsoleSessions>(session.id.clone(), session);
-    Ok(Done::Nothing)
+    if let Some(id) = link {
+        let link = txn.console_session(id).filter(|link| link.is_link() && txn.now() < link.expires);
+        let link = link.cloned().ok_or(Refused::SignInLinkInvalid)?;
+        (session.role, session.owner, session.issuer) = (link.role, link.owner.clone(), link.issuer.clone());
+        txn.delete::<ConsoleSessions>(&link.id);
+    }
+    session.created = txn.now();
+    if !txn.has_strict_access() {
+        txn.put::<ConsoleSessions>(session.id.clone(), session);
+        return Ok(Done::Nothing);
+    }
+    // The issuer may have been revoked since the request was authenticated.
+    let authority = txn.session_authority(&session, txn.now()).ok_or(Refused::CredentialRevoked)?;
+    if authority.depth > MAX_DEPTH {
+        return Err(Refused::Conflict(format!(
+            "this session is the last of {MAX_DEPTH} that were each opened by a link from the one before: run \
+             \"quorumscale console\" on a server for a new link"
+        )));
+    }
+    if matches!(session.issuer, Some(Issuer::ApiKey(_) | Issuer::Session(_))) {
+        keep_newest(txn, MAX_PER_ISSUER - 1, |other| other.issuer == session.issuer);
+    }
+    session.expires = authority.expires.unwrap_or(session.expires);
+    txn.put::<ConsoleSessions>(session.id.clone(), session.clone());
+    Ok(Done::ConsoleSession(session))
 }
 
-pub(super) fn end(step: &mut Transaction, id: &str) -> Outcome {
-    if step.console_session(id).is_none() {
+pub(super) fn end(txn: &mut Transaction, id: &str) -> Outcome {
+    if txn.console_session(id).is_none() {
         return Err(Refused::ConsoleSessionNotFound);
     }
-    step.delete::<ConsoleSessions>(&id.to_owned());
+    txn.delete::<ConsoleSessions>(&id.to_owned());
     Ok(Done::Nothing)
 }
 
-/// Signs a member out everywhere.
-pub(super) fn end_all_of(step: &mut Transaction, user: UserId) {
-    let sessions = sessions_of(step, user);
-    end_all(step, sessions.iter());
+/// Signs a user out of every browser.
+pub(super) fn end_all_of(txn: &mut Transaction, user: UserId) {
+    keep_newest(txn, 0, |session| session.kind == ConsoleSessionKind::Member(user));
 }
 
-/// By when they began.
-fn sessions_of(step: &Transaction, user: UserId) -> Vec<(Time, String)> {
-    let is_theirs = |session: &&Arc<ConsoleSession>| session.kind == ConsoleSessionKind::Member(user);
-    let mut found: Vec<_> =
-        step.console_sessions().filter(is_theirs).map(|session| (session.created, session.id.clone())).collect();
+/// Deletes the sessions and links whose issuer a command has revoked. They are invalid already, but would become valid
+/// again when a demoted user is promoted.
+pub(super) fn end_revoked(txn: &mut Transaction, command: &Command) {
+    let lost_rights = |id: &UserId| {
+        let role = |user: &User| (!user.is_disabled()).then_some(user.access.role);
+        let before = txn.record_before::<Users>(id).and_then(|user| role(&user));
+        before > Some(Role::Member) && txn.user(*id).and_then(|user| role(user)) < before
+    };
+    let is_revocation = match command {
+        Command::ExpireApiKey { .. } | Command::DeleteApiKey { .. } => true,
+        Command::SetUserAccess { user, .. }
+        | Command::SetUserDisabled { user, .. }
+        | Command::DeleteUser { id: user } => {
+            if !lost_rights(user) {
+                return;
+            }
+            true
+        }
+        Command::StartConsoleSession { .. } | Command::EndConsoleSession { .. } => false,
+        _ => return,
+    };
+    if is_revocation {
+        // A session from before 0.3.0 has no issuer on record, so it may derive from this credential.
+        keep_newest(txn, 0, |session| {
+            session.issuer.is_none() && !matches!(session.kind, ConsoleSessionKind::Member(_))
+        });
+    }
+    let invalid = txn.console_sessions().filter(|session| txn.session_authority(session, txn.now()).is_none());
+    for id in invalid.map(|session| session.id.clone()).collect::<Vec<_>>() {
+        txn.delete::<ConsoleSessions>(&id);
+    }
+}
+
+/// Deletes all but the `count` newest of the matching sessions.
+pub(super) fn keep_newest(txn: &mut Transaction, count: usize, matches: impl Fn(&ConsoleSession) -> bool) {
+    let found = txn.console_sessions().filter(|session| matches(session));
+    let mut found: Vec<_> = found.map(|session| (session.created, session.id.clone())).collect();
     found.sort();
-    found
-}
-
-fn end_all<'s>(step: &mut Transaction, sessions: impl Iterator<Item = &'s (Time, String)>) {
-    for (_, id) in sessions {
-        step.delete::<ConsoleSessions>(id);
+    for (_, id) in found.iter().rev().skip(count) {
+        txn.delete::<ConsoleSessions>(id);
     }
 }

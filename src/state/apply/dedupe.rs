@@ -75,6 +75,18 @@ fn once_a_day(
     Ok(done)
 }
 
+impl State {
+    /// Returns the outcome of the request that was applied with this `Idempotency-Key`, while it is remembered.
+    pub fn remembered_outcome(&self, key: &str) -> Option<&Done> {
+        self.tables.remembered_requests.get(key).map(|first| &first.done)
+    }
+
+    /// Returns true if `command` repeats the request that is remembered under this `Idempotency-Key`.
+    pub fn is_replay(&self, key: &str, command: &Command) -> bool {
+        self.tables.remembered_requests.get(key).is_some_and(|first| first.fingerprint == fingerprint(command))
+    }
+}
+
 /// What was asked for: the command without what each proposer adds to it anew.
 fn fingerprint(command: &Command) -> SecretHash {
     let mut command = command.clone();
@@ -86,6 +98,7 @@ fn fingerprint(command: &Command) -> SecretHash {
         Command::SetTags { policy_version, .. } => *policy_version = 0,
         // Left out while a member runs a release that does not know it: a repetition may have what the first lacks.
         Command::CreatePreAuthKey { note, .. } => note.creator = None,
+        Command::StartConsoleSession { session, .. } if session.issuer.is_some() => session.expires = Time::default(),
         Command::BackfillIps { seed } => *seed = 0,
         Command::Import { sealed, .. } => sealed.clear(),
         Command::RegisterWithKey { registration, .. } => {

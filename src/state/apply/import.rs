@@ -4,7 +4,7 @@ use super::super::table::{
     ApiKeys, CountersTable, Imports, Logins, Nodes, OauthClients, PreAuthKeys, ServerKeysTable, SettingsTable, Users,
 };
 use super::super::*;
-use super::register::{first_poll_due, is_expired};
+use super::register::first_poll_due;
 use super::transaction::Transaction;
 use super::{policy, users};
 use std::collections::BTreeSet;
@@ -135,7 +135,7 @@ fn take_nodes(step: &mut Transaction, import: &Import) {
     let first_poll_due = first_poll_due(step);
     for node in &import.nodes {
         let node = Node {
-            expired: is_expired(node, now),
+            expired: node.is_expired(now),
             idle_since: node.ephemeral.then_some(first_poll_due),
             version: 0,
             ..node.clone()

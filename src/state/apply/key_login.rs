@@ -16,7 +16,7 @@ pub(super) fn log_in(step: &mut Transaction, prefix: &str, hash: &SecretHash, re
         return Err(Refused::NodeKeyInUse);
     }
     let arrival = JoiningMachine::from(registration);
-    let present = holder.filter(|node| !register::is_expired(node, step.now()));
+    let present = holder.filter(|node| !node.is_expired(step.now()));
     let key = match (good_key(step, prefix, hash), &present) {
         (Ok(key), _) => key,
         (Err(_), Some(node)) => return keep_node(step, node, &arrival),
@@ -36,6 +36,17 @@ pub(super) fn log_in(step: &mut Transaction, prefix: &str, hash: &SecretHash, re
         let address_seed = AddressSeed { seed: registration.seed, v4_pools: &registration.v4_pools };
         return register::create(step, registration.machine_key, &arrival, terms, address_seed).map(Done::Node);
     };
+    // A tagged node is not the member's, and an expiry that an admin set is not theirs to extend.
+    if step.has_strict_access() && key.is_self_service() && (node.expiry_set_by_admin || node.owner != key.owner) {
+        return match present {
+            Some(_) => keep_node(step, &node, &arrival),
+            None => Err(Refused::Conflict(format!(
+                "a member's auth key cannot renew {}, which an admin has expired or tagged: run \"tailscale up \
+                 --force-reauth\" without the key, or ask an admin",
+                node.given_name
+            ))),
+        };
+    }
     let terms = terms_for(&node, &key, registration);
     if present.is_some() && !changes(step, &node, &terms, &arrival) {
         return keep_node(step, &node, &arrival);
@@ -113,7 +124,7 @@ fn terms_for(node: &Node, key: &PreAuthKey, registration: &Registration) -> Regi
 /// Whether a node that is in would be another one after this login.
 fn changes(step: &Transaction, node: &Node, terms: &RegistrationTerms, arrival: &JoiningMachine) -> bool {
     let renews = || match terms.owner {
-        Owner::User(_) => register::expiry(step, &terms.owner, arrival.expiry) != node.expiry,
+        Owner::User(_) => register::expiry(step, &terms.owner, arrival) != node.expiry,
         Owner::Tags(_) => false,
     };
     terms.owner != node.owner || terms.ephemeral != node.ephemeral || renews() || terms.approve(step, node)

@@ -54,6 +54,9 @@ pub(super) fn create_pre_auth_key(
         revoked: None,
         preapproved: kind.preapproved,
     };
+    if step.has_strict_access() && key.is_self_service() {
+        super::self_service::make_room_for_key(step, &key)?;
+    }
     step.put::<PreAuthKeys>(key.id, key.clone());
     Ok(Done::PreAuthKey(key))
 }
@@ -88,12 +91,19 @@ pub(super) fn delete_pre_auth_key(step: &mut Transaction, id: AuthKeyId) -> Outc
     Ok(Done::Nothing)
 }
 
+/// The fields of an [`ApiKey`] that describe its holder.
+pub(super) struct Holder<'a> {
+    pub role: Role,
+    pub owner: &'a str,
+    pub user: Option<UserId>,
+}
+
 pub(super) fn create_api_key(
     step: &mut Transaction,
     prefix: &str,
     hash: SecretHash,
     expiration: Option<Time>,
-    (role, owner): (ApiKeyRole, &str),
+    Holder { role, owner, user }: Holder,
 ) -> Outcome {
     if step.api_key_by_prefix(prefix).is_some() {
         return Err(Refused::KeyPrefixTaken);
@@ -110,6 +120,7 @@ pub(super) fn create_api_key(
         role,
         owner: owner.into(),
         last_used: None,
+        user,
     };
     step.put::<ApiKeys>(key.id, key.clone());
     Ok(Done::ApiKey(key))

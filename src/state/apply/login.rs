@@ -52,7 +52,6 @@ pub(super) struct Approval<'a> {
     pub owner: &'a Owner,
     pub method: RegisterMethod,
     pub policy_version: u64,
-    /// Counts where the machine asked for none.
     pub provider_expiry: Option<Time>,
     pub address_seed: AddressSeed<'a>,
 }
@@ -73,14 +72,15 @@ pub(super) fn approve(step: &mut Transaction, id: &AuthId, approval: Approval) -
     if step.user(approval.user).is_none() || !owner_exists {
         return Err(Refused::UserNotFound);
     }
+    super::users::check_enabled(step, approval.user)?;
     let existing = node_for_login(step, &login, &approval);
     register::check_node_key(step, login.node_key, login.machine_key, existing.as_deref())?;
-    let now = step.now();
     let arrival = JoiningMachine {
         node_key: login.node_key,
         hostinfo: &login.hostinfo,
         cap_ver: login.cap_ver,
-        expiry: login.expiry.filter(|asked| *asked > now).or(approval.provider_expiry),
+        expiry: login.expiry,
+        provider_expiry: approval.provider_expiry,
     };
     let terms = RegistrationTerms {
         owner: approval.owner.clone(),

@@ -7,6 +7,7 @@
 
 mod acme_challenge;
 mod audit;
+mod audit_quota;
 mod certificate;
 mod cluster;
 mod console;
@@ -24,6 +25,7 @@ mod policy;
 mod provider;
 mod register;
 pub(super) mod routes;
+mod self_service;
 mod session;
 mod ssh;
 pub(super) mod tick;
@@ -45,6 +47,9 @@ pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> Appli
     let outcome = dedupe::once(&mut step, proposal, |step| {
         step.attempt(|step| {
             let done = run(step, &proposal.command)?;
+            if step.has_strict_access() {
+                console::end_revoked(step, &proposal.command);
+            }
             audit::record(step, proposal, &done);
             Ok(done)
         })
@@ -72,6 +77,7 @@ fn run(step: &mut Transaction, command: &Command) -> Outcome {
         Command::SetUserAccess { user, access, token, used_token } => {
             provider::set_access(step, *user, access, token.as_ref(), used_token.as_deref())
         }
+        Command::SetUserDisabled { user, disabled } => users::set_disabled(step, *user, *disabled),
 
         Command::CreatePreAuthKey { prefix, hash, owner, reusable, ephemeral, expiration, note, preapproved } => {
             let kind = keys::PreAuthKeyKind { reusable: *reusable, ephemeral: *ephemeral, preapproved: *preapproved };
@@ -80,8 +86,8 @@ fn run(step: &mut Transaction, command: &Command) -> Outcome {
         Command::ExpirePreAuthKey { id } => keys::expire_pre_auth_key(step, *id),
         Command::RevokePreAuthKey { id } => keys::revoke_pre_auth_key(step, *id),
         Command::DeletePreAuthKey { id } => keys::delete_pre_auth_key(step, *id),
-        Command::CreateApiKey { prefix, hash, expiration, role, owner } => {
-            keys::create_api_key(step, prefix, *hash, *expiration, (*role, owner))
+        Command::CreateApiKey { prefix, hash, expiration, role, owner, user } => {
+            keys::create_api_key(step, prefix, *hash, *expiration, keys::Holder { role: *role, owner, user: *user })
         }
         Command::ExpireApiKey { id } => keys::expire_api_key(step, *id),
         Command::DeleteApiKey { id } => keys::delete_api_key(step, *id),
@@ -121,7 +127,7 @@ fn run(step: &mut Transaction, command: &Command) -> Outcome {
             nodes::shorten_expiry(step, node_key, machine_key, *expiry)
         }
 
-        Command::SetNodeExpiry { id, expiry } => nodes::set_expiry(step, *id, *expiry),
+        Command::SetNodeExpiry { id, expiry } => nodes::set_expiry_as_admin(step, *id, *expiry),
         Command::SetNodeApproval { id, approved } => nodes::set_approval(step, *id, *approved),
         Command::RenameNode { id, given_name } => nodes::rename(step, *id, given_name),
         Command::SetTags { id, tags, policy_version } => nodes::set_tags(step, *id, tags, *policy_version),

@@ -34,7 +34,13 @@ pub(super) fn shorten_expiry(
     set_expiry(step, node.id, Expiry::At(expiry))
 }
 
-pub(super) fn set_expiry(step: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
+pub(super) fn set_expiry_as_admin(txn: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
+    let is_binding = txn.has_strict_access() && expiry != Expiry::Never;
+    txn.edit_node(id, |node| node.expiry_set_by_admin = is_binding)?;
+    set_expiry(txn, id, expiry)
+}
+
+fn set_expiry(step: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
     let now = step.now();
     let expiry = match expiry {
         Expiry::Never => None,
@@ -49,7 +55,7 @@ pub(super) fn set_expiry(step: &mut Transaction, id: NodeId, expiry: Expiry) -> 
 }
 
 pub(super) fn set_approval(step: &mut Transaction, id: NodeId, approved: bool) -> Outcome {
-    step.edit_node(id, |node| node.awaits_approval = !approved)?;
+    step.edit_node(id, |node| (node.awaits_approval, node.never_approved) = (!approved, false))?;
     Ok(Done::Node(id))
 }
 
@@ -65,7 +71,7 @@ pub(super) fn rename(step: &mut Transaction, id: NodeId, given_name: &str) -> Ou
     Ok(Done::Node(id))
 }
 
-/// Tagged nodes belong to their tags, and never expire.
+/// Replaces a node's tags. A personal node loses its expiry with its user, unless it has expired already.
 pub(super) fn set_tags(step: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>, policy_version: u64) -> Outcome {
     if step.node(id).is_none() {
         return Err(Refused::NodeNotFound);
@@ -76,11 +82,13 @@ pub(super) fn set_tags(step: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>,
     if policy_version != step.policy_version() {
         return Err(Refused::Stale);
     }
+    let (is_strict, now) = (step.has_strict_access(), step.now());
     step.edit_node(id, |node| {
         // Headscale's administrators may set an expiry on a tagged node; it stays
         // when only the tags change.
-        if matches!(node.owner, Owner::User(_)) {
+        if matches!(node.owner, Owner::User(_)) && !(is_strict && node.is_expired(now)) {
             node.expiry = None;
+            node.expiry_set_by_admin = false;
             node.expired = false;
         }
         node.owner = Owner::Tags(tags.clone());

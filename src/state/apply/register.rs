@@ -78,14 +78,16 @@ pub(super) struct JoiningMachine<'a> {
     pub node_key: NodeKey,
     pub hostinfo: &'a Hostinfo,
     pub cap_ver: CapVer,
-    /// What it asked for.
+    /// The expiry that the client asked for.
     pub expiry: Option<Time>,
+    /// The expiry of the identity provider's token, which replaces `node.expiry`.
+    pub provider_expiry: Option<Time>,
 }
 
 impl<'a> From<&'a Registration> for JoiningMachine<'a> {
     fn from(registration: &'a Registration) -> Self {
         let Registration { node_key, hostinfo, cap_ver, expiry, .. } = registration;
-        Self { node_key: *node_key, hostinfo, cap_ver: *cap_ver, expiry: *expiry }
+        Self { node_key: *node_key, hostinfo, cap_ver: *cap_ver, expiry: *expiry, provider_expiry: None }
     }
 }
 
@@ -104,10 +106,34 @@ impl RegistrationTerms {
             || self.auth_key.and_then(|id| state.pre_auth_key(id)).is_some_and(|key| key.preapproved)
     }
 
-    /// Returns whether they approve a node that waits. The key that it joined with does not: its approval was revoked since.
+    /// Returns true if these terms approve a node that is waiting for approval.
     pub fn approve(&self, state: &State, node: &Node) -> bool {
-        node.awaits_approval && self.are_approved(state) && (self.auth_key.is_none() || self.auth_key != node.auth_key)
+        let key_may_approve = match state.has_strict_access() {
+            true => node.never_approved,
+            false => self.auth_key != node.auth_key,
+        };
+        node.awaits_approval && self.are_approved(state) && (self.auth_key.is_none() || key_may_approve)
     }
+
+    /// Returns true if a machine has to wait for approval when it joins on these terms. It cannot escape a revoked
+    /// approval by logging in as another owner.
+    fn need_approval(&self, state: &State, machine: &MachineKey) -> bool {
+        if state.has_strict_access() && is_revoked(state, machine) {
+            return self.method != RegisterMethod::Cli;
+        }
+        state.requires_approval() && !self.are_approved(state)
+    }
+
+    /// Returns true if no admin is involved: the user logged in at the identity provider, or created the key.
+    fn are_self_service(&self, state: &State) -> bool {
+        self.method == RegisterMethod::Oidc
+            || self.auth_key.and_then(|id| state.pre_auth_key(id)).is_some_and(|key| key.is_self_service())
+    }
+}
+
+/// Returns true if an admin has revoked the approval of one of the machine's nodes.
+fn is_revoked(state: &State, machine: &MachineKey) -> bool {
+    state.nodes_of_machine(machine).any(|node| node.awaits_approval && !node.never_approved)
 }
 
 /// What decides about a new node's addresses.
@@ -125,18 +151,25 @@ pub(super) fn create(
     terms: RegistrationTerms,
     address_seed: AddressSeed,
 ) -> Result<NodeId, Refused> {
+    if step.has_strict_access() && terms.are_self_service(step) {
+        super::self_service::check_node_limit(step, &terms.owner)?;
+    }
+    let awaits_approval = terms.need_approval(step, &machine_key);
+    let never_approved = awaits_approval && step.has_strict_access() && !is_revoked(step, &machine_key);
     let id = NodeId(step.count(|c| {
         c.nodes += 1;
         c.nodes
     }));
     let now = step.now();
-    let expiry = expiry(step, &terms.owner, arrival.expiry);
+    let expiry = expiry(step, &terms.owner, arrival);
     let node = Node {
         id,
         machine_key,
         node_key: arrival.node_key,
         disco_key: None,
-        awaits_approval: step.requires_approval() && !terms.are_approved(step),
+        awaits_approval,
+        never_approved,
+        expiry_set_by_admin: false,
         owner: terms.owner,
         given_name: step.choose_name(&names::sanitize(&arrival.hostinfo.hostname)),
         renamed: false,
@@ -162,17 +195,23 @@ pub(super) fn create(
     Ok(id)
 }
 
-/// A node of this machine and owner logs in again: it keeps its id, addresses,
-/// name, routes and endpoints, and what it does not send anew.
+/// Logs an existing node in again. It keeps its ID, addresses, name and endpoints. Its approval and its approved routes
+/// were granted to its owner, so it keeps those only if the owner stays the same.
 pub(super) fn renew(
     step: &mut Transaction,
     id: NodeId,
     arrival: &JoiningMachine,
     terms: RegistrationTerms,
 ) -> Result<NodeId, Refused> {
-    let expiry = expiry(step, &terms.owner, arrival.expiry);
+    let expiry = expiry(step, &terms.owner, arrival);
     let idle_since = (terms.ephemeral && !step.is_online(id)).then(|| first_poll_due(step));
-    let approves = step.node(id).is_some_and(|node| terms.approve(step, node));
+    let old = step.node(id).cloned().ok_or(Refused::NodeNotFound)?;
+    let changes_owner = step.has_strict_access() && old.owner != terms.owner;
+    let awaits_approval = match changes_owner {
+        true => terms.need_approval(step, &old.machine_key),
+        false => old.awaits_approval && !terms.approve(step, &old),
+    };
+    let never_approved = awaits_approval && step.has_strict_access() && !is_revoked(step, &old.machine_key);
     session::merge_hostinfo(step, id, arrival.hostinfo)?;
     step.edit_node(id, |node| {
         node.node_key = arrival.node_key;
@@ -184,7 +223,12 @@ pub(super) fn renew(
         node.auth_key = terms.auth_key;
         node.ephemeral = terms.ephemeral;
         node.idle_since = idle_since;
-        node.awaits_approval &= !approves;
+        node.expiry_set_by_admin = false;
+        node.never_approved = never_approved;
+        node.awaits_approval = awaits_approval;
+        if changes_owner {
+            node.approved_routes.clear();
+        }
     })?;
     Ok(id)
 }
@@ -202,11 +246,6 @@ pub(super) fn check_node_key(
         Some(holder) if existing.is_none_or(|node| node.id != holder.id) => Err(Refused::NodeKeyOfOtherOwner),
         _ => Ok(()),
     }
-}
-
-/// Whether the key of a node is past its expiry, applied or not.
-pub(super) fn is_expired(node: &Node, now: Time) -> bool {
-    node.expired || node.expiry.is_some_and(|expiry| expiry <= now)
 }
 
 /// The node that a machine's registration for `owner` is about.
@@ -247,7 +286,7 @@ fn check_request_tags(hostinfo: &Hostinfo, existing: Option<&Node>) -> Result<()
 
 fn is_unchanged(step: &Transaction, node: &Node, registration: &Registration, key: &PreAuthKey) -> bool {
     let converts = matches!((&node.owner, &key.owner), (Owner::User(_), Owner::Tags(_)));
-    node.node_key == registration.node_key && !is_expired(node, step.now()) && !converts
+    node.node_key == registration.node_key && !node.is_expired(step.now()) && !converts
 }
 
 /// `sooner`: an expiry that counts if it is before the one that the node has.
@@ -280,15 +319,23 @@ pub(super) fn check_key(step: &Transaction, key: &PreAuthKey) -> Result<(), Refu
     if key.used && !key.reusable {
         return Err(Refused::AuthKeyUsed);
     }
-    Ok(())
+    match key.owner {
+        Owner::User(user) => super::users::check_enabled(step, user),
+        Owner::Tags(_) => Ok(()),
+    }
 }
 
-/// Tagged nodes never expire; personal ones when they asked to, else by default.
-pub(super) fn expiry(step: &Transaction, owner: &Owner, asked: Option<Time>) -> Option<Time> {
-    let now = step.now();
-    let default = step.settings().map(|settings| settings.node_expiry).filter(|expiry| !expiry.is_zero());
-    match owner {
-        Owner::Tags(_) => None,
-        Owner::User(_) => asked.filter(|time| *time > now).or(default.map(|expiry| now + expiry)),
+/// Returns the expiry of a login. Tagged nodes have none. A client can shorten the one that the identity provider or
+/// `node.expiry` sets, but not extend it.
+pub(super) fn expiry(txn: &Transaction, owner: &Owner, machine: &JoiningMachine) -> Option<Time> {
+    if matches!(owner, Owner::Tags(_)) {
+        return None;
+    }
+    let now = txn.now();
+    let default = txn.settings().map(|settings| settings.node_expiry).filter(|expiry| !expiry.is_zero());
+    let limit = machine.provider_expiry.filter(|time| *time > now).or(default.map(|expiry| now + expiry));
+    match (machine.expiry.filter(|time| *time > now), limit) {
+        (Some(asked), Some(limit)) if txn.has_strict_access() => Some(asked.min(limit)),
+        (asked, limit) => asked.or(limit),
     }
 }

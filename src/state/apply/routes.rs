@@ -3,7 +3,6 @@
 use super::super::table::{Nodes, Primaries};
 use super::super::view::members;
 use super::super::*;
-use super::register::is_expired;
 use super::transaction::Transaction;
 use ipnet::IpNet;
 use std::collections::BTreeSet;
@@ -98,8 +97,7 @@ pub(super) fn elect(step: &mut Transaction) {
 fn choose(step: &Transaction, route: IpNet, old: Option<NodeId>) -> Option<NodeId> {
     let routers: Vec<NodeId> = members(&step.indexes.router, route).collect();
     let old = old.filter(|old| routers.contains(old));
-    let is_valid =
-        |id: &NodeId| step.node(*id).is_some_and(|node| !is_expired(node, step.now()) && step.is_authorized(node));
+    let is_valid = |id: &NodeId| step.node(*id).is_some_and(|node| step.node_access(node, step.now()).is_granted());
     let serves = |id: &NodeId| step.is_reached(*id) && is_valid(id);
     // Nothing is known about the state of a plain WireGuard peer.
     let is_wireguard = |id: &NodeId| step.node(*id).is_some_and(|node| node.wireguard.is_some());

@@ -49,6 +49,34 @@ pub(super) fn rename(step: &mut Transaction, id: UserId, name: &str) -> Outcome 
     Ok(Done::User(user))
 }
 
+/// Disables a user until an admin enables them. Enabling also lifts a refusal by the identity provider.
+pub(super) fn set_disabled(txn: &mut Transaction, id: UserId, disabled: bool) -> Outcome {
+    let mut user = User::clone(txn.user(id).ok_or(Refused::UserNotFound)?);
+    user.suspended = disabled;
+    user.access.disabled &= disabled;
+    if disabled {
+        console::end_all_of(txn, id);
+        // Links from "console --owner NAME" are tied to the user only by that label.
+        let is_theirs = |owner: &str| !owner.is_empty() && (owner == user.name || owner == user.email);
+        console::keep_newest(txn, 0, |session| session.issuer == Some(Issuer::Socket) && is_theirs(&session.owner));
+    }
+    txn.put::<Users>(id, user.clone());
+    let nodes: Vec<_> = txn.nodes_of_user(id).map(|node| node.id).collect();
+    nodes.into_iter().for_each(|node| txn.touch_node(node));
+    Ok(Done::User(user))
+}
+
+/// Refuses a login as a disabled user.
+pub(super) fn check_enabled(state: &State, id: UserId) -> Result<(), Refused> {
+    match state.user(id) {
+        Some(user) if state.has_strict_access() && user.is_disabled() => Err(Refused::Conflict(format!(
+            "user {} is disabled: ask an admin to run \"quorumscale users enable --identifier {id}\"",
+            user.name
+        ))),
+        _ => Ok(()),
+    }
+}
+
 pub(super) fn delete(step: &mut Transaction, id: UserId) -> Outcome {
     if step.user(id).is_none() {
         return Err(Refused::UserNotFound);

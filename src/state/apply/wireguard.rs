@@ -54,8 +54,13 @@ fn put_one(step: &mut Transaction, peer: &WireguardPeer, replace: bool, seed: u6
 fn create(step: &mut Transaction, peer: &WireguardPeer, seed: u64) -> Result<NodeId, Refused> {
     // Nobody has the private key of a hash, so no client can log in as this node.
     let machine_key = MachineKey(SecretHash::of(&format!("WireGuard peer {}", peer.public_key)).0);
-    let machine =
-        JoiningMachine { node_key: peer.public_key, hostinfo: &peer.hostinfo, cap_ver: CapVer(0), expiry: None };
+    let machine = JoiningMachine {
+        node_key: peer.public_key,
+        hostinfo: &peer.hostinfo,
+        cap_ver: CapVer(0),
+        expiry: None,
+        provider_expiry: None,
+    };
     let terms =
         RegistrationTerms { owner: peer.owner.clone(), method: RegisterMethod::Cli, auth_key: None, ephemeral: false };
     register::create(step, machine_key, &machine, terms, AddressSeed { seed, v4_pools: &peer.v4_pools })

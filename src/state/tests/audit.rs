@@ -14,48 +14,65 @@ fn note(number: u64) -> Command {
     })
 }
 
+/// Applies a command without comparing all rows afterwards, which would take too long here.
+fn apply(world: &mut World, origin: Origin, command: Command) {
+    let proposal = Proposal { origin: Some(origin), ..world.proposal(command) };
+    world.state.apply(world.state.index() + 1, &proposal).outcome.unwrap();
+}
+
+fn by(name: &str) -> Origin {
+    Origin::new(name, "192.0.2.1")
+}
+
+fn count(state: &State, by: &str) -> usize {
+    state.audit().filter(|record| record.by == by).count()
+}
+
 #[test]
-fn the_record_is_bounded_and_machines_do_not_push_out_what_administrators_did() {
+fn a_flood_evicts_only_its_own_entries() {
     let mut world = World::new();
-    let mut apply = |by: &str, command: Command| {
-        let proposal = Proposal { origin: origin(by), ..world.proposal(command) };
-        world.state.apply(world.state.index() + 1, &proposal).outcome.unwrap();
-        world.state.clone()
-    };
-    apply("carol", create_user("carol"));
-    let owner = Owner::User(UserId(1));
-    let (prefix, hash) = ("0123456789ab".to_owned(), SecretHash::of("s"));
-    let (reusable, ephemeral, expiration) = (true, false, None);
-    apply(
-        "carol",
-        Command::CreatePreAuthKey {
-            prefix: prefix.clone(),
-            hash,
-            owner,
-            reusable,
-            ephemeral,
-            expiration,
-            note: Default::default(),
-            preapproved: false,
-        },
-    );
-    // One machine that registers with one node key after the other.
-    for number in 1..=5_010u64 {
+    world.key("alice", Owner::User(UserId(1)), true, false);
+    world.key("bob", Owner::User(UserId(2)), true, false);
+    apply(&mut world, by("carol"), create_user("carol"));
+    apply(&mut world, by("bob's key"), with_key("bob", registration(1)));
+    for number in 1..=1_010u64 {
         let mut node_key = [0; 32];
         node_key[..8].copy_from_slice(&number.to_be_bytes());
-        let registration = Registration::new(MachineKey([9; 32]), NodeKey(node_key), Hostinfo::default(), CapVer::MIN);
-        apply("a key", Command::RegisterWithKey { prefix: prefix.clone(), hash, registration });
+        let registration = Registration { node_key: NodeKey(node_key), ..registration(2) };
+        apply(&mut world, by("alice"), with_key("alice", registration));
+        let session = Origin { actor: Some(Actor::Member(UserId(1))), ..by("alice") };
+        apply(&mut world, session, Command::RenameNode { id: NodeId(2), given_name: format!("name-{number}") });
     }
-    let state = apply("carol", note(1));
-    let count = |state: &State, by: &str| state.audit().filter(|record| record.by == by).count();
-    assert_eq!((count(&state, "a key"), count(&state, "carol")), (5_000, 3));
-    let ids: Vec<u64> = state.audit().map(|record| record.id).collect();
-    assert!(ids.windows(2).all(|pair| pair[0] > pair[1]), "the newest first, of both lists");
-    let mut state = state;
-    for number in 2..=10_005 {
-        state = apply("dave", note(number));
+    for number in 1..=10_005 {
+        apply(&mut world, by("dave"), note(number));
     }
-    assert_eq!((count(&state, "dave"), count(&state, "carol"), count(&state, "a key")), (10_000, 0, 5_000));
+    let loaded = State::load(world.state.rows().map(|row| (row.key, row.value.unwrap()))).unwrap();
+    world.state = loaded;
+    apply(&mut world, by("dave"), note(0));
+    assert_eq!(["carol", "bob's key", "alice", "dave"].map(|by| count(&world.state, by)), [1, 1, 1_000, 10_000]);
+    let ids: Vec<u64> = world.state.audit().map(|record| record.id).collect();
+    assert!(ids.windows(2).all(|pair| pair[0] > pair[1]), "the newest first, across all lists");
+}
+
+#[test]
+fn at_the_ceiling_the_busiest_actors_lose_entries() {
+    let mut world = World::new();
+    let member = |id| Origin { actor: Some(Actor::Member(UserId(id))), ..by(if id == 0 { "quiet" } else { "busy" }) };
+    (0..100).for_each(|number| apply(&mut world, member(0), note(number)));
+    (0..26_000).for_each(|number| apply(&mut world, member(1 + number % 30), note(number)));
+    assert_eq!((count(&world.state, "quiet"), world.state.audit().count()), (100, 25_000));
+}
+
+#[test]
+fn old_entries_share_a_quota_until_the_upgrade() {
+    let mut world = World { format: 9, ..World::blank() };
+    world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
+    apply(&mut world, by("carol"), note(0));
+    (0..10_000).for_each(|number| apply(&mut world, by("dave"), note(number)));
+    assert_eq!((count(&world.state, "carol"), count(&world.state, "dave")), (0, 10_000));
+    world.format = STRICT_ACCESS_FORMAT;
+    apply(&mut world, by("dave"), note(0));
+    assert_eq!(count(&world.state, "dave"), 10_001, "the upgrade evicts nothing");
 }
 
 #[test]

@@ -29,6 +29,8 @@ fn node(id: u64) -> Node {
         silent_in: None,
         version: 99,
         awaits_approval: false,
+        never_approved: false,
+        expiry_set_by_admin: false,
         wireguard: None,
     }
 }
@@ -75,9 +77,10 @@ fn content() -> Import {
             hash: slow("b"),
             expiration: None,
             created,
-            role: ApiKeyRole::Admin,
+            role: Role::Admin,
             owner: String::new(),
             last_used: None,
+            user: None,
         }],
         nodes: vec![node(4), node(9)],
         policy: Some("{\"acls\":[]}".into()),
@@ -166,7 +169,8 @@ fn the_clusters_own_api_keys_stay_and_keep_their_numbers() {
         prefix: "aaaaaaaaaaaa".into(),
         hash: SecretHash([1; 32]),
         expiration: None,
-        role: ApiKeyRole::Admin,
+        role: Role::Admin,
+        user: None,
         owner: String::new(),
     };
     world.ok(own);

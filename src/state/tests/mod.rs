@@ -3,6 +3,7 @@
 //! Every command of every test goes through [`World`], which checks after each
 //! that the stored rows say the same as the state.
 
+mod access;
 mod acme_challenge;
 mod audit;
 mod certificate;
@@ -34,6 +35,8 @@ pub(super) struct World {
     pub rows: BTreeMap<Vec<u8>, Vec<u8>>,
     pub now: Time,
     pub changes: Vec<Change>,
+    /// The format of proposals. An older one stands for a cluster that is not upgraded yet.
+    pub format: u32,
     sequence: u64,
 }
 
@@ -41,7 +44,14 @@ impl World {
     /// Before bootstrap.
     pub fn blank() -> Self {
         let now = Time(1_700_000_000_000);
-        Self { state: State::default(), rows: BTreeMap::new(), now, changes: Vec::new(), sequence: 0 }
+        Self {
+            state: State::default(),
+            rows: BTreeMap::new(),
+            now,
+            changes: Vec::new(),
+            format: COMMAND_FORMAT,
+            sequence: 0,
+        }
     }
 
     /// With Headscale's example prefixes, and the users alice (1) and bob (2).
@@ -65,7 +75,7 @@ impl World {
     pub fn proposal(&mut self, command: Command) -> Proposal {
         self.sequence += 1;
         Proposal {
-            format: COMMAND_FORMAT,
+            format: self.format,
             request: RequestId { incarnation: 1, sequence: self.sequence, acknowledged: self.sequence - 1 },
             deadline: self.now + Duration::from_secs(30),
             time: self.now,

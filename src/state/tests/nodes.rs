@@ -259,7 +259,7 @@ fn a_derived_name_follows_the_host_name() {
 fn tags_replace_the_owner_and_end_the_expiry() {
     let mut world = World::new();
     let id = world.node(1);
-    world.ok(expire(id, Expiry::Now));
+    world.ok(expire(id, Expiry::At(world.now + Duration::from_secs(60))));
     let set = |id, names: &[&str], policy_version| Command::SetTags { id, tags: tags(names), policy_version };
     assert_eq!(world.refused(set(id, &[], 0)), Refused::NoTags);
     assert_eq!(world.refused(set(NodeId(9), &["tag:a"], 0)), Refused::NodeNotFound);

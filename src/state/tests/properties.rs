@@ -90,7 +90,8 @@ fn command(world: &World, draw: &Draw) -> Command {
             hash: SecretHash::of(&secret),
             prefix: secret,
             expiration: None,
-            role: ApiKeyRole::Admin,
+            role: Role::Admin,
+            user: None,
             owner: String::new(),
         },
         9 if b == 0 => Command::CreateOauthClient {

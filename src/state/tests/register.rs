@@ -111,7 +111,7 @@ fn a_good_key_renews_the_expiry_of_a_machine_that_comes_back_and_a_spent_one_can
     assert_eq!(world.get(id).expiry, Some(world.now + Duration::from_secs(600)));
     assert_eq!(world.change_of(id), Some(key_change()), "others are told in a patch");
     let asking = |seconds| Registration { expiry: Some(world.now + Duration::from_secs(seconds)), ..registration(1) };
-    let (longer, shorter, longest) = (asking(900), asking(60), asking(9000));
+    let (longer, shorter, longest) = (asking(300), asking(60), asking(9000));
     world.register("alice", longer.clone());
     assert_eq!(world.get(id).expiry, longer.expiry);
 

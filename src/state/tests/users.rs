@@ -92,7 +92,8 @@ fn keys_expire_now_and_go_and_unknown_ones_are_an_error() {
         prefix: "a".into(),
         hash,
         expiration: None,
-        role: ApiKeyRole::Admin,
+        role: Role::Admin,
+        user: None,
         owner: String::new(),
     });
     world.ok(Command::ExpireApiKey { id: ApiKeyId(1) });
@@ -103,7 +104,8 @@ fn keys_expire_now_and_go_and_unknown_ones_are_an_error() {
         prefix: "a".into(),
         hash,
         expiration: None,
-        role: ApiKeyRole::Admin,
+        role: Role::Admin,
+        user: None,
         owner: String::new(),
     });
     assert_eq!(world.state.api_key_by_prefix("a").expect("the key").id, ApiKeyId(2));

@@ -5,7 +5,7 @@
 
 use crate::cluster::wire::*;
 use crate::state::{
-    AdminAction, AdoptedKey, Allocation, ApiKey, ApiKeyId, ApiKeyRole, AuthKeyId, CertificateChallenge, CertificateId,
+    AdminAction, AdoptedKey, Allocation, ApiKey, ApiKeyId, AuthKeyId, CertificateChallenge, CertificateId,
     CertificateOrder, CertificateStep, ClientReport, Command, ConsoleSession, ConsoleSessionKind, DnsEdit, DnsRecord,
     Endpoint, Expiry, Import, InvitationStep, KeyHash, KeyNote, LastNumbers, LoginDecision, Masquerade, Node, NodeId,
     NodeUpdate, Origin, Owner, PackedImport, PendingLogin, PreAuthKey, Probe, Proposal, ProviderUser, RecordData,
@@ -142,9 +142,10 @@ fn import() -> Import {
             hash: bcrypt("b"),
             expiration: None,
             created: BEGIN,
-            role: ApiKeyRole::Admin,
+            role: Role::Admin,
             owner: String::new(),
             last_used: None,
+            user: None,
         }],
         nodes: vec![Node {
             id: NodeId(7),
@@ -171,6 +172,8 @@ fn import() -> Import {
             silent_in: None,
             version: 0,
             awaits_approval: false,
+            never_approved: false,
+            expiry_set_by_admin: false,
             wireguard: None,
         }],
         policy: Some("{}".into()),
@@ -245,7 +248,8 @@ fn after(command: &Command) -> Option<Command> {
             prefix: "ba9876543210".into(),
             hash: SecretHash::of("api"),
             expiration: None,
-            role: ApiKeyRole::ReadOnly,
+            role: Role::Auditor,
+            user: None,
             owner: "alice".into(),
         },
         Command::CreateApiKey { .. } => Command::RegisterWithKey {
@@ -414,10 +418,11 @@ fn after(command: &Command) -> Option<Command> {
                 id: "aabbccddeeff".into(),
                 hash: SecretHash::of("session"),
                 kind: ConsoleSessionKind::Browser,
-                role: ApiKeyRole::Admin,
+                role: Role::Admin,
                 owner: "alice".into(),
                 created: Time::default(),
                 expires: BEGIN + Duration::from_secs(86_400),
+                issuer: None,
             },
             link: None,
         },
@@ -476,7 +481,8 @@ fn after(command: &Command) -> Option<Command> {
             }),
             used_token: None,
         },
-        Command::SetUserAccess { .. } => return None,
+        Command::SetUserAccess { user, .. } => Command::SetUserDisabled { user: *user, disabled: true },
+        Command::SetUserDisabled { .. } => return None,
     })
 }
 

@@ -1,16 +1,16 @@
-//! API keys, OAuth tokens and client secrets that are none: so many for each address, then "later".
+//! Rate-limits invalid credentials per client address.
 
-use super::auth::{PresentedKey, presented};
-use super::console;
-use super::problem::ApiError;
+use super::credentials::{PresentedKey, presented};
 use super::token::Token;
-use super::v2::oauth;
+use crate::api::console;
+use crate::api::problem::ApiError;
+use crate::api::v2::oauth;
 use crate::cluster::Cluster;
 use crate::limits::{FailureLimiter, Limits, SourceNetwork};
 use crate::web::ClientIp;
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use std::net::{IpAddr, Ipv4Addr};
@@ -46,7 +46,7 @@ impl AuthAttempts {
     }
 }
 
-/// Wraps the API of the network ([`super::authenticated`]). A key that this replica knows is
+/// Wraps the API of the network ([`crate::api::authenticated`]). A key that this replica knows is
 /// always heard; of an address that failed too often no other is, since each costs a
 /// question to the leader.
 pub fn limited(api: Router, cluster: Cluster, limits: Limits) -> Router {
@@ -83,18 +83,14 @@ fn is_known(cluster: &Cluster, headers: &HeaderMap) -> Option<bool> {
 
 fn later(wait: Duration) -> Response {
     metrics::counter!("quorumscale_limited_total", "what" => "API keys").increment(1);
-    let seconds = wait.as_secs() + 1;
-    let text = format!("too many API keys from this address were not valid: try again in {seconds} seconds");
-    let mut response = ApiError::new(StatusCode::TOO_MANY_REQUESTS, text).into_response();
-    response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(seconds));
-    response
+    ApiError::too_many_requests("too many API keys from this address were not valid", wait).into_response()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::apikeys::KEY_START;
-    use super::super::tests::World;
     use super::*;
+    use crate::api::apikeys::KEY_START;
+    use crate::api::tests::World;
     use axum::body::Body;
     use futures::FutureExt;
     use serde_json::json;

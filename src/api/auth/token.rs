@@ -76,8 +76,8 @@ fn code(cluster: &Cluster, said: &str) -> Sensitive<[u8; 32]> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::World;
     use super::*;
+    use crate::api::tests::World;
 
     #[tokio::test]
     async fn a_token_is_known_to_its_cluster_alone_and_cannot_be_changed() {

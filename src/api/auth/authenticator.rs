@@ -1,0 +1,176 @@
+//! Verifies API keys, console sessions, OAuth clients and their tokens.
+//!
+//! A replica checks a credential against its own state, which takes microseconds. To reject credentials that were revoked
+//! on another replica, it proves at least once per [`FRESH`] that its state is current. Without a quorum it cannot, and
+//! accepts no credential.
+
+use super::credentials::{ClientSecret, PresentedKey};
+use super::token::Token;
+use crate::api::console::SESSION_START;
+use crate::api::problem::ApiError;
+use crate::cluster::{Cluster, Unavailable};
+use crate::import::first_use::{self, FirstUseError};
+use crate::state::{
+    AdoptedKey, ApiKey, Authority, ConsoleSession, KeyHash, OauthClient, Refused, SecretHash, State, Time, key_parts,
+};
+use axum::http::StatusCode;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
+use tokio::sync::{Semaphore, watch};
+
+/// The number of requests with unknown credentials that may query the leader at a time.
+const MAX_RECHECKS: usize = 16;
+
+/// How long a replica relies on its own state after proving that it is current.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// No replica accepts a credential this long after its revocation: [`FRESH`], plus a margin for clock drift.
+pub const REVOKED_EVERYWHERE: Duration = Duration::from_millis(1250);
+
+/// Verifies credentials.
+#[derive(Clone)]
+pub struct Authenticator {
+    cluster: Cluster,
+    quorum: watch::Receiver<bool>,
+    rechecks: Arc<Semaphore>,
+    proven: Arc<FreshReads>,
+}
+
+/// Returns the time to check expiries against. A revocation is stamped with the leader's clock, which may be ahead.
+pub fn now(cluster: &Cluster, view: &State) -> Time {
+    cluster.now().max(view.clock())
+}
+
+/// When a read began that proved this replica to be up to date.
+#[derive(Default)]
+struct FreshReads {
+    at: Mutex<Option<(Instant, SystemTime)>>,
+    one_at_a_time: tokio::sync::Mutex<()>,
+}
+
+impl FreshReads {
+    /// By both clocks: one stands still while the machine is suspended, the other can be set.
+    fn is_fresh(&self) -> bool {
+        let at = *self.at.lock().unwrap_or_else(PoisonError::into_inner);
+        at.is_some_and(|(instant, wall)| {
+            instant.elapsed() < FRESH && wall.elapsed().is_ok_and(|elapsed| elapsed < FRESH)
+        })
+    }
+
+    fn set(&self, at: (Instant, SystemTime)) {
+        *self.at.lock().unwrap_or_else(PoisonError::into_inner) = Some(at);
+    }
+}
+
+impl Authenticator {
+    pub fn new(cluster: Cluster) -> Self {
+        let rechecks = Arc::new(Semaphore::new(MAX_RECHECKS));
+        Self { quorum: cluster.quorum(), rechecks, proven: Arc::default(), cluster }
+    }
+
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    /// Returns a valid API key and its current rights.
+    pub async fn api_key(&self, key: &PresentedKey) -> Result<(Arc<ApiKey>, Authority), ApiError> {
+        let (view, known) = self.find(|view| view.api_key_by_prefix(&key.prefix).cloned()).await?;
+        let authority = view.key_authority(&known, now(&self.cluster, &view)).ok_or_else(unauthorized)?;
+        let id = AdoptedKey::Api(known.id);
+        let matches = known.hash.is(&key.hash) || self.is_first_use(&known.hash, id, &key.secret).await?;
+        if matches { Ok((known, authority)) } else { Err(unauthorized()) }
+    }
+
+    /// Returns the valid session of a cookie, and its current rights.
+    pub async fn console_session(&self, text: &str) -> Result<(Arc<ConsoleSession>, Authority), ApiError> {
+        let signed_out = || ApiError::new(StatusCode::UNAUTHORIZED, "you are signed out: sign in again");
+        self.session_or_link(text, false, signed_out).await
+    }
+
+    /// Returns a valid sign-in link and its current rights.
+    pub async fn console_link(&self, text: &str) -> Result<(Arc<ConsoleSession>, Authority), ApiError> {
+        let invalid = || ApiError::new(StatusCode::UNAUTHORIZED, Refused::SignInLinkInvalid.to_string());
+        self.session_or_link(text, true, invalid).await
+    }
+
+    async fn session_or_link(
+        &self,
+        text: &str,
+        is_link: bool,
+        invalid: impl Fn() -> ApiError,
+    ) -> Result<(Arc<ConsoleSession>, Authority), ApiError> {
+        let (id, secret) = text.strip_prefix(SESSION_START).and_then(key_parts).ok_or_else(&invalid)?;
+        let found = self.find(|view| view.console_session(id).cloned()).await;
+        let (view, session) = found.map_err(|error| match error.status() {
+            StatusCode::UNAUTHORIZED => invalid(),
+            _ => error,
+        })?;
+        let matches = session.hash == SecretHash::of(secret) && session.is_link() == is_link;
+        let authority = view.session_authority(&session, now(&self.cluster, &view)).filter(|_| matches);
+        Ok((session, authority.ok_or_else(invalid)?))
+    }
+
+    /// Returns the OAuth client that has this secret.
+    pub async fn client(&self, secret: &ClientSecret) -> Result<Arc<OauthClient>, ApiError> {
+        let (_, client) = self.find(|view| view.oauth_client(&secret.id).cloned()).await?;
+        let id = || AdoptedKey::OauthClient(client.id.clone());
+        let good = client.hash.is(&secret.hash) || self.is_first_use(&client.hash, id(), &secret.secret).await?;
+        if good { Ok(client) } else { Err(unauthorized()) }
+    }
+
+    /// Returns a valid token and its client.
+    pub async fn token(&self, text: &str) -> Result<(Token, Arc<OauthClient>), ApiError> {
+        let now = now(&self.cluster, &self.cluster.view());
+        let token = Token::read(&self.cluster, text).filter(|token| now < token.until).ok_or_else(unauthorized)?;
+        let (_, client) = self.find(|view| view.oauth_client(&token.client).cloned()).await?;
+        Ok((token, client))
+    }
+
+    /// Looks up a credential. An unknown one may have just been created on another replica, so the leader is queried once.
+    async fn find<T>(&self, find: impl Fn(&State) -> Option<T>) -> Result<(Arc<State>, T), ApiError> {
+        self.prove_up_to_date().await?;
+        let view = self.cluster.view();
+        if let Some(known) = find(&view) {
+            return Ok((view, known));
+        }
+        let Ok(_permit) = self.rechecks.try_acquire() else {
+            return Err(ApiError::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "too many requests with unknown API keys: try again",
+            ));
+        };
+        let view = self.cluster.linearizable().await?;
+        let known = find(&view).ok_or_else(unauthorized)?;
+        Ok((view, known))
+    }
+
+    async fn prove_up_to_date(&self) -> Result<(), Unavailable> {
+        if !*self.quorum.borrow() {
+            return Err(Unavailable::NoQuorum);
+        }
+        if self.proven.is_fresh() {
+            return Ok(());
+        }
+        let _only_one = self.proven.one_at_a_time.lock().await;
+        if !self.proven.is_fresh() {
+            let begun = (Instant::now(), SystemTime::now());
+            self.cluster.linearizable().await?;
+            self.proven.set(begun);
+        }
+        Ok(())
+    }
+
+    /// Returns true if the secret matches the slow hash of an imported credential, which is then replaced by a fast one.
+    async fn is_first_use(&self, known: &KeyHash, key: AdoptedKey, secret: &str) -> Result<bool, ApiError> {
+        let Some(slow) = known.slow() else { return Ok(false) };
+        let adopted = first_use::adopt(&self.cluster, key, slow, secret).await;
+        adopted.map_err(|error| match error {
+            FirstUseError::Unavailable(error) => error.into(),
+            busy @ FirstUseError::Busy => ApiError::new(StatusCode::SERVICE_UNAVAILABLE, busy.to_string()),
+        })
+    }
+}
+
+pub(super) fn unauthorized() -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, "Unauthorized")
+}

@@ -1,0 +1,108 @@
+//! Identifies the caller of a request: its principal, and its name in the audit log.
+
+use super::authenticator::{Authenticator, unauthorized};
+use super::credentials::{PresentedKey, key_in_cookie, presented};
+use super::key_usage::KeyUsage;
+use super::lease::Credential;
+use super::principal::{Operator, Principal};
+use super::token;
+use crate::api::problem::ApiError;
+use crate::state::{Actor, ApiKey, Authority, ConsoleSession, Issuer, Role, Root, State, Time};
+use axum::http::request::Parts;
+use axum::http::{Method, header};
+use std::sync::Arc;
+
+/// An authenticated caller on the network.
+pub struct Caller {
+    pub principal: Principal,
+    pub credential: Credential,
+    /// The name in the audit log, which includes the API key or user that a session derives from.
+    pub name: String,
+    pub actor: Actor,
+}
+
+/// The session of a request from the console. The middleware adds it as an extension.
+#[derive(Clone, Debug)]
+pub struct CurrentSession(pub Arc<ConsoleSession>);
+
+impl Caller {
+    /// Authenticates a request by its token, API key or session cookie.
+    pub async fn of(request: &mut Parts, authenticator: &Authenticator, usage: &KeyUsage) -> Result<Self, ApiError> {
+        let Some(text) = presented(&request.headers) else { return Self::of_browser(request, authenticator).await };
+        if text.starts_with(token::START) {
+            let (token, client) = authenticator.token(&text).await?;
+            return Ok(Self {
+                credential: Credential::Token { client: client.id.clone(), until: token.until },
+                principal: Principal::Program(Arc::new(token.grant(&client))),
+                name: client.to_string(),
+                actor: Actor::Operator(format!("OAuth client {}", client.id)),
+            });
+        }
+        let (key, authority) = authenticator.api_key(&PresentedKey::parse(&text).ok_or_else(unauthorized)?).await?;
+        usage.note(&key, Time::now());
+        Ok(Self::with_key(&key, &authority))
+    }
+
+    async fn of_browser(request: &mut Parts, authenticator: &Authenticator) -> Result<Self, ApiError> {
+        let text = key_in_cookie(&request.headers).ok_or_else(unauthorized)?;
+        let (session, authority) = authenticator.console_session(&text).await?;
+        // Browsers attach cookies to requests from any page. `web::no_foreign_origin` has checked the origin, if there
+        // is one.
+        if !matches!(request.method, Method::GET | Method::HEAD) && !request.headers.contains_key(header::ORIGIN) {
+            return Err(ApiError::forbidden(
+                "a request with a session cookie needs an Origin header: scripts should use an API key",
+            ));
+        }
+        let caller = Self::with_session(&authenticator.cluster().view(), &session, &authority);
+        request.extensions.insert(CurrentSession(session));
+        Ok(caller)
+    }
+
+    pub fn with_key(key: &ApiKey, authority: &Authority) -> Self {
+        let ApiKey { id, prefix, owner, user, .. } = key;
+        let role = authority.role;
+        let operator = Operator { role, owner: owner.clone(), credential: Issuer::ApiKey(*id), user: *user };
+        Self {
+            principal: Principal::Operator(operator),
+            credential: Credential::ApiKey(*id, role),
+            name: if owner.is_empty() { format!("API key {prefix}") } else { format!("API key {prefix} ({owner})") },
+            actor: actor(authority),
+        }
+    }
+
+    pub fn with_session(view: &State, session: &ConsoleSession, authority: &Authority) -> Self {
+        let ConsoleSession { id, owner, issuer, .. } = session;
+        let Authority { role, user, .. } = *authority;
+        let principal = match user.filter(|_| role == Role::Member) {
+            Some(member) => Principal::Member(member),
+            None => Principal::Operator(Operator {
+                role,
+                owner: owner.clone(),
+                credential: Issuer::Session(id.clone()),
+                user,
+            }),
+        };
+        // The creator of a link chooses its owner, so the log also names the credential behind it.
+        let source = match &authority.root {
+            Root::ApiKey(key) => view.api_key(*key).map(|key| format!(" from API key {}", key.prefix)),
+            Root::User(user) if issuer.is_some() => view.user(*user).map(|user| format!(" from user {}", user.name)),
+            Root::Session(first) if first != id => Some(format!(" from session {first}")),
+            Root::User(_) | Root::Session(_) => None,
+        };
+        Self {
+            principal,
+            credential: Credential::Session(id.clone(), role),
+            name: format!("{owner} (console session {id}{})", source.unwrap_or_default()),
+            actor: actor(authority),
+        }
+    }
+}
+
+fn actor(authority: &Authority) -> Actor {
+    match &authority.root {
+        Root::User(user) if authority.role == Role::Member => Actor::Member(*user),
+        Root::User(user) => Actor::Operator(format!("user {user}")),
+        Root::ApiKey(key) => Actor::Operator(format!("API key {key}")),
+        Root::Session(id) => Actor::Operator(format!("console session {id}")),
+    }
+}

@@ -1,0 +1,99 @@
+//! Stops uploads, downloads and event streams when the credential that started them is revoked.
+
+use super::authenticator::now;
+use crate::cluster::Cluster;
+use crate::state::{ApiKeyId, Role, Time};
+use axum::body::{Body, Bytes, HttpBody};
+use hyper::body::{Frame, SizeHint};
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::time::{Interval, MissedTickBehavior, interval};
+
+/// How often an idle body checks its credential.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A credential, with the role that it had when its request was authenticated.
+#[derive(Clone, Debug)]
+pub enum Credential {
+    ApiKey(ApiKeyId, Role),
+    Session(String, Role),
+    Token { client: String, until: Time },
+}
+
+/// The right of a request to continue.
+#[derive(Clone)]
+pub struct Lease {
+    cluster: Cluster,
+    credential: Credential,
+}
+
+/// How a body ends when its lease does.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    /// With an error, so that the partial body is not taken for a complete one.
+    Abort,
+    /// Normally: an event stream has no complete form, and its reader reconnects.
+    Close,
+}
+
+impl Lease {
+    pub fn new(cluster: Cluster, credential: Credential) -> Self {
+        Self { cluster, credential }
+    }
+
+    /// Returns true if the credential is still valid and still has the same role.
+    pub fn is_valid(&self) -> bool {
+        let view = self.cluster.view();
+        let now = now(&self.cluster, &view);
+        let (authority, role) = match &self.credential {
+            Credential::Token { client, until } => return now < *until && view.oauth_client(client).is_some(),
+            Credential::ApiKey(id, role) => (view.api_key(*id).and_then(|key| view.key_authority(key, now)), role),
+            Credential::Session(id, role) => {
+                (view.console_session(id).and_then(|session| view.session_authority(session, now)), role)
+            }
+        };
+        authority.is_some_and(|authority| authority.role == *role)
+    }
+
+    /// Returns a body that yields no more data once the lease is invalid.
+    pub fn guard(&self, body: Body, ending: Ending) -> Body {
+        if body.is_end_stream() {
+            return body;
+        }
+        let mut checks = interval(CHECK_INTERVAL);
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Body::new(GuardedBody { body, lease: self.clone(), ending, checks })
+    }
+}
+
+struct GuardedBody {
+    body: Body,
+    lease: Lease,
+    ending: Ending,
+    checks: Interval,
+}
+
+impl HttpBody for GuardedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        // The timer only wakes the task.
+        while self.checks.poll_tick(cx).is_ready() {}
+        let frame = Pin::new(&mut self.body).poll_frame(cx);
+        // Checked last, so that a frame never holds data from after the revocation.
+        if self.lease.is_valid() {
+            return frame;
+        }
+        Poll::Ready((self.ending == Ending::Abort).then(|| Err(axum::Error::new("the credential was revoked"))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}

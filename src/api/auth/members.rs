@@ -1,0 +1,110 @@
+//! Restricts members to their own nodes and auth keys, and limits what they can do with them.
+//!
+//! [`MemberGate`] checks the owner of a node in the request's path. Any other handler that members may call has to check
+//! [`Principal::member`](super::Principal::member) itself.
+
+use super::Permission;
+use crate::api::problem::ApiError;
+use crate::api::request;
+use crate::cluster::Cluster;
+use crate::limits::FailureLimiter;
+use crate::state::{Command, Expiry, Node, NodeId, Owner, State, Time, User, UserId};
+use axum::extract::{FromRequestParts, RawPathParams};
+use axum::http::request::Parts;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The rate of each member's writes on one replica, and the size of a burst.
+const WRITES_PER_MINUTE: u32 = 60;
+
+/// The longest lifetime of a member's auth key, as in Tailscale's service.
+const MAX_KEY_DAYS: u64 = 90;
+
+/// Allows for a browser whose clock is ahead.
+const CLOCK_MARGIN: Duration = Duration::from_secs(15 * 60);
+
+/// Applies the checks that are common to all requests of members.
+pub(super) struct MemberGate {
+    cluster: Cluster,
+    writes: FailureLimiter<UserId>,
+}
+
+impl MemberGate {
+    pub fn new(cluster: Cluster) -> Self {
+        Self { cluster, writes: FailureLimiter::new(WRITES_PER_MINUTE) }
+    }
+
+    /// Refuses a routed request that exceeds the member's rate limit, or names a node that is not theirs.
+    pub async fn admit(&self, member: UserId, needed: &[Permission], request: &mut Parts) -> Result<(), ApiError> {
+        // Signing out must always work.
+        if !request.method.is_safe() && needed != [Permission::OwnSession] {
+            self.writes.try_spend(member).map_err(|wait| {
+                metrics::counter!("quorumscale_limited_total", "what" => "member writes").increment(1);
+                ApiError::too_many_requests(&format!("members can make {WRITES_PER_MINUTE} changes a minute"), wait)
+            })?;
+        }
+        let params = RawPathParams::from_request_parts(request, &()).await;
+        let params = params.map_err(|error| ApiError::bad_request(error.to_string()))?;
+        // The handler reports an invalid ID.
+        match params.iter().find(|(name, _)| *name == "nodeId").map(|(_, id)| request::read_id::<NodeId>(id)) {
+            Some(Ok(id)) => check_owner(&*self.cluster.linearizable().await?, member, id),
+            Some(Err(_)) | None => Ok(()),
+        }
+    }
+}
+
+/// A deleted node passes, so that the retry of a deletion gets the original response.
+fn check_owner(view: &State, member: UserId, id: NodeId) -> Result<(), ApiError> {
+    match view.node(id) {
+        Some(node) if node.owner == Owner::User(member) => Ok(()),
+        None if view.is_deleted_node(id) => Ok(()),
+        None => Err(ApiError::not_found("node not found")),
+        Some(_) => Err(ApiError::forbidden(format!("node {id} is not one of your nodes: ask an admin"))),
+    }
+}
+
+/// Refuses a request that names a user other than the member. Names are not unique, so the name is not looked up.
+pub fn only_self(view: &State, member: UserId, named: &str) -> Result<UserId, ApiError> {
+    let is_self =
+        |user: &Arc<User>| named == user.name || named == member.to_string() || named.eq_ignore_ascii_case(&user.email);
+    if named.is_empty() || view.user(member).is_some_and(is_self) {
+        return Ok(member);
+    }
+    Err(ApiError::forbidden("members cannot act for another user: leave out the user, or ask an admin"))
+}
+
+/// Returns the command that shortens the login of a member's node, or `None` if the node has expired already.
+pub fn shorten_expiry(node: &Node, expiry: Expiry, now: Time) -> Result<Option<Command>, ApiError> {
+    let expiry = match expiry {
+        Expiry::Now if node.is_expired(now) => return Ok(None),
+        // Any time in the past is stored as the leader's current time.
+        Expiry::Now => Time::default(),
+        Expiry::At(time) if node.expiry.is_none_or(|end| time <= end) => time,
+        Expiry::At(_) | Expiry::Never => {
+            return Err(ApiError::forbidden(format!(
+                "members cannot extend the key expiry of {}: run \"tailscale up --force-reauth\" on it, or ask an admin",
+                node.given_name
+            )));
+        }
+    };
+    let (node_key, machine_key) = (node.node_key, node.machine_key);
+    Ok((!node.expired).then_some(Command::ShortenExpiry { node_key, machine_key, expiry }))
+}
+
+/// Refuses a member's auth key that would be valid for too long.
+pub fn check_key_lifetime(expiration: Option<Time>, now: Time) -> Result<(), ApiError> {
+    match expiration {
+        Some(end) if end > now + Duration::from_secs(MAX_KEY_DAYS * 24 * 60 * 60) + CLOCK_MARGIN => {
+            Err(ApiError::forbidden(format!(
+                "a member's auth key can be valid for at most {MAX_KEY_DAYS} days, not until {end}: choose an earlier \
+                 expiration, or ask an admin"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the error for a member's request that would create a tagged node, which would not be theirs.
+pub fn tags_refused() -> ApiError {
+    ApiError::forbidden("members cannot add tagged nodes here: leave out the tags, or ask an admin")
+}

@@ -1,0 +1,138 @@
+//! Authentication and authorization of the admin API and the console.
+//!
+//! | file | job |
+//! |---|---|
+//! | `permission` | the table of what each role and scope allows |
+//! | `credentials`, `token` | the formats of keys, cookies and OAuth tokens |
+//! | `authenticator` | verifies a credential against current state, with [`State::session_authority`](crate::state::State) |
+//! | `caller`, `principal` | who makes a request, for permission checks and the audit log |
+//! | `members` | restricts members to their own resources |
+//! | `lease` | stops a running request when its credential is revoked |
+//! | `limiter` | rate-limits invalid credentials |
+//! | `key_usage` | records when API keys were last used |
+
+mod authenticator;
+mod caller;
+mod credentials;
+mod key_usage;
+mod lease;
+mod limiter;
+pub mod members;
+mod permission;
+mod principal;
+pub mod token;
+
+pub use authenticator::{Authenticator, REVOKED_EVERYWHERE, now};
+pub use caller::{Caller, CurrentSession};
+pub use credentials::{CLIENT_START, ClientSecret, PresentedKey, basic, key_in_cookie};
+pub use limiter::{AuthAttempts, limited};
+pub use permission::Permission;
+pub use principal::Principal;
+
+use super::problem::ApiError;
+use super::request::{RequestAuthor, SocketUser, peer_address};
+use super::{ROOT, events, v2};
+use crate::state::{Actor, Issuer, Origin, ReplicaId, Role};
+use axum::extract::{MatchedPath, Request, State};
+use axum::http::{Extensions, Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::Response;
+use key_usage::KeyUsage;
+use lease::{Ending, Lease};
+use members::MemberGate;
+use principal::Operator;
+use std::collections::HashMap;
+use std::sync::{Arc, LazyLock};
+
+/// The state of [`authorize`].
+pub struct Gate {
+    authenticator: Authenticator,
+    usage: KeyUsage,
+    members: MemberGate,
+}
+
+impl Gate {
+    pub fn new(authenticator: Authenticator) -> Arc<Self> {
+        let cluster = authenticator.cluster();
+        Arc::new(Self {
+            usage: KeyUsage::new(cluster.clone()),
+            members: MemberGate::new(cluster.clone()),
+            authenticator,
+        })
+    }
+}
+
+/// Middleware for the network. Authenticates a request, checks its permission, and stops it if its credential is revoked
+/// before it is complete.
+pub async fn authorize(State(gate): State<Arc<Gate>>, request: Request, next: Next) -> Result<Response, ApiError> {
+    let (mut parts, body) = request.into_parts();
+    let Caller { principal, credential, name, actor } =
+        Caller::of(&mut parts, &gate.authenticator, &gate.usage).await?;
+    // Without a matching path, the router responds with 404.
+    let path = parts.extensions.get::<MatchedPath>().cloned();
+    let needed = path.as_ref().map(|path| permissions(&parts.method, path.as_str())).unwrap_or_default();
+    if let Some(path) = &path {
+        check_version(&principal, path.as_str())?;
+        principal.require(needed)?;
+        if let Some(member) = principal.member() {
+            gate.members.admit(member, needed, &mut parts).await?;
+        }
+    }
+    let from = peer_address(&parts.extensions);
+    identify(&mut parts.extensions, principal, Origin { by: name, from, actor: Some(actor) });
+
+    let lease = Lease::new(gate.authenticator.cluster().clone(), credential);
+    let response = next.run(Request::from_parts(parts, lease.guard(body, Ending::Abort))).await;
+    // A request that revokes its own credential still gets its response.
+    if !response.status().is_success() && !lease.is_valid() {
+        return Err(ApiError::new(StatusCode::UNAUTHORIZED, "your access was revoked during this request"));
+    }
+    Ok(match path {
+        Some(path) if path.as_str().ends_with(events::PATH) => response.map(|body| lease.guard(body, Ending::Close)),
+        _ if needed == [Permission::TakeBackups] => response.map(|body| lease.guard(body, Ending::Abort)),
+        _ => response,
+    })
+}
+
+/// Middleware for the socket. Its file permissions control access, so every caller is an admin.
+pub async fn trust_socket(State(replica): State<ReplicaId>, mut request: Request, next: Next) -> Response {
+    let user = request.extensions().get::<SocketUser>().map(|user| user.name());
+    let origin = Origin {
+        by: user.as_ref().map_or("socket".into(), |user| format!("{user} on replica {replica}")),
+        from: format!("socket of replica {replica}"),
+        actor: Some(Actor::Operator(format!("socket user {}", user.unwrap_or_default()))),
+    };
+    let operator = Operator { role: Role::Admin, owner: String::new(), credential: Issuer::Socket, user: None };
+    identify(request.extensions_mut(), Principal::Operator(operator), origin);
+    next.run(request).await
+}
+
+fn identify(extensions: &mut Extensions, principal: Principal, origin: Origin) {
+    extensions.insert(RequestAuthor(origin.by.clone()));
+    extensions.insert(principal);
+    extensions.insert(origin);
+}
+
+/// Only the handlers of `/api/v1` restrict members to their own resources, and only those of `/api/v2` check the tags of
+/// a token.
+fn check_version(principal: &Principal, path: &str) -> Result<(), ApiError> {
+    match (principal, path.starts_with(v2::ROOT)) {
+        (Principal::Program(_), false) => Err(ApiError::forbidden("OAuth tokens are for /api/v2: use an API key")),
+        (Principal::Member(_), true) => Err(ApiError::forbidden("members cannot use /api/v2: ask an admin")),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the permissions that allow a request; one is enough. A route that is not an operation is for admins only.
+pub(super) fn permissions(method: &Method, path: &str) -> &'static [Permission] {
+    static TABLE: LazyLock<HashMap<(String, Method), Vec<Permission>>> = LazyLock::new(|| {
+        let mut table =
+            HashMap::from([((format!("{ROOT}{}", events::PATH), Method::GET), vec![Permission::ReadNodes])]);
+        for (root, operations) in super::versions() {
+            table.extend(operations.into_iter().map(|it| ((format!("{root}{}", it.path), it.method), it.permissions)));
+        }
+        table
+    });
+    let method = if method == Method::HEAD { Method::GET } else { method.clone() };
+    TABLE.get(&(path.to_owned(), method)).map_or(&[Permission::Administer], Vec::as_slice)
+}

@@ -1,0 +1,138 @@
+//! The authenticated caller of a request, and the checks of its permissions.
+
+use super::permission::Permission;
+use super::token::Grant;
+use crate::api::problem::ApiError;
+use crate::policy::PolicyView;
+use crate::state::{Issuer, Role, Scope, State, Tag, UserId};
+use axum::extract::FromRequestParts;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The caller of a request. The middleware adds it as an extension.
+#[derive(Clone, Debug)]
+pub enum Principal {
+    /// The socket, an API key, or a console session with a role above member.
+    Operator(Operator),
+    /// A user who manages their own nodes in the console.
+    Member(UserId),
+    /// A program with an OAuth token.
+    Program(Arc<Grant>),
+}
+
+/// A caller whose role applies to the whole tailnet.
+#[derive(Clone, Debug)]
+pub struct Operator {
+    pub role: Role,
+    /// The label of the key's or session's holder, often a user name; may be empty.
+    pub owner: String,
+    /// The credential of the request. Links that the request creates are revoked with it.
+    pub credential: Issuer,
+    /// The user whose access the credential depends on. API keys that the request creates depend on that user, too.
+    pub user: Option<UserId>,
+}
+
+impl Principal {
+    /// Returns the user if the caller is a member, who may only access their own resources.
+    pub fn member(&self) -> Option<UserId> {
+        match self {
+            Self::Member(user) => Some(*user),
+            Self::Operator(_) | Self::Program(_) => None,
+        }
+    }
+
+    /// Returns the operator, for operations that the permission table closes to everyone else.
+    pub fn operator(&self) -> Result<&Operator, ApiError> {
+        match self {
+            Self::Operator(operator) => Ok(operator),
+            Self::Member(_) | Self::Program(_) => Err(self.refusal(&[Permission::Administer])),
+        }
+    }
+
+    /// Returns the user behind the credential, or else the one that its owner label names.
+    pub fn user(&self, view: &State) -> Option<UserId> {
+        match self {
+            Self::Operator(Operator { user, owner, .. }) => user.or_else(|| Some(view.user_by_name(owner)?.id)),
+            Self::Member(user) => Some(*user),
+            Self::Program(_) => None,
+        }
+    }
+
+    /// Returns true if the caller has a permission. A member has it only for their own resources.
+    pub fn has(&self, permission: Permission) -> bool {
+        match self {
+            Self::Operator(operator) => permission.extent(operator.role).is_some(),
+            Self::Member(_) => permission.extent(Role::Member).is_some(),
+            Self::Program(grant) => grant.scopes.iter().any(|scope| permission.is_in_scope(scope)),
+        }
+    }
+
+    /// Refuses a caller who has none of these permissions.
+    pub fn require(&self, any_of: &[Permission]) -> Result<(), ApiError> {
+        if any_of.iter().any(|permission| self.has(*permission)) { Ok(()) } else { Err(self.refusal(any_of)) }
+    }
+
+    fn refusal(&self, any_of: &[Permission]) -> ApiError {
+        let needed = any_of.first().copied().unwrap_or(Permission::Administer);
+        let (action, least) = (needed.action(), needed.least_role());
+        match self {
+            Self::Operator(Operator { role, credential: Issuer::ApiKey(_), .. }) => {
+                ApiError::forbidden("Forbidden").because(format!(
+                    "this API key has the role {role}, which cannot {action}: create another with \"quorumscale apikeys \
+                     create --role {least}\""
+                ))
+            }
+            Self::Operator(Operator { role, .. }) => {
+                ApiError::forbidden(format!("you are signed in with the role {role}, which cannot {action}: ask an admin"))
+            }
+            Self::Member(_) => {
+                ApiError::forbidden(format!("you are signed in with the role member, which cannot {action}: ask an admin"))
+            }
+            Self::Program(_) => {
+                let scopes: Vec<_> = any_of.iter().filter_map(|permission| permission.scope()).collect();
+                ApiError::forbidden(match scopes.is_empty() {
+                    true => format!("an OAuth token cannot {action}: use an API key"),
+                    false => format!("token is missing the required scope {}", scopes.join(" or ")),
+                })
+            }
+        }
+    }
+
+    /// Refuses to let a program grant a scope that it does not have.
+    pub fn gives_scope(&self, scope: &Scope) -> Result<(), ApiError> {
+        match self {
+            Self::Program(grant) if !grant.scopes.iter().any(|own| own.gives(scope.as_str())) => {
+                Err(ApiError::forbidden(format!("client may not be granted scope {scope} beyond the creating token")))
+            }
+            _ => self.require(&[Permission::ManageOauthClients]),
+        }
+    }
+
+    /// Refuses tags that the caller may not assign. A program assigns those of its token, and those that `tagOwners` lets
+    /// them own.
+    pub fn gives_tags(&self, policy: &PolicyView, tags: &BTreeSet<Tag>) -> Result<(), ApiError> {
+        let Self::Program(grant) = self else {
+            return if tags.is_empty() { Ok(()) } else { self.require(&[Permission::ManageNodes]) };
+        };
+        for tag in tags {
+            if !policy.defines_tag(tag) {
+                return Err(ApiError::bad_request(format!("tag {tag} is not defined in policy")));
+            }
+            if !policy.may_tags_own(&grant.tags, tag) {
+                return Err(ApiError::forbidden(format!("token may not assign tag {tag}")));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Principal {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
+        let principal = parts.extensions.get::<Self>().cloned();
+        principal.ok_or_else(|| ApiError::new(StatusCode::UNAUTHORIZED, "Unauthorized"))
+    }
+}

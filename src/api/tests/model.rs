@@ -1,0 +1,384 @@
+//! Runs random operations as callers of every role, and compares each response with a model of who may do what.
+//!
+//! The model shares no code with `api::auth`. Revoked credentials stay in use, so it checks that nothing works after its
+//! revocation, and that no sequence of allowed operations leads to a right that was not granted. Set `MODEL_SEED` to run
+//! one seed.
+
+use super::callers::{Secret, sign_in, text, token};
+use super::*;
+use crate::state::{NodeAccess, Role};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use std::collections::{BTreeMap, BTreeSet};
+
+const SEEDS: u64 = 8;
+const STEPS: usize = 300;
+const USERS: usize = 3;
+const KEYS: &str = "/api/v2/tailnet/-/keys";
+const SCOPES: [&str; 4] = ["all", "all:read", "oauth_keys", "devices:core:read"];
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Rights {
+    Role(Role),
+    Scope(&'static str),
+}
+
+#[derive(Clone, Debug)]
+enum Kind {
+    ApiKey,
+    /// A user's own session, which has the user's current role.
+    UserSession,
+    /// A link or a session, which ends when its parent no longer has its role.
+    Derived {
+        parent: usize,
+        is_link: bool,
+    },
+    /// The token of an OAuth client, with the client's ID.
+    Token(String),
+}
+
+#[derive(Clone, Debug)]
+struct Credential {
+    kind: Kind,
+    /// The whole key, cookie or token.
+    text: String,
+    granted: Rights,
+    user: Option<usize>,
+    revoked: bool,
+}
+
+#[derive(Clone, Copy, Default)]
+struct User {
+    role: Role,
+    refused_by_provider: bool,
+    disabled_by_admin: bool,
+}
+
+struct AuthKey {
+    text: String,
+    user: usize,
+    by_member: bool,
+    preapproved: bool,
+    expired: bool,
+}
+
+#[derive(Default)]
+struct Node {
+    id: u64,
+    expired: bool,
+    expired_by_admin: bool,
+    unapproved: bool,
+}
+
+struct Model {
+    world: World,
+    api: Router,
+    rng: StdRng,
+    credentials: Vec<Credential>,
+    users: [User; USERS],
+    auth_keys: Vec<AuthKey>,
+    /// Each user has one machine.
+    nodes: BTreeMap<usize, Node>,
+    /// The operations that were seen, with their statuses.
+    seen: BTreeSet<(&'static str, u16)>,
+}
+
+impl Model {
+    async fn new(seed: u64) -> Self {
+        let world = World::new();
+        let text = text(&world.ok("POST", "/apikey", json!({})).await, "/apiKey");
+        let root =
+            Credential { kind: Kind::ApiKey, text, granted: Rights::Role(Role::Admin), user: None, revoked: false };
+        let users = [Role::Admin, Role::Member, Role::NetworkAdmin].map(|role| User { role, ..User::default() });
+        for (number, user) in users.iter().enumerate() {
+            world.set_access(world.user(&format!("user{number}")).await, user.role, false).await;
+        }
+        let (api, rng) = (world.network(), StdRng::seed_from_u64(seed));
+        let (auth_keys, nodes, seen) = Default::default();
+        Self { world, api, rng, credentials: vec![root], users, auth_keys, nodes, seen }
+    }
+
+    fn is_enabled(&self, user: usize) -> bool {
+        !self.users[user].refused_by_provider && !self.users[user].disabled_by_admin
+    }
+
+    fn rights(&self, credential: usize) -> Option<Rights> {
+        let Credential { kind, granted, user, revoked, .. } = &self.credentials[credential];
+        if *revoked || user.is_some_and(|user| !self.is_enabled(user)) {
+            return None;
+        }
+        match (kind, *granted, user.map(|user| self.users[user].role)) {
+            (Kind::UserSession, _, role) => role.map(Rights::Role),
+            (Kind::ApiKey, _, Some(Role::Member)) => None,
+            (Kind::ApiKey, Rights::Role(own), Some(of_user)) => Some(Rights::Role(own.min(of_user))),
+            _ => Some(*granted),
+        }
+    }
+
+    /// Revokes the sessions and links that have lost their basis. Parents come before their children.
+    fn settle(&mut self) {
+        for at in 0..self.credentials.len() {
+            self.credentials[at].revoked |= match (&self.credentials[at].kind, self.rights(at)) {
+                (Kind::UserSession | Kind::Derived { .. }, None) => true,
+                (Kind::Derived { parent, .. }, Some(Rights::Role(own))) => {
+                    !matches!(self.rights(*parent), Some(Rights::Role(role)) if role >= own)
+                }
+                _ => false,
+            };
+        }
+    }
+
+    fn depth(&self, credential: usize) -> usize {
+        match self.credentials[credential].kind {
+            Kind::Derived { parent, .. } => 1 + self.depth(parent),
+            Kind::UserSession => 1,
+            Kind::ApiKey | Kind::Token(_) => 0,
+        }
+    }
+
+    fn pick(&mut self, matches: impl Fn(&Credential) -> bool) -> Option<usize> {
+        let all: Vec<_> = (0..self.credentials.len()).filter(|at| matches(&self.credentials[*at])).collect();
+        let valid: Vec<_> = all.iter().copied().filter(|at| self.rights(*at).is_some()).collect();
+        if self.rng.random_bool(0.8) { valid } else { all }.choose(&mut self.rng).copied()
+    }
+
+    /// Makes a request, and checks its status. Returns the response if the model allows the request.
+    async fn call(
+        &mut self,
+        (name, caller): (&'static str, usize),
+        allows: impl Fn(Rights) -> bool,
+        request: &str,
+        body: Value,
+    ) -> Option<Value> {
+        let Credential { kind, text, .. } = self.credentials[caller].clone();
+        let is_link = matches!(kind, Kind::Derived { is_link: true, .. });
+        let expected =
+            self.rights(caller).filter(|_| !is_link).map_or(401, |rights| if allows(rights) { 200 } else { 403 });
+        let secret =
+            if matches!(kind, Kind::ApiKey | Kind::Token(_)) { Secret::Bearer(text) } else { Secret::Cookie(text) };
+        let last_entry = |world: &World| world.cluster.view().audit().next().map(|entry| entry.id);
+        let (before, (method, path)) = (last_entry(&self.world), request.split_once(' ').unwrap());
+        let answer = secret.call(&self.api, method, path, body).await;
+        assert_eq!(answer.status, expected, "{request} as {:?}: {}", self.credentials[caller], answer.text);
+        assert!(expected == 200 || last_entry(&self.world) == before, "the refused {request} changed something");
+        self.seen.insert((name, expected));
+        (expected == 200).then(|| answer.json())
+    }
+
+    fn add(&mut self, kind: Kind, text: String, granted: Rights, user: Option<usize>) {
+        self.credentials.push(Credential { kind, text, granted, user, revoked: false });
+    }
+
+    async fn step(&mut self) {
+        let caller = self.pick(|_| true).unwrap_or_default();
+        let user = self.rng.random_range(0..USERS);
+        let role = *[Role::Admin, Role::Admin, Role::NetworkAdmin, Role::Auditor].choose(&mut self.rng).unwrap();
+        match self.rng.random_range(0..20) {
+            0..=1 => self.log_in_at_provider(user).await,
+            2 => self.change_user_at_provider(user).await,
+            3 => self.disable_or_enable(caller, user).await,
+            4..=5 => self.create_api_key(caller, role).await,
+            6..=7 => self.create_link(caller, role).await,
+            8..=9 => self.sign_in().await,
+            10 => self.create_oauth_client(caller).await,
+            11..=12 => self.revoke(caller).await,
+            13..=14 => self.create_or_expire_auth_key(caller, user).await,
+            15..=16 => self.log_in_with_auth_key().await,
+            17..=18 => self.decide_about_node(caller, user).await,
+            _ => self.probe(caller).await,
+        }
+        self.settle();
+    }
+
+    async fn log_in_at_provider(&mut self, user: usize) {
+        let session = self.world.session_of(user_id(user)).await;
+        assert_eq!(session.is_some(), self.is_enabled(user));
+        if let Some(Secret::Cookie(text)) = session {
+            self.add(Kind::UserSession, text, Rights::Role(Role::Member), Some(user));
+        }
+    }
+
+    async fn change_user_at_provider(&mut self, user: usize) {
+        let role = *[Role::ALL.as_slice(), &[Role::Admin, Role::Member]].concat().choose(&mut self.rng).unwrap();
+        (self.users[user].role, self.users[user].refused_by_provider) = (role, self.rng.random_bool(0.2));
+        self.world.set_access(user_id(user), role, self.users[user].refused_by_provider).await;
+    }
+
+    async fn disable_or_enable(&mut self, caller: usize, user: usize) {
+        let disable = self.is_enabled(user) && self.credentials[caller].user != Some(user);
+        let request = format!("POST /user/{}/{}", user_id(user), if disable { "disable" } else { "enable" });
+        if self.call(("disable", caller), is_admin, &request, Value::Null).await.is_some() {
+            self.users[user].disabled_by_admin = disable;
+            self.users[user].refused_by_provider &= disable;
+        }
+    }
+
+    async fn create_api_key(&mut self, caller: usize, role: Role) {
+        if let Some(key) = self.call(("API key", caller), is_admin, "POST /apikey", json!({"role": role})).await {
+            self.add(Kind::ApiKey, text(&key, "/apiKey"), Rights::Role(role), self.credentials[caller].user);
+        }
+    }
+
+    async fn create_link(&mut self, parent: usize, role: Role) {
+        if self.depth(parent) < 4
+            && let Some(link) =
+                self.call(("link", parent), is_admin, "POST /console/links", json!({"role": role})).await
+        {
+            let kind = Kind::Derived { parent, is_link: true };
+            self.add(kind, text(&link, "/key"), Rights::Role(role), self.credentials[parent].user);
+        }
+    }
+
+    async fn sign_in(&mut self) {
+        let Some(with) = self.pick(|it| matches!(it.kind, Kind::ApiKey | Kind::Derived { is_link: true, .. })) else {
+            return;
+        };
+        let Credential { kind, text, user, .. } = self.credentials[with].clone();
+        let (session, rights) = (sign_in(&self.api, &text).await, self.rights(with));
+        assert_eq!(session.is_ok(), rights.is_some(), "signing in with {:?}", self.credentials[with]);
+        let (Ok(Secret::Cookie(text)), Some(rights)) = (session, rights) else { return };
+        let parent = if let Kind::Derived { parent, .. } = kind { parent } else { with };
+        self.credentials[with].revoked = parent != with;
+        self.add(Kind::Derived { parent, is_link: false }, text, rights, user);
+    }
+
+    async fn create_oauth_client(&mut self, caller: usize) {
+        let scope = *SCOPES.choose(&mut self.rng).unwrap();
+        let allows = |rights| {
+            is_admin(rights)
+                || rights == Rights::Scope("all")
+                || (rights, scope) == (Rights::Scope("oauth_keys"), "oauth_keys")
+        };
+        let body = json!({"keyType": "client", "scopes": [scope]});
+        if let Some(client) = self.call(("OAuth client", caller), allows, &format!("POST {KEYS}"), body).await {
+            let Ok(Secret::Bearer(token)) = token(&self.api, &text(&client, "/key")).await else { panic!("no token") };
+            self.add(Kind::Token(text(&client, "/id")), token, Rights::Scope(scope), None);
+        }
+    }
+
+    async fn revoke(&mut self, caller: usize) {
+        // The first key stays, so that there is always an admin.
+        let Some(target) = self.pick(|it| !it.revoked).filter(|at| *at != 0) else { return };
+        let Credential { kind, text, .. } = self.credentials[target].clone();
+        let prefix = text.split('-').nth(2).unwrap_or_default();
+        let (request, body) = match &kind {
+            Kind::ApiKey if self.rng.random() => ("POST /apikey/expire".into(), json!({"prefix": prefix})),
+            Kind::ApiKey => (format!("DELETE /apikey/{prefix}"), Value::Null),
+            Kind::UserSession | Kind::Derived { .. } => (format!("DELETE /console/sessions/{prefix}"), Value::Null),
+            Kind::Token(client) => (format!("DELETE {KEYS}/{client}"), Value::Null),
+        };
+        let is_client = matches!(kind, Kind::Token(_));
+        let allows = |rights| is_admin(rights) || (is_client && matches!(rights, Rights::Scope("all" | "oauth_keys")));
+        self.credentials[target].revoked = self.call(("revoke", caller), allows, &request, body).await.is_some();
+    }
+
+    /// Returns true if the caller is this user, signed in as a member.
+    fn is_member(&self, caller: usize, user: usize) -> bool {
+        self.rights(caller) == Some(Rights::Role(Role::Member)) && self.credentials[caller].user == Some(user)
+    }
+
+    async fn create_or_expire_auth_key(&mut self, caller: usize, user: usize) {
+        let user = self.credentials[caller].user.filter(|_| self.rng.random_bool(0.7)).unwrap_or(user);
+        let (by_member, preapproved) = (self.is_member(caller, user), self.rng.random_bool(0.3));
+        let body = json!({"user": user_id(user).to_string(), "reusable": true, "preapproved": preapproved});
+        let allows = |rights| is_admin(rights) || (by_member && !preapproved);
+        let Some(key) = self.call(("auth key", caller), allows, "POST /preauthkey", body).await else { return };
+        let mut expired = false;
+        if self.rng.random_bool(0.2) {
+            let body = json!({"id": key["preAuthKey"]["id"]});
+            expired = self.call(("expire key", caller), |_| true, "POST /preauthkey/expire", body).await.is_some();
+        }
+        self.auth_keys.push(AuthKey { text: text(&key, "/preAuthKey/key"), user, by_member, preapproved, expired });
+    }
+
+    async fn log_in_with_auth_key(&mut self) {
+        let Some(key) = self.auth_keys.choose(&mut self.rng) else { return };
+        let is_barred = key.by_member && self.nodes.get(&key.user).is_some_and(|node| node.expired_by_admin);
+        let outcome = self.world.log_in(key.user as u8, &key.text).await;
+        assert_eq!(outcome.is_ok(), !key.expired && self.is_enabled(key.user) && !is_barred, "{outcome:?}");
+        self.seen.insert((if is_barred { "barred login" } else { "login" }, if outcome.is_ok() { 200 } else { 403 }));
+        if let Ok(Done::Node(id)) = outcome {
+            let unapproved = self.nodes.get(&key.user).is_some_and(|node| node.unapproved);
+            self.seen.extend((unapproved && key.preapproved).then_some(("pre-approved login", 200)));
+            self.nodes.insert(key.user, Node { id: id.0, unapproved, ..Node::default() });
+        }
+    }
+
+    async fn decide_about_node(&mut self, caller: usize, user: usize) {
+        let Some(&Node { id, unapproved, .. }) = self.nodes.get(&user) else { return };
+        let is_owner = self.is_member(caller, user);
+        if self.rng.random() {
+            let (request, body) = (format!("POST /node/{id}/approve"), json!({"revoke": !unapproved}));
+            if self.call(("approve", caller), is_admin, &request, body).await.is_some() {
+                self.nodes.entry(user).or_default().unapproved = !unapproved;
+            }
+        } else {
+            let allows = |rights| is_admin(rights) || is_owner;
+            if self.call(("expire", caller), allows, &format!("POST /node/{id}/expire"), Value::Null).await.is_some() {
+                let node = self.nodes.entry(user).or_default();
+                (node.expired, node.expired_by_admin) = (true, node.expired_by_admin || !is_owner);
+            }
+        }
+    }
+
+    /// Tries one operation of each level of rights.
+    async fn probe(&mut self, caller: usize) {
+        let at_least = |least: Role| move |rights| matches!(rights, Rights::Role(role) if role >= least);
+        self.call(("read own", caller), at_least(Role::Member), "GET /node", Value::Null).await;
+        self.call(("read all", caller), at_least(Role::Auditor), "GET /audit?limit=1", Value::Null).await;
+        self.call(("policy", caller), at_least(Role::NetworkAdmin), "PUT /policy", json!({"policy": "{}"})).await;
+        let reads_devices =
+            |rights| at_least(Role::Auditor)(rights) || matches!(rights, Rights::Scope(it) if it != "oauth_keys");
+        self.call(("devices", caller), reads_devices, "GET /api/v2/tailnet/-/devices", Value::Null).await;
+    }
+
+    fn check_nodes(&self) {
+        let view = self.world.cluster.view();
+        for (user, node) in &self.nodes {
+            let expected = match node {
+                _ if !self.is_enabled(*user) => NodeAccess::UserDisabled,
+                Node { unapproved: true, .. } => NodeAccess::AwaitingApproval,
+                Node { expired: true, .. } => NodeAccess::Expired,
+                _ => NodeAccess::Granted,
+            };
+            assert_eq!(view.node_access(view.node(NodeId(node.id)).unwrap(), Time::now()), expected);
+        }
+    }
+}
+
+fn is_admin(rights: Rights) -> bool {
+    rights == Rights::Role(Role::Admin)
+}
+
+fn user_id(user: usize) -> UserId {
+    UserId(user as u64 + 1)
+}
+
+#[tokio::test]
+async fn access_matches_the_model() {
+    let chosen = std::env::var("MODEL_SEED").ok().map(|seed| seed.parse().expect("MODEL_SEED is a number"));
+    let mut seen = BTreeSet::new();
+    for seed in chosen.map_or(0..SEEDS, |seed| seed..seed + 1) {
+        println!("seed {seed}");
+        let mut model = Model::new(seed).await;
+        for step in 1..=STEPS {
+            model.step().await;
+            model.check_nodes();
+            if step % 50 == 0 {
+                // A new router has new rate limits.
+                model.api = model.world.network();
+            }
+        }
+        for caller in 0..model.credentials.len() {
+            model.probe(caller).await;
+        }
+        seen.append(&mut model.seen);
+    }
+    let operations =
+        ["disable", "API key", "link", "OAuth client", "revoke", "auth key", "approve", "expire", "policy"];
+    let outcomes = operations.into_iter().flat_map(|name| [200, 401, 403].map(|status| (name, status)));
+    for wanted in outcomes.chain([("barred login", 403), ("pre-approved login", 200)]).filter(|_| chosen.is_none()) {
+        assert!(seen.contains(&wanted), "no seed reached {wanted:?}");
+    }
+}

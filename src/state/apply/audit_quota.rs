@@ -1,0 +1,77 @@
+//! Bounds the audit log so that one principal cannot evict the entries of another.
+//!
+//! Each [`Actor`] has a quota, and at its quota loses its own oldest entry. Each list also has a ceiling of many quotas,
+//! which bounds memory however many actors there are. At the ceiling, the actor with the most entries loses one.
+
+use super::super::audit::AuditList;
+use super::super::table::AuditTable;
+use super::super::*;
+use super::transaction::Transaction;
+
+/// Stores an entry, and evicts one if that exceeds a limit.
+pub(super) fn append(txn: &mut Transaction, proposal: &Proposal, done: &Done, record: AuditRecord) {
+    if !txn.has_strict_access() {
+        return append_shared(txn, shared_list(txn, &proposal.command), record);
+    }
+    let named = proposal.origin.as_ref().and_then(|origin| origin.actor.clone());
+    let actor = named.or_else(|| actor_of(txn, &proposal.command, done)).unwrap_or(Actor::Operator(record.by.clone()));
+    let list = AuditList::of(&actor);
+    let number = numbers(txn, list).next_back().map_or(1, |last| last + 1);
+    txn.put::<AuditTable>((list as u64, number), AuditRecord { actor: Some(actor.clone()), ..record });
+    if let Some(evicted) = txn.indexes.audit.excess(list, actor) {
+        txn.delete::<AuditTable>(&(list as u64, evicted));
+    }
+}
+
+/// Returns the owner on whose behalf a login or a client acts. Keys and machines are free to create, so they don't count
+/// as actors.
+fn actor_of(txn: &Transaction, command: &Command, done: &Done) -> Option<Actor> {
+    let of_owner = |owner: &Owner| match owner {
+        Owner::User(user) => Actor::Member(*user),
+        Owner::Tags(tags) => Actor::Tagged(tags.first().map(ToString::to_string).unwrap_or_default()),
+    };
+    match (command, done) {
+        (Command::PutProviderUser(_), Done::User(user)) => Some(Actor::Member(user.id)),
+        (Command::SetUserAccess { user, .. } | Command::ApproveLogin { user, .. }, _) => Some(Actor::Member(*user)),
+        (_, Done::ConsoleSession(ConsoleSession { kind: ConsoleSessionKind::Member(user), .. })) => {
+            Some(Actor::Member(*user))
+        }
+        (Command::RegisterWithKey { .. }, Done::Node(id)) => Some(of_owner(&txn.node(*id)?.owner)),
+        (Command::Logout { node_key, .. }, _) => Some(of_owner(&txn.before().node_by_key(node_key)?.owner)),
+        (Command::DecideSshCheck { auth_id, .. }, _) => {
+            Some(of_owner(&txn.node(txn.ssh_check(auth_id)?.source)?.owner))
+        }
+        _ => None,
+    }
+}
+
+fn numbers(state: &State, list: AuditList) -> impl DoubleEndedIterator<Item = u64> + '_ {
+    state.tables.audit.range((list as u64, 0)..=(list as u64, u64::MAX)).map(|((_, number), _)| *number)
+}
+
+/// Appends as releases before 0.3.0 do: all actors of a list share one quota.
+fn append_shared(txn: &mut Transaction, list: AuditList, record: AuditRecord) {
+    let first = numbers(txn, list).next();
+    let number = numbers(txn, list).next_back().map_or(1, |last| last + 1);
+    txn.put::<AuditTable>((list as u64, number), record);
+    if let Some(first) = first.filter(|first| number - first >= list.quota()) {
+        txn.delete::<AuditTable>(&(list as u64, first));
+    }
+}
+
+/// Returns the list that releases before 0.3.0 use for a command.
+fn shared_list(txn: &Transaction, command: &Command) -> AuditList {
+    let is_members = |session: &ConsoleSession| {
+        matches!(session.kind, ConsoleSessionKind::Member(_)) && session.nominal_role(txn) == Role::Member
+    };
+    let is_frequent = match command {
+        Command::PutProviderUser(_) | Command::RegisterWithKey { .. } | Command::Logout { .. } => true,
+        Command::ApproveLogin { method, .. } => *method == RegisterMethod::Oidc,
+        Command::StartConsoleSession { session, .. } => is_members(session),
+        Command::EndConsoleSession { id } => {
+            txn.before().console_session(id).is_some_and(|session| is_members(session))
+        }
+        _ => false,
+    };
+    if is_frequent { AuditList::Machines } else { AuditList::Administration }
+}

@@ -1,0 +1,38 @@
+//! Limits on the keys and nodes that members create without an admin. Anyone with an account at the identity provider can
+//! be a member.
+
+use super::super::*;
+use super::keys::{self, REVOKED_KEPT};
+use super::transaction::Transaction;
+use std::time::Duration;
+
+const KEYS_PER_DAY: usize = 50;
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_NODES: usize = 1000;
+
+/// Enforces the daily limit on a member's new key, and deletes their keys that expired long ago.
+pub(super) fn make_room_for_key(txn: &mut Transaction, key: &PreAuthKey) -> Result<(), Refused> {
+    let now = txn.now();
+    let own = txn.pre_auth_keys().filter(|other| other.is_self_service() && other.owner == key.owner);
+    let own: Vec<_> = own.cloned().collect();
+    if own.iter().filter(|key| key.created + DAY > now).count() >= KEYS_PER_DAY {
+        return Err(Refused::Conflict(format!(
+            "you have created {KEYS_PER_DAY} auth keys in the last 24 hours: use a reusable key, or ask an admin"
+        )));
+    }
+    // A key that was created with a past expiry still counts against today's limit.
+    let is_old = |key: &PreAuthKey| key.expiration.is_some_and(|end| end.max(key.created) + REVOKED_KEPT <= now);
+    own.iter().filter(|key| is_old(key)).try_for_each(|key| keys::delete_pre_auth_key(txn, key.id).map(drop))
+}
+
+/// Refuses another node for a user who has too many. Tagged nodes are limited by `tagOwners` instead.
+pub(super) fn check_node_limit(state: &State, owner: &Owner) -> Result<(), Refused> {
+    match owner {
+        Owner::User(user) if state.nodes_of_user(*user).nth(MAX_NODES - 1).is_some() => {
+            Err(Refused::Conflict(format!(
+                "you already have {MAX_NODES} nodes: delete the ones you no longer use, or ask an admin for an auth key"
+            )))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,74 @@
+//! Decides which role a credential has right now.
+//!
+//! Credentials form chains: a user creates an API key, the key signs in to the console, the session creates a link. Each
+//! is evaluated against the current state of the whole chain, so none outlives its parent or has more rights.
+
+use super::{ApiKey, ApiKeyId, ConsoleSession, ConsoleSessionKind, Issuer, Role, State, Time, UserId};
+
+/// The rights of a valid credential, and where they come from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Authority {
+    pub role: Role,
+    /// The start of the chain.
+    pub root: Root,
+    /// The user whose access the credential depends on.
+    pub user: Option<UserId>,
+    /// When the first credential in the chain expires.
+    pub expires: Option<Time>,
+    /// The number of sessions in the chain.
+    pub(super) depth: usize,
+}
+
+/// The credential at the start of a chain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Root {
+    ApiKey(ApiKeyId),
+    /// A user who signed in through the identity provider.
+    User(UserId),
+    /// A session from a link that was created at the socket, or before 0.3.0.
+    Session(String),
+}
+
+impl State {
+    /// Returns the rights of an API key, or `None` if it has expired or its user has lost access.
+    pub fn key_authority(&self, key: &ApiKey, now: Time) -> Option<Authority> {
+        let role = match key.user {
+            None => key.role,
+            Some(user) => key.role.min(self.active_role(user)?),
+        };
+        let is_valid = role != Role::Member && key.expiration.is_none_or(|end| now < end);
+        let root = Root::ApiKey(key.id);
+        is_valid.then_some(Authority { role, root, user: key.user, expires: key.expiration, depth: 0 })
+    }
+
+    /// Returns the rights of a session or link, or `None` if it has expired, or its issuer is revoked or no longer has
+    /// the session's role.
+    pub fn session_authority(&self, session: &ConsoleSession, now: Time) -> Option<Authority> {
+        if session.expires <= now {
+            return None;
+        }
+        let rooted = |role, root, user| Authority { role, root, user, expires: Some(session.expires), depth: 1 };
+        let parent = match (session.kind, &session.issuer) {
+            (ConsoleSessionKind::Member(user), _) => {
+                return Some(rooted(self.active_role(user)?, Root::User(user), Some(user)));
+            }
+            (_, None | Some(Issuer::Socket)) => {
+                return Some(rooted(session.role, Root::Session(session.id.clone()), None));
+            }
+            (_, Some(Issuer::ApiKey(id))) => self.key_authority(self.api_key(*id)?, now)?,
+            (_, Some(Issuer::Session(id))) => self.session_authority(self.console_session(id)?, now)?,
+        };
+        let expires = Some(parent.expires.map_or(session.expires, |end| end.min(session.expires)));
+        (parent.role >= session.role).then(|| Authority {
+            role: session.role,
+            expires,
+            depth: parent.depth + 1,
+            ..parent
+        })
+    }
+
+    /// Returns the role of a user who exists and is not disabled.
+    fn active_role(&self, user: UserId) -> Option<Role> {
+        self.user(user).filter(|user| !user.is_disabled()).map(|user| user.access.role)
+    }
+}

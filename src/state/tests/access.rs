@@ -1,0 +1,209 @@
+//! Logins cannot undo an admin's decision. Each rule is also shown not to apply before the last replica is upgraded,
+//! because older replicas apply the same log.
+
+use super::*;
+
+const HOUR: Duration = Duration::from_secs(3600);
+const ALICE: Owner = Owner::User(UserId(1));
+
+/// Runs a scenario by the old rules and by the new ones, with device approval and `node.expiry: 1h`.
+fn before_and_after_upgrade<T>(scenario: impl Fn(&mut World) -> T) -> [T; 2] {
+    [9, STRICT_ACCESS_FORMAT].map(|format| {
+        let mut world = World { format, ..World::blank() };
+        world.ok(Command::Bootstrap { settings: Settings { node_expiry: HOUR, ..settings() }, keys: server_keys() });
+        world.ok(Command::ReplicaUp(Replica { device_approval: true, ..replica(1, 1) }));
+        world.ok(create_user("alice"));
+        world.ok(create_user("bob"));
+        scenario(&mut world)
+    })
+}
+
+fn key(prefix: &str, owner: Owner, preapproved: bool, creator: Option<UserId>) -> Command {
+    let (prefix, hash, note) = (prefix.to_owned(), SecretHash::of(prefix), KeyNote { creator, ..KeyNote::default() });
+    Command::CreatePreAuthKey {
+        prefix,
+        hash,
+        owner,
+        reusable: true,
+        ephemeral: false,
+        expiration: None,
+        note,
+        preapproved,
+    }
+}
+
+/// Machine 1 with another node key.
+fn again(node_key: u8) -> Registration {
+    Registration { node_key: NodeKey([node_key; 32]), ..registration(1) }
+}
+
+fn approve_login(world: &mut World, login: PendingLogin, owner: Owner, provider_expiry: Option<Time>) -> Outcome {
+    let auth_id = login.id.clone();
+    world.ok(Command::StartLogin(login));
+    let (user, method, v4_pools) = (UserId(1), RegisterMethod::Oidc, Vec::new());
+    world.run(Command::ApproveLogin {
+        auth_id,
+        user,
+        owner,
+        method,
+        policy_version: 0,
+        seed: 0,
+        v4_pools,
+        provider_expiry,
+    })
+}
+
+#[test]
+fn clients_can_only_shorten_expiry() {
+    let hours = before_and_after_upgrade(|world| {
+        let (now, far) = (world.now, Some(world.now + HOUR * 87_600));
+        world.ok(key("key", ALICE, true, None));
+        world.register("key", Registration { expiry: far, ..registration(1) });
+        let renewed = world.register("key", registration(2));
+        assert_eq!(world.register("key", Registration { expiry: far, ..registration(2) }), renewed);
+        approve_login(world, PendingLogin { expiry: far, ..login(now, 3, "3") }, ALICE, None).unwrap();
+        approve_login(world, PendingLogin { expiry: far, ..login(now, 4, "4") }, ALICE, Some(now + HOUR * 8)).unwrap();
+        world.register("key", Registration { expiry: Some(now + HOUR / 2), ..registration(5) });
+        world.state.nodes().map(|node| node.expiry.unwrap().since(now).as_secs_f32() / 3600.0).collect::<Vec<_>>()
+    });
+    assert_eq!(hours, [[87_600.0, 87_600.0, 87_600.0, 87_600.0, 0.5], [1.0, 1.0, 1.0, 8.0, 0.5]]);
+}
+
+#[test]
+fn only_an_admin_restores_a_revoked_approval() {
+    let waits = before_and_after_upgrade(|world| {
+        world.ok(key("first", ALICE, true, None));
+        world.ok(key("other", ALICE, false, None));
+        world.ok(key("bob", Owner::User(UserId(2)), true, None));
+        let id = world.register("first", registration(1));
+        world.ok(Command::SetNodeApproval { id, approved: false });
+        world.register("other", again(2));
+        let as_bob = world.register("bob", again(3));
+        world.register("first", again(4));
+        world.register("bob", again(5));
+        (world.get(id).awaits_approval, world.get(as_bob).awaits_approval)
+    });
+    assert_eq!(waits, [(false, false), (true, true)]);
+}
+
+#[test]
+fn preapproved_key_gives_the_first_approval() {
+    let waits = before_and_after_upgrade(|world| {
+        world.ok(key("plain", ALICE, false, None));
+        world.ok(key("preapproved", ALICE, true, None));
+        let id = world.register("plain", registration(1));
+        world.register("plain", again(2));
+        let before = world.get(id).awaits_approval;
+        world.register("preapproved", again(3));
+        (before, world.get(id).awaits_approval)
+    });
+    assert_eq!(waits, [(true, false); 2]);
+}
+
+#[test]
+fn new_owner_needs_new_approval_and_routes() {
+    let outcomes = before_and_after_upgrade(|world| {
+        let routes = BTreeSet::from(["10.0.0.0/8".parse().unwrap()]);
+        let standing =
+            |world: &World| (world.get(NodeId(1)).awaits_approval, world.get(NodeId(1)).approved_routes.len());
+        world.ok(key("server", Owner::Tags(tags(&["tag:server"])), true, None));
+        world.ok(key("router", Owner::Tags(tags(&["tag:router"])), true, None));
+        let id = world.register("server", registration(1));
+        world.ok(Command::SetApprovedRoutes { id, routes: routes.clone() });
+        world.register("server", again(2));
+        let same_owner = standing(world);
+        world.register("router", again(3));
+        let preapproved = standing(world);
+        world.ok(Command::SetApprovedRoutes { id, routes });
+        approve_login(world, login(world.now, 1, "1"), ALICE, None).unwrap();
+        [same_owner, preapproved, standing(world)]
+    });
+    assert_eq!(outcomes, [[(false, 1); 3], [(false, 1), (false, 0), (true, 0)]]);
+}
+
+#[test]
+fn tagging_does_not_revive_an_expired_node() {
+    let access = before_and_after_upgrade(|world| {
+        world.ok(key("key", ALICE, true, None));
+        let id = world.register("key", registration(1));
+        world.wait(3601);
+        world.ok(Command::SetTags { id, tags: tags(&["tag:server"]), policy_version: 0 });
+        world.state.node_access(world.get(id), world.now)
+    });
+    assert_eq!(access, [NodeAccess::Granted, NodeAccess::Expired]);
+}
+
+#[test]
+fn member_key_keeps_the_expiry_that_an_admin_set() {
+    let outcomes = before_and_after_upgrade(|world| {
+        world.ok(key("own", ALICE, false, Some(UserId(1))));
+        let (id, end) = (world.register("own", registration(1)), world.now + HOUR / 4);
+        world.ok(Command::SetNodeExpiry { id, expiry: Expiry::At(end) });
+        world.register("own", registration(1));
+        let is_kept = world.get(id).expiry == Some(end);
+        let is_refused = world.run(with_key("own", again(2))).is_err();
+        approve_login(world, login(world.now, 1, "1"), ALICE, None).unwrap();
+        world.register("own", again(3));
+        (is_kept, is_refused)
+    });
+    assert_eq!(outcomes, [(false, false), (true, true)]);
+}
+
+#[test]
+fn disabled_user_cannot_log_in_or_route() {
+    let mut world = World::new();
+    let route = "10.0.0.0/8".parse().unwrap();
+    world.ok(key("bob", Owner::User(UserId(2)), false, None));
+    world.ok(key("alice", ALICE, false, None));
+    let routers = [("alice", 1), ("bob", 2)].map(|(key, n)| {
+        let hostinfo = Hostinfo { routable_ips: vec![route], ..hostinfo(key) };
+        let id = world.register(key, Registration { hostinfo, ..registration(n) });
+        world.ok(Command::SetApprovedRoutes { id, routes: [route].into() });
+        world.open(id, 1);
+        id
+    });
+    assert_eq!(world.state.primary_routes(routers[0]), [route]);
+    world.ok(Command::SetUserDisabled { user: UserId(1), disabled: true });
+    assert_eq!(world.state.primary_routes(routers[1]), [route]);
+    assert!(world.state.needs_login(world.get(routers[0]), world.now));
+    let login = login(world.now, 3, "3");
+    let refused = approve_login(&mut world, login, Owner::Tags(tags(&["tag:server"])), None).unwrap_err();
+    assert!(refused.to_string().contains("alice is disabled"), "{refused}");
+}
+
+#[test]
+fn member_keys_and_nodes_are_bounded() {
+    let mut world = World::new();
+    let (state, now) = (&mut world.state, &mut world.now);
+    let mut sequence = 1000;
+    let mut apply = |state: &mut State, time: Time, command| {
+        sequence += 1;
+        let request = RequestId { incarnation: 2, sequence, acknowledged: sequence - 1 };
+        let proposal = Proposal {
+            format: COMMAND_FORMAT,
+            request,
+            deadline: time,
+            time,
+            idempotency_key: None,
+            origin: None,
+            command,
+        };
+        state.apply(state.index() + 1, &proposal).outcome
+    };
+    let own = |n: usize| key(&format!("own-{n}"), ALICE, false, Some(UserId(1)));
+    assert_eq!((0..60).filter(|n| apply(state, *now, own(*n)).is_ok()).count(), 50);
+    for id in 2..=50 {
+        apply(state, *now, Command::ExpirePreAuthKey { id: AuthKeyId(id) }).unwrap();
+    }
+    *now = *now + REVOKED_KEPT;
+    apply(state, *now, own(60)).unwrap();
+    assert_eq!(state.pre_auth_keys().count(), 2, "keys that expired a week ago are deleted");
+
+    let joins = |n: &u16| {
+        let mut bytes = [0; 32];
+        bytes[..2].copy_from_slice(&n.to_be_bytes());
+        let registration = Registration::new(MachineKey(bytes), NodeKey(bytes), hostinfo("host"), CapVer::MIN);
+        apply(state, *now, with_key("own-0", registration)).is_ok()
+    };
+    assert_eq!((0..1005).filter(joins).count(), 1000);
+}
