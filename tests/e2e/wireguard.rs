@@ -24,19 +24,10 @@ async fn a_wireguard_peer_is_a_router_and_an_exit_node_though_the_leader_dies() 
     let Some(mut cluster) = Cluster::start_in_namespaces().await else { return };
     cluster.set_policy(1, POLICY);
     let network = cluster.network();
-    let endpoint = network.attach_host(10);
     // Its control socket has the device's name, and is shared by all namespaces.
     let device = format!("wg{}", std::process::id());
-    let _peer =
-        Process::start(network.command(10).args(["wireguard-go", "-f", &device]), &cluster.dir().join("wg.log"));
-    eventually("wireguard-go runs", WITHIN, || Path::new(&format!("/run/wireguard/{device}.sock")).exists()).await;
-    let private = x25519_dalek::StaticSecret::from(rand::random::<[u8; 32]>());
-    let public = BASE64.encode(x25519_dalek::PublicKey::from(&private));
-    network.shell(10, &format!(
-        "wg set {device} listen-port 51820 private-key {}; ip link set {device} up; ip addr add {IN_SUBNET}/24 dev {device}
-         ip addr add {ON_INTERNET}/32 dev lo; ip route add 100.64.0.0/10 dev {device}",
-        cluster.file("private", &BASE64.encode(private))
-    ));
+    let (_peer, public, endpoint) = start_peer(&cluster, &device).await;
+    network.shell(10, &format!("ip addr add {IN_SUBNET}/24 dev {device}; ip addr add {ON_INTERNET}/32 dev lo"));
     let _site = network.serve_visitor_address(10, cluster.dir());
     let _resolver =
         Knot::start(network.command(10), format!("{IN_SUBNET}:53").parse().expect("an address"), "www A 192.0.2.80")
@@ -113,4 +104,57 @@ async fn a_file_adds_all_peers_or_none() {
         1000
     );
     cluster.refuses(1, &add(&entry(1)), "--replace");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn jailed_peer_cannot_send_files_to_its_users_nodes() {
+    if !Path::new("/dev/net/tun").exists() {
+        return println!("skipped: there is no /dev/net/tun");
+    }
+    let Some(cluster) = Cluster::start_in_namespaces().await else { return };
+    cluster.create_user(1, "alice");
+    let network = cluster.network();
+    let device = format!("wgj{}", std::process::id());
+    let (_peer, public, endpoint) = start_peer(&cluster, &device).await;
+    network.attach_host(11);
+    let laptop = Tailscaled::start_beside(network, 11, None).await;
+    laptop.join(&cluster.url(1), "laptop", &cluster.cli(1, "preauthkeys create --user alice"), &[]);
+    let status: serde_json::Value =
+        serde_json::from_slice(&laptop.tailscale(&["status", "--json"]).stdout).expect("JSON");
+    let peer_api = status["Self"]["PeerAPIURL"][0].as_str().expect("the URL of the peer API");
+
+    for (flags, expected) in [("", "200"), ("--replace --jailed", "403")] {
+        cluster.cli(
+            1,
+            &format!("nodes add-wireguard vpn --user alice --public-key {public} --endpoint {endpoint}:51820 {flags}"),
+        );
+        let peers = cluster.file("peers.conf", &cluster.cli(1, "nodes wireguard-config -i 2"));
+        network.shell(10, &format!("wg addconf {device} {peers}; ip addr replace 100.64.0.2/32 dev {device}"));
+        let script = format!(
+            "fetch('{peer_api}/v0/put/file' + Date.now(), {{method: 'PUT', body: 'x', signal: AbortSignal.timeout(3000)}})
+               .then(response => console.log(response.status))"
+        );
+        let responds = || {
+            // The peer learns the client's endpoint from its first packet.
+            laptop.tailscale(&["ping", "--icmp", "-c", "1", "--timeout", "1s", "100.64.0.2"]);
+            let sent = network.command(10).args(["node", "-e", &script]).output().expect("node runs");
+            String::from_utf8_lossy(&sent.stdout).trim() == expected
+        };
+        eventually(&format!("the peer API responds with {expected}"), WITHIN, responds).await;
+    }
+}
+
+/// Starts `wireguard-go` on host 10. Returns the process, its public key and its address.
+async fn start_peer(cluster: &Cluster, device: &str) -> (Process, String, std::net::Ipv4Addr) {
+    let network = cluster.network();
+    let endpoint = network.attach_host(10);
+    let peer = Process::start(network.command(10).args(["wireguard-go", "-f", device]), &cluster.dir().join("wg.log"));
+    eventually("wireguard-go runs", WITHIN, || Path::new(&format!("/run/wireguard/{device}.sock")).exists()).await;
+    let private = x25519_dalek::StaticSecret::from(rand::random::<[u8; 32]>());
+    let public = BASE64.encode(x25519_dalek::PublicKey::from(&private));
+    network.shell(10, &format!(
+        "wg set {device} listen-port 51820 private-key {}; ip link set {device} up; ip route add 100.64.0.0/10 dev {device}",
+        cluster.file("private", &BASE64.encode(private))
+    ));
+    (peer, public, endpoint)
 }

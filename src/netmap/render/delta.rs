@@ -31,10 +31,10 @@ impl Renderer {
         sent: &mut SentState,
     ) -> Delta {
         let viewer = sent.own.node.id;
-        if changes.everything {
+        let Some(context) = self.context(state, viewer, options) else { return Delta::NodeGone };
+        if changes.everything || context.has_access != sent.own.access.is_granted() {
             return self.next_full_map(state, options, sent).map_or(Delta::NodeGone, Delta::Message);
         }
-        let Some(context) = self.context(state, viewer, options) else { return Delta::NodeGone };
         let mut message = Message::default();
         // All of a message has to be by the same policy. If the state already has a newer one than the changes, they do
         // not say who is visible by it.

@@ -41,7 +41,7 @@ impl DnsConfigCache {
     /// The configuration of one node.
     pub(super) fn get(&self, context: &RenderContext) -> Json {
         let (state, node) = (context.state, context.viewer);
-        if !state.is_authorized(node) {
+        if !context.has_access {
             return to_json(&dns::DnsConfig::default());
         }
         let cached = self.cached(state);

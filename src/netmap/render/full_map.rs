@@ -122,7 +122,7 @@ impl Renderer {
     /// All peers, in blocks. Other maps share them, except for the block that the viewer would be in, and blocks with a
     /// peer of which not all viewers see the same.
     fn peers(&self, context: &RenderContext, sent: &mut SentState) -> Vec<Arc<PeerBlock>> {
-        if context.options.omit_peers {
+        if !context.has_peers() {
             return Vec::new();
         }
         if context.policy.sees_at_most(context.viewer.id, sparse_limit(context.state)) {

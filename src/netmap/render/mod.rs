@@ -43,6 +43,8 @@ use sparse_blocks::SparseBlockCache;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::watch;
 
+const NO_SSH_RULES: &str = r#"{"rules":[]}"#;
+
 /// A part of a message, rendered once and shared.
 pub(super) type Json = Arc<RawValue>;
 
@@ -69,6 +71,9 @@ struct RenderContext<'a> {
     viewer: &'a Arc<Node>,
     policy: Arc<PolicyView>,
     options: StreamOptions,
+    /// A viewer without access gets no peers, rules or DNS settings. The policy still knows an expired node, because its
+    /// peers list it.
+    has_access: bool,
 }
 
 impl Renderer {
@@ -123,7 +128,8 @@ impl Renderer {
 
     fn context<'a>(&self, state: &'a State, viewer: NodeId, options: StreamOptions) -> Option<RenderContext<'a>> {
         let viewer = state.node(viewer)?;
-        Some(RenderContext { state, viewer, policy: self.policies.in_force(state), options })
+        let has_access = state.applied_node_access(viewer).is_granted();
+        Some(RenderContext { state, viewer, policy: self.policies.in_force(state), options, has_access })
     }
 
     fn features(&self, state: &State) -> Features {
@@ -143,23 +149,27 @@ impl Renderer {
 }
 
 impl RenderContext<'_> {
-    /// Whether this node is in the viewer's map.
+    fn has_peers(&self) -> bool {
+        self.has_access && !self.options.omit_peers
+    }
+
+    /// Returns true if this node is in the viewer's map.
     fn sees(&self, peer: &Node) -> bool {
-        !self.options.omit_peers
+        self.has_peers()
             && peer.id != self.viewer.id
             && (self.policy.is_full_mesh(self.state) || self.policy.sees(self.viewer, peer))
     }
 
     fn filter(&self) -> PacketFilter {
-        self.policy.filter_parts(self.viewer.id)
+        if self.has_access { self.policy.filter_parts(self.viewer.id) } else { PacketFilter::default() }
     }
 
     fn filter_fingerprint(&self) -> u64 {
-        self.policy.filter_fingerprint(self.viewer)
+        if self.has_access { self.policy.filter_fingerprint(self.viewer) } else { 0 }
     }
 
     fn attributes(&self) -> Attributes {
-        self.policy.attributes(self.viewer)
+        if self.has_access { self.policy.attributes(self.viewer) } else { Attributes::new() }
     }
 
     /// What the viewer sees of a peer that not all viewers see.
@@ -173,7 +183,7 @@ impl RenderContext<'_> {
     }
 
     fn ssh(&self) -> Arc<str> {
-        self.policy.ssh_policy(self.viewer)
+        if self.has_access { self.policy.ssh_policy(self.viewer) } else { NO_SSH_RULES.into() }
     }
 }
 
@@ -201,5 +211,5 @@ fn filter_json(filter: &str) -> Json {
 
 /// An SSH policy; an invalid one lets nobody in.
 fn ssh_json(ssh: &str) -> Json {
-    checked_json(ssh, r#"{"rules":[]}"#)
+    checked_json(ssh, NO_SSH_RULES)
 }

@@ -4,7 +4,7 @@ use super::profile::owner;
 use super::sent_state::fingerprint;
 use super::{Json, to_json};
 use crate::policy::{Attributes, PeerVisibility};
-use crate::state::{Node, Owner, Settings, State, Tag, Time};
+use crate::state::{Node, NodeAccess, Owner, Settings, State, Tag, Time};
 use crate::tailcfg::{self, CapVer, ShownHostinfo};
 use ipnet::IpNet;
 use serde_json::value::RawValue;
@@ -18,13 +18,17 @@ const NAME_LIMIT: usize = 254;
 /// their peers after a restart while no replica answers.
 const KEEPS_MAPS: CapVer = CapVer(135);
 
+/// How far in the past an expiry is shown that has to take effect at once. Clients do not correct clock skew of up to a
+/// minute.
+const PAST: std::time::Duration = std::time::Duration::from_secs(120);
+
 /// What a node's JSON is rendered from, beside what a viewer sees of it.
 #[derive(Clone, Debug)]
 pub struct NodeFields {
     pub node: Arc<Node>,
     settings: Option<Arc<Settings>>,
     pub online: bool,
-    authorized: bool,
+    pub access: NodeAccess,
 }
 
 impl NodeFields {
@@ -32,7 +36,12 @@ impl NodeFields {
     pub fn new(state: &State, node: &Arc<Node>) -> Self {
         // Apps do not offer an exit node that is offline, and a WireGuard peer never has a session.
         let online = state.is_shown_online(node) || node.wireguard.is_some() && !node.expired;
-        Self { node: node.clone(), settings: state.settings().cloned(), online, authorized: state.is_authorized(node) }
+        Self {
+            node: node.clone(),
+            settings: state.settings().cloned(),
+            online,
+            access: state.applied_node_access(node),
+        }
     }
 
     /// Whether the node has the same fields in `state`, where `node` is its record. A record gets a new version when
@@ -139,12 +148,10 @@ fn own_cap_map<'a>(
 /// The node for its own client, after it was deleted: with an expired key, so that the client asks for a login instead
 /// of keeping its last map.
 pub fn deleted(last: &NodeFields, features: Features) -> Option<Json> {
-    /// Clients do not correct clock skew of up to a minute.
-    const PAST: std::time::Duration = std::time::Duration::from_secs(120);
     let mut node = Node::clone(&last.node);
     node.expiry = Some(Time::now() - PAST);
     node.expired = true;
-    let fields = NodeFields { node: Arc::new(node), online: false, ..last.clone() };
+    let fields = NodeFields { node: Arc::new(node), online: false, access: NodeAccess::Expired, ..last.clone() };
     own(&fields, &PeerVisibility::default(), features, &Attributes::new())
 }
 
@@ -166,13 +173,16 @@ fn complete<'a>(fields: &'a NodeFields, visibility: &PeerVisibility, name: &'a s
     let allowed_ips = has_routes.then(allowed_ips);
     // Peers cannot reach a node whose key is no longer valid.
     let reachable = !node.expired;
+    // A disabled user's node is shown as expired, so that its client offers a login.
+    let is_disabled = fields.access == NodeAccess::UserDisabled;
+    let expiry = if is_disabled { Some(node.created - PAST) } else { node.expiry };
     tailcfg::Node {
         id: node.id.0,
         stable_id: node.id.to_string(),
         name,
         user: owner(node).0,
         key: node.node_key,
-        key_expiry: node.expiry.map(Time::to_jiff),
+        key_expiry: expiry.map(Time::to_jiff),
         machine: node.machine_key,
         disco_key: node.disco_key,
         addresses,
@@ -186,9 +196,9 @@ fn complete<'a>(fields: &'a NodeFields, visibility: &PeerVisibility, name: &'a s
         primary_routes: visibility.routes.clone(),
         last_seen: if fields.online { None } else { node.last_seen.map(Time::to_jiff) },
         online: Some(fields.online),
-        machine_authorized: !node.expired && fields.authorized,
+        machine_authorized: fields.access.is_granted(),
         cap_map: BTreeMap::new(),
-        expired: node.expired,
+        expired: node.expired || is_disabled,
         wireguard: node.wireguard.as_ref().map(|peer| {
             let masquerade = visibility.masquerade.unwrap_or(peer.masquerade);
             tailcfg::WireguardFields {

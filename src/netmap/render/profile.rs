@@ -3,9 +3,11 @@
 use crate::state::{Node, Owner, State, User, UserId, tagged_devices};
 use crate::tailcfg::{UserProfile, plain};
 
-/// The user that clients see as the owner of a node.
+/// Returns the user that clients see as the owner of a node.
 pub fn owner(node: &Node) -> UserId {
     match node.owner {
+        // A client's peer API (Taildrop, DNS) is open to nodes of its own user, even jailed ones.
+        _ if node.wireguard.as_ref().is_some_and(|peer| peer.jailed) => UserId::of_jailed_peer(node.id),
         Owner::User(user) => user,
         Owner::Tags(_) => UserId::TAGGED_DEVICES,
     }
@@ -15,6 +17,10 @@ pub fn owner(node: &Node) -> UserId {
 pub fn profile(state: &State, id: UserId) -> Option<UserProfile> {
     if id == UserId::TAGGED_DEVICES {
         return Some(of(&tagged_devices()));
+    }
+    if let Some(peer) = id.jailed_peer() {
+        let (login_name, display_name) = (format!("jailed-peer-{peer}"), "Jailed WireGuard peer".into());
+        return Some(UserProfile { id: id.0, login_name, display_name, profile_pic_url: String::new() });
     }
     state.user(id).map(|user| of(user))
 }

@@ -1,5 +1,6 @@
 //! Map streams as clients see them, against a cluster in memory.
 
+mod access;
 mod pings;
 mod sessions;
 mod shapes;
