@@ -2,7 +2,7 @@
 //! plain requests" and "Relay limits".)
 
 use crate::cluster::{Cluster, Unavailable};
-use crate::state::State;
+use crate::state::{Node, State, Time};
 use crate::tailcfg::NodeKey;
 use axum::Router;
 use axum::body::to_bytes;
@@ -37,7 +37,7 @@ pub fn admit_all() -> Authorizer {
     Arc::new(|_, _| futures::future::ready(true).boxed())
 }
 
-/// Admits the nodes of the tailnet by their current key, expired or not.
+/// Admits the nodes that have access to the tailnet, by their current key.
 ///
 /// A key that this replica does not know may have been registered on another replica a millisecond
 /// ago, so it is looked up again in a linearizable view. Without a quorum, only the nodes that this
@@ -153,9 +153,10 @@ async fn verify(admit: Authorizer, request: Request) -> Response {
     }
 }
 
-/// The key of a plain WireGuard peer belongs to a third party, who has no use for the relay.
-fn is_client(state: &crate::state::State, key: &NodeKey) -> bool {
-    state.node_by_key(key).is_some_and(|node| node.wireguard.is_none())
+/// Returns true if the key is that of a Tailscale client with access. A plain WireGuard peer has no use for the relay.
+pub(super) fn is_client(state: &State, key: &NodeKey) -> bool {
+    let has_access = |node: &Node| state.node_access(node, Time::now()).is_granted();
+    state.node_by_key(key).is_some_and(|node| node.wireguard.is_none() && has_access(node))
 }
 
 #[cfg(test)]

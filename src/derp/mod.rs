@@ -8,7 +8,7 @@
 //! A connection is handled by `listen` (TLS), `http` (the upgrade), `handshake` (identifies the
 //! client), `authorize` (decides whether the client is admitted) and then `session`. That module
 //! reads frames, and puts packets into the `send_queue` of their destination, which it finds in the
-//! `registry`.
+//! `registry`. `revocation` closes the connection when the node loses access.
 
 mod authorize;
 mod batch_reader;
@@ -24,6 +24,7 @@ mod map;
 mod meters;
 mod registry;
 mod relay;
+mod revocation;
 mod send_queue;
 mod session;
 mod stun;
@@ -40,6 +41,7 @@ pub use http::router;
 pub use listen::serve_relay;
 pub use map::{LoadedMap, MapError, MapLoader, MapSource, MapSources, keep_current};
 pub use relay::{Options, Relay, debug_text};
+pub use revocation::disconnect_revoked;
 pub use stun::serve_stun;
 
 #[cfg(test)]

@@ -130,6 +130,13 @@ impl Registry {
         }
     }
 
+    /// Closes all connections of a key.
+    pub(super) fn disconnect(&self, key: &NodeKey) {
+        if let Some(connections) = self.read().get(key) {
+            connections.all.iter().for_each(|client| client.close.cancel());
+        }
+    }
+
     fn notify_gone(&self, key: &NodeKey, reached: ContactedPeers) {
         let notice = frame::peer_gone(key, GoneReason::Disconnected);
         for peer in reached.0 {

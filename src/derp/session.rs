@@ -59,6 +59,10 @@ where
         }
     };
     drop(permit);
+    // A revocation between the first check and the registration did not find this client.
+    if !(relay.inner.admit)(client.key, addr).await {
+        client.close.cancel();
+    }
     relay.inner.meters.clients.set(relay.clients() as f64);
     tracing::debug!(client = ?client.key, %addr, "relay: connected");
 

@@ -43,6 +43,9 @@ impl RelayParts {
             max_clients: MAX_CLIENTS,
             max_handshakes: config.limits.relay_handshakes,
         });
+        if section.verify_clients {
+            tokio::spawn(supervised(derp::disconnect_revoked(relay.clone(), cluster.clone())));
+        }
         let (listener, cert_sha256) = match section.listener {
             RelayListener::Main => (None, None),
             RelayListener::Own(_) => {

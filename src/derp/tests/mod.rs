@@ -1,6 +1,7 @@
 //! Tests of the relay with clients over TLS.
 
 mod client;
+mod revocation;
 
 pub use client::relay_for_tests;
 

@@ -1,0 +1,46 @@
+//! Disconnects relay clients that lose access to the tailnet.
+
+use super::Relay;
+use super::authorize::is_client;
+use crate::cluster::Cluster;
+use crate::state::{Change, NodeId};
+use tokio::sync::broadcast::error::RecvError;
+
+/// Returns a task that closes the connections of nodes that are deleted, expired, unapproved or disabled, and those of a
+/// node's previous key. It runs until the relay or the cluster stops.
+pub fn disconnect_revoked(relay: Relay, cluster: Cluster) -> impl Future<Output = ()> {
+    let mut batches = cluster.subscribe();
+    let mut before = cluster.view();
+    async move {
+        // Without the state just before a batch, the keys of its nodes are unknown and every client is checked.
+        let mut missed_batches = true;
+        while let Some(received) = relay.inner.stopping.run_until_cancelled(batches.recv()).await {
+            let batch = match received {
+                Ok(batch) => batch,
+                Err(RecvError::Lagged(_)) => {
+                    missed_batches = true;
+                    continue;
+                }
+                Err(RecvError::Closed) => return,
+            };
+            let registry = &relay.inner.registry;
+            let keys: Vec<_> = if std::mem::take(&mut missed_batches) {
+                registry.all().iter().map(|client| client.key).collect()
+            } else {
+                let changed = batch.changes.iter().filter_map(may_lose_access);
+                changed.filter_map(|id| Some(before.node(id)?.node_key)).collect()
+            };
+            let current = cluster.view();
+            keys.iter().filter(|key| !is_client(&current, key)).for_each(|key| registry.disconnect(key));
+            before = batch.view.clone();
+        }
+    }
+}
+
+fn may_lose_access(change: &Change) -> Option<NodeId> {
+    match change {
+        Change::NodeRemoved(node) => Some(*node),
+        Change::NodeChanged { node, what } if what.key || what.record => Some(*node),
+        _ => None,
+    }
+}
