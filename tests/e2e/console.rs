@@ -87,7 +87,7 @@ async fn a_link_works_once_and_a_viewer_changes_nothing() {
     let link = link.lines().next().expect("a link");
     let browser = Chromium::start().await;
     browser.visit(link).await;
-    browser.shows("read-only", SHOWN).await;
+    browser.shows("auditor", SHOWN).await;
     browser.visit(&format!("{}/console/#/users", cluster.url(1))).await;
     browser.shows("bob", SHOWN).await;
     assert_eq!(

@@ -180,3 +180,9 @@ export async function watch() {
 function tell(change) {
   for (const listener of listeners) listener(change);
 }
+
+/**
+ * Returns the name of the role of an API key or session, which the API spells `read-only` for an auditor.
+ * @param {string} role
+ */
+export const roleName = (role) => (role === "read-only" ? "auditor" : role);

@@ -1,6 +1,6 @@
 // The frame: who is signed in, where one is, and whether a server answers.
 
-import { ApiError, ask, get, onChange, watch } from "./api.js";
+import { ApiError, ask, get, onChange, roleName, watch } from "./api.js";
 import { badge, button, h, notify, show } from "./dom.js";
 import { remember, trouble } from "./replicas.js";
 import { rememberPage, resume, signIn } from "./signin.js";
@@ -23,7 +23,7 @@ const PAGES = /** @type {const} */ ([
 ]);
 
 /** What a member has, who manages their own machines. */
-const MEMBER_PAGES = ["machines", "add", "approve"];
+const MEMBER_PAGES = ["machines", "add", "approve", "keys"];
 
 /** How often the cluster is looked at while somebody reads a page. */
 const LOOK = 15000;
@@ -90,7 +90,7 @@ function frame() {
   show(document.body,
     h("a", { class: "skip", href: "#content", onclick: (/** @type {Event} */ event) => { event.preventDefault(); content.focus(); } }, "Skip to the content"),
     h("header", {}, h("strong", {}, "Quorumscale"), toggle,
-      h("span", { class: "who" }, session?.owner), session?.role !== "admin" && badge(session?.role ?? ""), out),
+      h("span", { class: "who" }, session?.owner), session?.role !== "admin" && badge(roleName(session?.role ?? "")), out),
     menu, banner, content);
 }
 
@@ -168,5 +168,20 @@ async function look() {
   if (link) show(link, "Approve", pending > 0 && h("span", { class: "count" }, pending));
 }
 setInterval(() => { if (!document.hidden) look().catch(() => {}); }, LOOK);
-onChange((change) => { if (change.kinds.includes("login")) look().catch(() => {}); });
+
+/** Redraws the console when the user's role has changed, so that it offers only what is allowed. */
+async function followRole() {
+  if (!session) return;
+  const current = await get("/console/session");
+  if (!session || current.role === session.role) return;
+  session = current;
+  notify(`Your role is now ${roleName(current.role)}.`);
+  frame();
+  await open();
+}
+
+onChange((change) => {
+  if (change.kinds.includes("login")) look().catch(() => {});
+  if (change.kinds.includes("user")) followRole().catch(() => {});
+});
 void start();

@@ -1,10 +1,11 @@
-import { ask, get } from "./api.js";
+import { ask, get, roleName } from "./api.js";
 import { badge, button, confirm, form, h, notify, reveal, show, table, when } from "./dom.js";
 
 const DAY = 86400000;
 
 /** @type {import("./types").Page} */
 export default async function keys(app) {
+  if (app.isMember) return ownKeys();
   const place = h("div");
   const draw = async () => {
     const [{ preAuthKeys }, { apiKeys }, { sessions }, oauth, { users }] = await Promise.all([
@@ -19,16 +20,16 @@ export default async function keys(app) {
         app.canWrite && button("Create an auth key", () => createAuthKey(users, draw)),
         table(["Auth key", "Joins as", "Use", "Expires", ""], preAuthKeys.map((/** @type {import("./types").AuthKey} */ key) => [
           key.key, key.aclTags.length ? key.aclTags.join(", ") : key.user?.name,
-          [key.reusable ? "reusable" : key.used ? "used" : "once", key.ephemeral && "ephemeral", key.preapproved && "pre-approved"].filter(Boolean).join(", "), when(key.expiration),
+          usage(key), when(key.expiration),
           h("div", { class: "actions" },
-            app.canWrite && isGood(key) && button("Expire", async () => { await ask("POST", "/preauthkey/expire", { id: key.id }); notify(`Nobody joins with the key ${key.id} any more.`); await draw(); }),
+            app.canWrite && isGood(key) && expireButton(key, draw),
             remove(`the key ${key.id}`, "Machines that joined with it stay.", () => ask("DELETE", `/preauthkey?id=${key.id}`))),
         ]), "There are no auth keys.")),
       h("section", {}, h("h2", {}, "API keys"), h("p", { class: "soft" }, "For scripts, and for the command line on other machines."),
         app.canWrite && button("Create an API key", () => create(draw)),
         table(["API key", "Role", "Owner", "Last used", "Expires", ""], apiKeys.map((/** @type {import("./types").ApiKey} */ key) => [
-          key.prefix, key.role, key.owner, when(key.lastSeen), when(key.expiration),
-          remove(`the API key ${key.prefix}`, "Whatever uses it stops working at once.", () => ask("DELETE", `/apikey/?id=${key.id}`)),
+          key.prefix, roleName(key.role), [key.owner, key.user && h("div", { class: "soft" }, `depends on user ${key.user}`)], when(key.lastSeen), when(key.expiration),
+          remove(`the API key ${key.prefix}`, "Scripts that use it stop working, and console sessions that were opened with it end.", () => ask("DELETE", `/apikey/?id=${key.id}`)),
         ]), "There are no API keys.")),
       h("section", {}, h("h2", {}, "OAuth clients"), h("p", { class: "soft" }, "For programs that get short-lived tokens, such as Terraform's provider and the Kubernetes operator for Tailscale."),
         app.canWrite && button("Create an OAuth client", () => createClient(draw)),
@@ -38,12 +39,44 @@ export default async function keys(app) {
         ]), "There are no OAuth clients.")),
       h("section", {}, h("h2", {}, "Signed in to this console"),
         table(["Who", "Role", "Since", "Until", ""], sessions.map((/** @type {import("./types").Session} */ session) => [
-          [session.owner, session.id === app.session.id && badge("you"), session.isLink && badge("unused link")], session.role, when(session.createdAt), when(session.expiration),
+          [session.owner, session.id === app.session.id && badge("you"), session.isLink && badge("unused link")], roleName(session.role), when(session.createdAt), when(session.expiration),
           app.canWrite && session.id !== app.session.id && button("End", async () => { await ask("DELETE", `/console/sessions/${session.id}`); await draw(); }),
         ]), "Nobody is signed in.")));
   };
   await draw();
   return h("div", {}, h("h1", {}, "Keys"), place);
+}
+
+/** The page of a member: the auth keys that add machines as this user. */
+async function ownKeys() {
+  const place = h("div");
+  const draw = async () => {
+    /** @type {{ preAuthKeys: import("./types").AuthKey[] }} */
+    const { preAuthKeys } = await get("/preauthkey");
+    show(place, table(["Auth key", "Use", "Created", "Expires", ""], preAuthKeys.map((key) => [
+      key.key, usage(key), when(key.createdAt), when(key.expiration), isGood(key) && expireButton(key, draw),
+    ]), "You have no auth keys."));
+  };
+  await draw();
+  return h("div", {}, h("h1", {}, "Keys"),
+    h("p", { class: "soft" }, "Anyone with one of these keys can add a machine as you. Create one under ", h("a", { href: "#/add" }, "Add a machine"), "."), place);
+}
+
+/** @param {import("./types").AuthKey} key */
+function usage(key) {
+  return [key.reusable ? "reusable" : key.used ? "used" : "once", key.ephemeral && "ephemeral", key.preapproved && "pre-approved"].filter(Boolean).join(", ");
+}
+
+/**
+ * @param {import("./types").AuthKey} key
+ * @param {() => Promise<void>} draw
+ */
+function expireButton(key, draw) {
+  return button("Expire", async () => {
+    await ask("POST", "/preauthkey/expire", { id: key.id });
+    notify(`Auth key ${key.id} has expired. Machines that joined with it stay.`);
+    await draw();
+  });
 }
 
 /** @param {import("./types").AuthKey} key */
@@ -87,7 +120,7 @@ async function createAuthKey(users, draw) {
 async function create(draw) {
   const key = await form("Create an API key", [
     { name: "owner", label: "What is it for?", hint: "For the audit log: backup script" },
-    { name: "role", label: "It may", options: ["read-only", "admin"], hint: "read-only shows everything and changes nothing" },
+    { name: "role", label: "Role", options: ["auditor", "network-admin", "admin"], hint: "An auditor can only read. A network admin can also change the policy, DNS, routes and addresses." },
     { name: "days", label: "Valid for so many days", value: "90", type: "number", required: true },
   ], "Create", async ({ owner, role, days }) => (await ask("POST", "/apikey", { owner, role, expiration: inDays(days) })).apiKey);
   if (typeof key !== "string") return;

@@ -45,7 +45,7 @@ function view(app, node, connection, device, draw) {
   return [
     h("p", {}, h("a", { href: "#/machines" }, "All machines")),
     h("h1", {}, node.givenName, " ", node.online ? badge("online", "good") : badge(node.wireguard ? "WireGuard" : "offline"), isExpired(node) && badge("expired", "bad"),
-      node.awaitsApproval && badge("needs approval", "warn")),
+      node.user?.disabled && badge("user disabled", "bad"), node.awaitsApproval && badge("needs approval", "warn")),
     h("div", { class: "bar" },
       app.canWrite && node.awaitsApproval && button("Give access", change(`${node.givenName} is approved.`, () => ask("POST", `${path}/approve`, {})), { class: "main" }),
       mayManage && button("Rename", () => form(`Rename ${node.givenName}`, [{ name: "name", label: "New name", value: node.givenName, hint: "Letters, digits and dashes. Other machines find it by this name.", required: true }],

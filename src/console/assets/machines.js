@@ -31,6 +31,7 @@ export function owner(machine) {
 
 /** @param {Machine} machine */
 export function isExpired(machine) {
+  if (machine.user?.disabled) return true;
   return machine.expiry !== null && new Date(machine.expiry).getTime() < Date.now() && !machine.expiry.startsWith("0001");
 }
 

@@ -4,9 +4,9 @@
 export type Child = Node | string | number | null | undefined | false;
 export type Children = Child | Children[];
 
-export interface User { id: string; name: string; displayName: string; email: string; provider: string; createdAt: string }
+export interface User { id: string; name: string; displayName: string; email: string; provider: string; createdAt: string; disabled?: boolean }
 
-export interface UserRole { id: string; role: string; groups: string[]; disabled: boolean; refreshedAt: string | null }
+export interface UserRole { id: string; role: string; groups: string[]; disabled: boolean; disabledByAdmin: boolean; loginDeadline: string | null; refreshedAt: string | null }
 
 export interface Machine {
   id: string; name: string; givenName: string; ipAddresses: string[]; online: boolean; lastSeen: string | null;
@@ -65,7 +65,7 @@ export interface AuthKey {
   createdAt: string; aclTags: string[]; user: User | null;
 }
 
-export interface ApiKey { id: string; prefix: string; role: string; owner: string; expiration: string | null; lastSeen: string | null }
+export interface ApiKey { id: string; prefix: string; role: string; owner: string; user?: string; expiration: string | null; lastSeen: string | null }
 
 export interface AuditRecord { id: string; time: string; by: string; from: string; action: string; subject: string; detail: string }
 

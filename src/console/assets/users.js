@@ -19,6 +19,18 @@ export default async function people(app) {
         }], "Save", async (values) => { await ask("PUT", `/roles/${user.id}`, values); await draw(); })),
         button("Rename", () => form(`Rename ${user.name}`, [{ name: "name", label: "New name", value: user.name, hint: "Policies that name this user have to be changed, too.", required: true }],
           "Rename", async ({ name }) => { await ask("POST", `/user/${user.id}/rename/${encodeURIComponent(name ?? "")}`); await draw(); })),
+        user.disabled ? button("Enable", async () => {
+          await ask("POST", `/user/${user.id}/enable`);
+          notify(`${user.name} is enabled.`);
+          await draw();
+        }) : button("Disable", async () => {
+          const text = "Their machines, auth keys and console sessions lose access, as do the API keys that they created in the console. Tagged machines are not affected.";
+          if (await confirm({ title: `Disable ${user.name}?`, text, action: `Disable ${user.name}` })) {
+            await ask("POST", `/user/${user.id}/disable`);
+            notify(`${user.name} is disabled.`);
+            await draw();
+          }
+        }),
         button("Delete", async () => {
           if (await confirm({ title: `Delete ${user.name}?`, text: "The user's keys are deleted, too. A user who still has machines cannot be deleted.", action: `Delete ${user.name}` })) {
             await ask("DELETE", `/user/${user.id}`);
@@ -40,7 +52,8 @@ export default async function people(app) {
 
 /** @param {import("./types").UserRole | undefined} user */
 function roleAndGroups(user) {
-  if (user?.disabled) return badge("disabled by the provider", "bad");
-  return user && [user.role, user.groups.map((group) => h("div", {}, h("code", {}, group))),
+  if (user?.disabled) return badge(user.disabledByAdmin ? "disabled by an admin" : "disabled by the identity provider", "bad");
+  return user && [user.role, user.loginDeadline && h("div", {}, badge("must log in again", "warn"), " deadline: ", when(user.loginDeadline)),
+    user.groups.map((group) => h("div", {}, h("code", {}, group))),
     user.refreshedAt && h("div", { class: "soft" }, "refreshed ", when(user.refreshedAt))];
 }
