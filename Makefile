@@ -2,6 +2,7 @@
 # make down   stops them; their data stays in run/
 # make clean  stops them, and removes run/
 # make test   passes the tests
+# make check-all runs the suites that are too slow for CI: a rolling upgrade, and Keycloak
 # make chaos  attacks three replicas for SECONDS=60 and looks for what was lost;
 #             also REPLICAS=5 and SEED=n
 # make abuse  floods a replica in every way that strangers have, while a client joins
@@ -21,7 +22,7 @@
 # What is beside the project, if it is there.
 POLICY_CORPUS ?= $(wildcard ../shared/policy-corpus.tar.zst ../shared/policy-corpus-more)
 
-.PHONY: up down clean build test chaos abuse fuzz audit sim corpus bench deb release
+.PHONY: up down clean build test check-all chaos abuse fuzz audit sim corpus bench deb release
 
 up:
 	@cluster/up
@@ -39,6 +40,11 @@ build:
 test:
 	@tools/check test
 	@tools/test
+
+check-all:
+	@tools/check test
+	@tools/upgrade-test
+	@tools/keycloak-test
 
 chaos:
 	@tools/check build

@@ -39,6 +39,7 @@ mod quorum;
 mod registrations;
 mod relays;
 mod returning;
+mod revocation;
 mod rust_client;
 mod security_abuse;
 mod security_keys;

@@ -52,6 +52,8 @@ pub struct Settings {
     pub insecure_relay: bool,
     /// Headscale's own example is every replica's configuration, with a `cluster:` section.
     pub headscales_example: bool,
+    /// The binary of an earlier release, which replicas run until [`Cluster::upgrade`].
+    pub release: Option<std::path::PathBuf>,
 }
 
 pub struct Cluster {
@@ -120,6 +122,7 @@ impl Cluster {
         if self.settings.disks {
             replica.mount_disk().unwrap_or_else(|e| panic!("a disk for replica {id}: {e}"));
         }
+        replica.release = self.settings.release.clone();
         replica.own_clock = self.settings.clocks;
         if self.settings.failing_disks {
             replica.failing_disk = Some(FailingDisk::new(&replica.dir, &replica.dir.join("data")));
@@ -182,6 +185,14 @@ impl Cluster {
 
     pub fn start_replica(&mut self, id: u64) {
         self.replica_mut(id).start();
+    }
+
+    /// Restarts a replica with the binary under test, and waits until the cluster is healthy.
+    pub async fn upgrade(&mut self, id: u64) {
+        self.stop(id).await;
+        self.replica_mut(id).release = None;
+        self.start_replica(id);
+        self.healthy().await;
     }
 
     /// SIGKILL.

@@ -24,6 +24,8 @@ pub struct Replica {
     pub dir: PathBuf,
     /// What the server's command line begins with: a program that runs it elsewhere.
     pub runner: Option<Command>,
+    /// The server binary, if it is not the one under test.
+    pub release: Option<PathBuf>,
     /// Whether its clock is what [`Self::set_clock`] says.
     pub own_clock: bool,
     /// What its writes and syncs go through, if they are to fail.
@@ -41,6 +43,7 @@ impl Replica {
             peer,
             dir,
             runner: None,
+            release: None,
             own_clock: false,
             failing_disk: None,
             environment: Vec::new(),
@@ -148,7 +151,7 @@ impl Replica {
 
     pub fn start(&mut self) {
         assert!(self.process.is_none(), "replica {} runs already", self.id);
-        let mut command = Self::command(&self.dir);
+        let mut command = Self::command_of(self.release.as_deref().unwrap_or(BINARY.as_ref()), &self.dir);
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         if let Some(runner) = &self.runner {
             let inner = std::mem::replace(&mut command, Command::new(runner.get_program()));
@@ -174,7 +177,11 @@ impl Replica {
 
     /// The binary, with nothing in its environment that could decide instead of the file.
     pub fn command(dir: &Path) -> Command {
-        let mut command = Command::new(BINARY);
+        Self::command_of(BINARY.as_ref(), dir)
+    }
+
+    fn command_of(binary: &Path, dir: &Path) -> Command {
+        let mut command = Command::new(binary);
         command.current_dir(dir);
         without_settings(&mut command);
         command
