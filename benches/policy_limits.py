@@ -55,7 +55,8 @@ def ipset_rules(n):
 # The name, the operation, the usual size, and the policy for a size. Each case also runs at ten times the size.
 CASES = [
     ("ipset repeated in a rule", "check", 1000, lambda n: {**IPSET, "grants": [grant(["*"], ["ipset:a"] * n)]}),
-    ("destinations x ports", "check", 5000, lambda n: {"grants": [grant(["*"], addresses(n), ports(n))]}),
+    ("destinations x ports, long", "check", 11300, lambda n: {"grants": [grant(["*"], addresses(n), ports(n))]}),
+    ("destinations x ports", "check", 4500, lambda n: {"grants": [grant(["*"], addresses(n), ports(n))]}),
     ("ipset in many rules", "check", 500, ipset_rules),
     ("ipset in many rules, compared", "compare", 500, ipset_rules),
     ("nested ipsets", "check", 400, lambda n: {

@@ -30,6 +30,28 @@ impl Classes {
         people: &UserIndex,
         devices: impl Iterator<Item = Device>,
     ) -> Result<Self, OverBudget> {
+        Self::measured(budget, policy, extra, people, devices).map(|(classes, _)| classes)
+    }
+
+    /// As [`Classes::within`], and counts the memory as used until the end of the request.
+    pub fn kept(
+        budget: &Budget,
+        policy: &Policy,
+        people: &UserIndex,
+        devices: Vec<Device>,
+    ) -> Result<Self, OverBudget> {
+        let (classes, bytes) = Self::measured(budget, policy, &[], people, devices.into_iter())?;
+        budget.keep(bytes).map(|()| classes)
+    }
+
+    /// Returns the classes and their estimated memory.
+    fn measured(
+        budget: &Budget,
+        policy: &Policy,
+        extra: &[Alias],
+        people: &UserIndex,
+        devices: impl Iterator<Item = Device>,
+    ) -> Result<(Self, usize), OverBudget> {
         budget.fits(policy.size.saturating_mul(BYTES_PER_ENTRY))?;
         let mut program = Program::new(policy);
         extra.iter().for_each(|alias| program.selectors.add_name(alias, &policy.names));
@@ -56,7 +78,7 @@ impl Classes {
             }
             budget.fits(bytes)?;
         }
-        Ok(classes)
+        Ok((classes, bytes))
     }
 
     /// Returns the traits of a node's class.

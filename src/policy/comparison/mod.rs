@@ -81,8 +81,8 @@ fn compare_policies(policies: [&Policy; 2], state: &State, budget: &Budget) -> R
     // Placeholders reveal changes for users and tags that have no node yet.
     let [before, after] = policies.map(|policy| Tailnet::of(state, policy).with_placeholders(tags.iter().copied()));
     let people = membership::index(&before.people);
-    let old = Classes::within(budget, policies[0], &[], &people, before.devices.into_iter())?;
-    let new = Classes::within(budget, policies[1], &[], &people, after.devices.into_iter())?;
+    let old = Classes::kept(budget, policies[0], &people, before.devices)?;
+    let new = Classes::kept(budget, policies[1], &people, after.devices)?;
     let ends = Ends::of(&old, &new, budget)?;
     let mut found = Blocks::default();
     let is_complete = found.collect(&ends, &mut Permits::new(&ends, [&old, &new], budget)?).is_ok();

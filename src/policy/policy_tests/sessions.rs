@@ -11,7 +11,7 @@ use super::{Assertion, Runner, TestId};
 use crate::state::UserId;
 use std::collections::{HashMap, HashSet};
 
-/// What the rules decide about a session.
+/// The result of the SSH rules for a session.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Decision {
     Accept,
