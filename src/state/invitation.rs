@@ -1,7 +1,8 @@
 //! Invitations: how a machine that has nothing of the cluster yet becomes one of its replicas.
 
-use super::{ReplicaId, SecretHash, Time};
+use super::{ReplicaId, SecretHash, State, Time};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// Somebody may join once with the key that was given with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,12 +37,22 @@ pub struct Admission {
     pub settled: bool,
 }
 
+impl Admission {
+    /// How long a machine can repeat its request. After a lost response it tries each member once, for 29 s at most.
+    const RETRY_WINDOW: Duration = Duration::from_secs(5 * 60);
+
+    /// Returns true if the machine may still be waiting for the cluster secret. A replica that has started has it.
+    pub fn is_in_progress(&self, state: &State, now: Time) -> bool {
+        !self.settled && now < self.at + Self::RETRY_WINDOW && state.replica(self.replica).is_none()
+    }
+}
+
 /// What may become of an invitation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum InvitationStep {
     /// It is made.
     Issue { hash: SecretHash, expires: Time, replaces: Option<ReplicaId> },
-    /// A machine accepts it. Once: the same machine gets the same answer again.
+    /// A machine accepts it. Only that machine can repeat the request, and only while its join is in progress.
     Accept {
         hash: SecretHash,
         /// No replica has or had this number or a higher one, as far as its proposer knows.

@@ -6,7 +6,7 @@ use crate::cluster::clock_skew::TOLERATED;
 use crate::cluster::membership::members;
 use crate::cluster::replica::Replica;
 use crate::sensitive::Sensitive;
-use crate::state::{Command, Invitation, InvitationStep, Origin, Refused, ReplicaId, SecretHash, Time};
+use crate::state::{Admission, Command, Invitation, InvitationStep, Origin, Refused, ReplicaId, SecretHash, Time};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
@@ -96,6 +96,10 @@ impl Replica {
         let view = self.feed.view();
         let admission = view.invitation(id).and_then(|invitation| invitation.admission.as_ref());
         let admission = admission.ok_or_else(|| Refused::InvitationNotFound.to_string())?;
+        // The replica may have been removed while its address was being checked.
+        if !self.is_joining(admission) {
+            return Err(spent(admission));
+        }
         tracing::info!("replica {} joins from {}, by invitation {id}", admission.replica, admission.address);
         Ok(Answer::Welcome(Box::new(Welcome {
             replica: admission.replica.0,
@@ -110,16 +114,24 @@ impl Replica {
     /// applied to the state.
     fn check_open(&self, invitation: &Invitation, applicant: SecretHash, address: &str) -> Result<(), String> {
         match &invitation.admission {
-            Some(earlier) if earlier.applicant == applicant && earlier.address == address => Ok(()),
-            Some(earlier) => {
-                let (replica, address) = (earlier.replica, earlier.address.clone());
-                Err(Refused::InvitationSpent { replica, address }.to_string())
+            Some(earlier)
+                if earlier.applicant == applicant && earlier.address == address && self.is_joining(earlier) =>
+            {
+                Ok(())
             }
+            Some(earlier) => Err(spent(earlier)),
             None if invitation.expires <= self.clocks.now() => {
                 Err(Refused::InvitationExpired(invitation.expires).to_string())
             }
             None => Ok(()),
         }
+    }
+
+    /// Returns true while the admitted machine may receive the cluster secret. The leader settles an invitation some
+    /// time after a removal, so removals are checked here as well.
+    fn is_joining(&self, admission: &Admission) -> bool {
+        admission.is_in_progress(&self.feed.view(), self.clocks.now())
+            && !self.feed.removed().contains(&admission.replica)
     }
 
     /// Checks that the machine answers at its address. Otherwise it could not receive anything as a
@@ -165,6 +177,10 @@ impl Replica {
 /// not reveal the random number from which it is made.
 pub fn proof(applicant: &Sensitive<String>) -> String {
     hex::encode(SecretHash::of(applicant).0)
+}
+
+fn spent(admission: &Admission) -> String {
+    Refused::InvitationSpent { replica: admission.replica, address: admission.address.clone() }.to_string()
 }
 
 fn check_release(application: &Application, needed: u32) -> Result<(), String> {

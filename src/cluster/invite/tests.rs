@@ -134,6 +134,34 @@ async fn each_reason_why_a_machine_cannot_join_is_named_and_spends_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn secret_is_not_repeated_after_removal() {
+    let mut replicas = TestReplicas::new(2, 1);
+    replicas.start_all(&[1]).await;
+    let token = replicas.invite(1).await;
+    let listener = tokio::net::TcpListener::bind(replicas.address(2)).await.unwrap();
+    let machine = tokio::spawn(async move {
+        let proof = proof(&Sensitive::new("number".into()));
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let _ = tokio::io::AsyncWriteExt::write_all(&mut stream, proof.as_bytes()).await;
+        }
+    });
+    let accept = |application: &mut Application| application.accept = true;
+    for _ in 0..2 {
+        let answer = replicas.answer(&token, 2, accept).await;
+        assert!(matches!(answer, Ok(Answer::Welcome(_))), "a lost response can be requested again");
+    }
+    machine.abort();
+    assert!(machine.await.unwrap_err().is_cancelled());
+    replicas.start_all(&[2]).await;
+    let is_settled = || replicas.at(1).view().invitations().all(|i| i.admission.as_ref().is_some_and(|a| a.settled));
+    eventually("replica 2 has joined", is_settled).await;
+    replicas.at(1).remove(ReplicaId(2)).await.unwrap();
+    let refused = replicas.answer(&token, 2, accept).await.unwrap_err();
+    assert!(refused.contains("was used before, by replica 2"), "{refused}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_invitation_is_good_for_an_hour() {
     let mut replicas = TestReplicas::new(2, 1);
     replicas.start_all(&[1]).await;

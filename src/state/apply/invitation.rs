@@ -60,7 +60,9 @@ fn accept(
     let invitation = found(step, id).ok().filter(|invitation| invitation.hash == hash);
     let invitation = invitation.ok_or(Refused::InvitationNotFound)?;
     if let Some(earlier) = &invitation.admission {
-        return match earlier.applicant == admission.applicant && earlier.address == admission.address {
+        let is_same_machine = earlier.applicant == admission.applicant && earlier.address == admission.address;
+        let may_retry = !step.has_strict_access() || earlier.is_in_progress(step, step.now());
+        return match is_same_machine && may_retry {
             true => Ok(Done::Nothing),
             false => Err(Refused::InvitationSpent { replica: earlier.replica, address: earlier.address.clone() }),
         };

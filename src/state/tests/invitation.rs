@@ -84,3 +84,21 @@ fn there_is_a_bound_on_invitations() {
     }
     assert_eq!(world.refused(issue(&world, "one more")), Refused::TooManyInvitations(50));
 }
+
+#[test]
+fn acceptance_repeats_only_during_the_join() {
+    let ends: [fn(&mut World); 3] = [
+        |world| drop(world.ok(step("a", InvitationStep::Settle))),
+        |world| drop(world.ok(Command::ReplicaUp(replica(4, 1)))),
+        |world| world.wait(1),
+    ];
+    for end in ends {
+        let mut world = World::new();
+        world.ok(issue(&world, "a"));
+        world.ok(accept("a", "a", "one"));
+        world.wait(5 * 60 - 1);
+        world.ok(accept("a", "a", "one"));
+        end(&mut world);
+        assert!(matches!(world.refused(accept("a", "a", "one")), Refused::InvitationSpent { .. }));
+    }
+}
