@@ -6,9 +6,10 @@
 //! is not checked: one that was moved to another replica still says the first one's name.
 
 use super::error::error_page;
+use super::origin::Origin;
 use crate::cluster::Cluster;
 use axum::extract::{Request, State};
-use axum::http::header::{HOST, ORIGIN};
+use axum::http::header::{AUTHORIZATION, COOKIE, HOST, ORIGIN};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
@@ -68,11 +69,22 @@ impl KnownHosts {
     fn foreign_origin(&self, request: &Request) -> Option<String> {
         let origin = request.headers().get(ORIGIN)?;
         let text = String::from_utf8_lossy(origin.as_bytes()).into_owned();
-        let authority_of = |text: &str| text.split_once("://")?.1.parse::<Authority>().ok();
-        let Some(origin) = authority_of(&text) else { return Some(text) };
-        let is_same = host(request.headers()).is_some_and(|host| host == origin);
+        let is_own = Origin::parse(&text).is_some_and(|origin| origin.is_own(request));
+        (!is_own && !self.is_api_client(request, &text)).then_some(text)
+    }
+
+    /// Returns true for a third-party web UI on one of our hosts, at any port. It sends an API key explicitly, so the
+    /// request cannot be a forgery that borrows the user's session.
+    fn is_api_client(&self, request: &Request, origin: &str) -> bool {
+        let headers = request.headers();
+        if headers.contains_key(COOKIE) || !headers.contains_key(AUTHORIZATION) {
+            return false;
+        }
+        let Some(Ok(origin)) = origin.split_once("://").map(|(_, rest)| rest.parse::<Authority>()) else {
+            return false;
+        };
         let local = request.extensions().get::<LocalIp>().map(|local| local.0);
-        (!is_same && !self.knows(origin.host(), local)).then_some(text)
+        host(headers).is_some_and(|host| host == origin) || self.knows(origin.host(), local)
     }
 }
 
@@ -112,8 +124,8 @@ pub async fn no_foreign_origin(State(hosts): State<KnownHosts>, request: Request
     match hosts.foreign_origin(&request) {
         Some(origin) if !is_safe => {
             tracing::info!(origin, path = request.uri().path(), "refused a change that another site's page asks for");
-            let text = "a page of another site asks for this change: its host is neither this server nor in \
-                        trusted_hosts\n";
+            let text = "this request comes from a page at another origin (scheme, host and port): open the console at \
+                        server_url. Other web UIs need an API key, and their host must be in trusted_hosts\n";
             (StatusCode::FORBIDDEN, text).into_response()
         }
         _ => next.run(request).await,

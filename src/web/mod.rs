@@ -23,6 +23,7 @@ mod icon;
 mod log;
 mod login;
 mod oidc;
+mod origin;
 mod page;
 mod page_limiter;
 mod ssh_check;
@@ -32,6 +33,7 @@ mod tests;
 pub use client_ip::{ClientIp, ConnectionEnds, TrustedProxies};
 pub use error::error_page;
 pub use hosts::{KnownHosts, LocalIp};
+pub use origin::PublicOrigin;
 pub use page::{Page, escape};
 
 use crate::cluster::Cluster;

@@ -1,6 +1,6 @@
 //! Pages and endpoints as browsers and monitors meet them.
 
-use super::{KnownHosts, LocalIp, Options, TrustedProxies, common, inside, no_foreign_origin, router};
+use super::{KnownHosts, LocalIp, Options, PublicOrigin, TrustedProxies, common, inside, no_foreign_origin, router};
 use crate::cluster::Cluster;
 use crate::limits::Limits;
 use crate::state::testing::replica;
@@ -397,6 +397,48 @@ async fn a_page_of_another_site_changes_nothing() {
         assert_eq!(world.status(&api, method, "/api/v1/user", &headers).await, status, "{method} {host} {origin}");
     }
     assert_eq!(world.status(&api, "POST", "/api/v1/user", &[]).await, 200, "a program has no origin");
+}
+
+#[tokio::test]
+async fn cookie_requests_need_the_full_origin() {
+    const NONE: (&str, &str) = ("accept", "*/*");
+    const TLS_PROXY: (&str, &str) = ("x-forwarded-proto", "https");
+    const SAME_ORIGIN: (&str, &str) = ("sec-fetch-site", "same-origin");
+    const SAME_SITE: (&str, &str) = ("sec-fetch-site", "same-site");
+    let world = World::new();
+    world.member().await;
+    let hosts = KnownHosts::new(world.cluster.clone(), ["vpn.example.com".into()]);
+    let api = no_foreign_origin(Router::new().route("/", axum::routing::any(async || "")), hosts);
+    for (has_tls, host, origin, header, status) in [
+        // Directly, at any replica's address.
+        (false, "192.0.2.2:8080", "http://192.0.2.2:8080", NONE, 200),
+        (false, "[2001:db8::2]", "http://[2001:db8::2]", NONE, 200),
+        (true, "192.0.2.2:443", "https://192.0.2.2", NONE, 200),
+        (false, "192.0.2.2:8080", "http://192.0.2.2:3000", NONE, 403),
+        (false, "192.0.2.2:8080", "https://192.0.2.2:8080", NONE, 403),
+        (true, "192.0.2.2", "http://192.0.2.2", NONE, 403),
+        (false, "192.0.2.2:8080", "http://localhost:8080", NONE, 403),
+        (false, "192.0.2.2:8080", "http://192.0.2.2:3000", ("authorization", "Bearer x"), 403),
+        // Through a proxy that keeps the host, drops its port, or replaces it.
+        (false, "vpn.example.com:8443", "https://vpn.example.com:8443", TLS_PROXY, 200),
+        (false, "vpn.example.com", "https://vpn.example.com:8443", TLS_PROXY, 200),
+        (false, "127.0.0.1:8080", "https://vpn.example.com:8443", NONE, 200),
+        (false, "alias.example.com", "https://alias.example.com", TLS_PROXY, 200),
+        (false, "127.0.0.1:8080", "https://alias.example.com", SAME_ORIGIN, 200),
+        (false, "127.0.0.1:8080", "http://alias.example.com:81", ("x-forwarded-host", "alias.example.com:81"), 200),
+        (false, "vpn.example.com", "https://vpn.example.com", TLS_PROXY, 403),
+        (false, "vpn.example.com:8443", "http://vpn.example.com:8443", TLS_PROXY, 403),
+        (true, "alias.example.com", "https://alias.example.com", SAME_SITE, 403),
+        (false, "vpn.example.com:8443", "null", SAME_ORIGIN, 403),
+    ] {
+        let api = api.clone().layer(axum::Extension(PublicOrigin::new("https://vpn.example.com:8443", has_tls)));
+        let headers = [("host", host), ("origin", origin), ("cookie", "quorumscale_session=x"), header];
+        assert_eq!(world.status(&api, "POST", "/", &headers).await, status, "{headers:?}");
+    }
+    let page = [("host", "vpn.example.com"), ("origin", "https://vpn.example.com:3000")];
+    assert_eq!(world.status(&api, "POST", "/", &page).await, 403, "signing in needs the full origin too");
+    let web_ui = [page[0], page[1], ("authorization", "Bearer x")];
+    assert_eq!(world.status(&api, "POST", "/", &web_ui).await, 200, "an API key is not sent automatically");
 }
 
 #[tokio::test]
