@@ -146,8 +146,10 @@ async fn show(ReadState(view): ReadState, local: Local) -> Json<types::Dns> {
 fn shown(view: &View, settings: &DnsSettings, record: &DnsRecord) -> types::DnsRecord {
     let warning = if record.public && settings.certificates != Certificates::NameServer {
         "this replica is no name server, so the public does not find the record: set dns.authoritative.listen_addr"
+    } else if record.data.target().is_some() && view.is_configured_dns_name(&record.name) {
+        "dns.extra_records also has this name, so clients get the addresses of both records: remove one of them"
     } else if record.data.target().is_some() && settings.addresses_of(view, record).is_empty() {
-        "clients do not find the record until its target is a node or has an A or AAAA record here"
+        "clients do not find the record until its target is a node with access or has an A or AAAA record here"
     } else if !settings.is_asked(record.name.as_str()) {
         "clients with split DNS do not ask for this name: add its domain to dns.search_domains"
     } else {

@@ -2,8 +2,10 @@
 //! them that may change at any time.
 
 use super::DnsSettings;
+use crate::state::DnsName;
 use crate::text_file;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -70,6 +72,10 @@ impl ExtraRecord {
 /// Reads a JSON list of records. The case of the members' names does not matter. What clients would not answer
 /// is left out, with a log line: it takes no other record along.
 pub fn parse_extra_records(text: &str) -> Result<Vec<ExtraRecord>, RecordError> {
+    parse(text, |fault| tracing::warn!("an extra DNS record is left out: {fault}"))
+}
+
+fn parse(text: &str, on_invalid: impl Fn(&RecordError)) -> Result<Vec<ExtraRecord>, RecordError> {
     let json: Value = serde_json::from_str(text).map_err(|e| RecordError::Json(e.to_string()))?;
     let Value::Array(items) = json else { return Err(RecordError::NotAList) };
     let record = |(number, item): (usize, &Value)| {
@@ -83,7 +89,7 @@ pub fn parse_extra_records(text: &str) -> Result<Vec<ExtraRecord>, RecordError> 
         let kind = get("type").unwrap_or_default().to_ascii_uppercase();
         // Clients look for names in lower case, whatever somebody asks them for.
         let record = ExtraRecord { name: name.to_ascii_lowercase(), kind, value: value.into() };
-        let fault = record.check().inspect_err(|fault| tracing::warn!("an extra DNS record is left out: {fault}"));
+        let fault = record.check().inspect_err(&on_invalid);
         Ok(fault.is_ok().then_some(record))
     };
     items.iter().enumerate().map(record).filter_map(Result::transpose).collect()
@@ -144,6 +150,40 @@ fn take_over(path: &Path, text: &str, settings: &watch::Sender<Arc<DnsSettings>>
         }
         Err(fault) => log_fault(path, &fault.to_string()),
     }
+}
+
+/// The names of a replica's extra records. Problems with the file are logged by [`watch_extra_records`].
+pub(crate) struct ExtraRecordNames {
+    path: Option<PathBuf>,
+    text: String,
+    /// `None` until the file has been valid once.
+    names: Option<BTreeSet<DnsName>>,
+}
+
+impl ExtraRecordNames {
+    /// Uses the file at `path` if there is one, and `records` otherwise.
+    pub fn new(records: &[ExtraRecord], path: Option<PathBuf>) -> Self {
+        Self { names: path.is_none().then(|| names_of(records)), path, text: String::new() }
+    }
+
+    /// Returns the names in the last valid version of the file.
+    pub async fn read(&mut self) -> Option<&BTreeSet<DnsName>> {
+        if let Some(path) = &self.path
+            && let Ok(text) = read(path).await
+            && text != self.text
+        {
+            if let Ok(records) = parse(&text, |_| ()) {
+                self.names = Some(names_of(&records));
+            }
+            self.text = text;
+        }
+        self.names.as_ref()
+    }
+}
+
+/// Skips names with a dash at the edge of a label, which no node or certificate can have.
+fn names_of(records: &[ExtraRecord]) -> BTreeSet<DnsName> {
+    records.iter().filter_map(|record| record.name.parse().ok()).collect()
 }
 
 fn log_fault(path: &Path, fault: &str) {

@@ -51,15 +51,17 @@ impl DnsSettings {
     pub fn addresses_of(&self, state: &State, record: &DnsRecord) -> Vec<IpAddr> {
         let Some(target) = record.data.target() else { return address(record).into_iter().collect() };
         let Some(name) = state.dns().canonical(target) else { return Vec::new() };
-        if let Some(node) = name.within(state.base_domain()).and_then(|label| state.node_by_name(label)) {
-            return node.addresses().collect();
-        }
         let in_file = self.extra_records.iter().filter(|known| is_same(&known.name, name.as_str()));
-        state
-            .dns()
-            .records_of(name)
-            .filter_map(address)
-            .chain(in_file.filter_map(|known| known.value.parse().ok()))
+        let in_cluster = state.dns().records_of(name).filter_map(address);
+        let addresses: Vec<_> = in_cluster.chain(in_file.filter_map(|known| known.value.parse().ok())).collect();
+        // A record takes precedence over a node that had the name before the record was added to the file.
+        if !addresses.is_empty() {
+            return addresses;
+        }
+        let node = name.within(state.base_domain()).and_then(|label| state.node_by_name(label));
+        node.into_iter()
+            .filter(|node| state.applied_node_access(node).is_granted())
+            .flat_map(|node| node.addresses())
             .collect()
     }
 }

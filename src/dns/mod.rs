@@ -18,6 +18,7 @@ pub mod update;
 
 pub use config::{DnsConfig, Resolver, config};
 pub use doh::{doh_fault, is_next_dns_profile};
+pub(crate) use extra_records::ExtraRecordNames;
 pub use extra_records::{ExtraRecord, RecordError, parse_extra_records, read_extra_records, watch_extra_records};
 pub use nameserver::{DnsProfile, ResolverProfiles, is_nameserver};
 

@@ -1,9 +1,12 @@
-//! Writes this replica's record to the state when it starts.
+//! Writes this replica's record and the names of its extra DNS records to the state.
+
+mod dns_names;
 
 use super::{region, relay};
 use crate::cluster::{Cluster, Unavailable, WriteError};
 use crate::config::Config;
 use crate::config::duration::{display as timeout, display_prometheus as expiry};
+use crate::dns::ExtraRecordNames;
 use crate::state::{COMMAND_FORMAT, Command, Replica, Settings, Standing, Time};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -11,9 +14,15 @@ use tokio_util::sync::CancellationToken;
 /// The pause between attempts while there is no quorum.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Returns this replica's record according to its configuration.
-pub fn of(config: &Config, cluster: &Cluster, relay: Option<&relay::RelayParts>) -> Replica {
-    Replica {
+/// The parts of this replica's configuration that the other replicas need.
+pub struct Identity {
+    replica: Replica,
+    dns_names: ExtraRecordNames,
+}
+
+/// Returns this replica's identity according to its configuration.
+pub fn of(config: &Config, cluster: &Cluster, relay: Option<&relay::RelayParts>) -> Identity {
+    let replica = Replica {
         id: cluster.id(),
         incarnation: cluster.incarnation(),
         since: Time::now(),
@@ -24,12 +33,20 @@ pub fn of(config: &Config, cluster: &Cluster, relay: Option<&relay::RelayParts>)
         config_differs: Vec::new(),
         standing: Standing::Serving,
         device_approval: config.device_approval,
-    }
+    };
+    let dns_names = ExtraRecordNames::new(&config.dns.settings().extra_records, config.dns.extra_records_path.clone());
+    Identity { replica, dns_names }
+}
+
+/// Keeps the identity up to date in the state until `stop`.
+pub async fn announce(cluster: Cluster, identity: Identity, own: Settings, stop: CancellationToken) {
+    let names = stop.run_until_cancelled(dns_names::replicate(cluster.clone(), identity.dns_names));
+    tokio::join!(announce_record(cluster, identity.replica, own, stop.clone()), names);
 }
 
 /// Writes the record as soon as there is a quorum, and again when this replica's configuration starts or ceases to differ
 /// from the cluster's settings. Runs until `stop`.
-pub async fn announce(cluster: Cluster, mut replica: Replica, own: Settings, stop: CancellationToken) {
+async fn announce_record(cluster: Cluster, mut replica: Replica, own: Settings, stop: CancellationToken) {
     let mut written = None;
     loop {
         let ready = cluster.view().settings().cloned();

@@ -1,6 +1,7 @@
 //! Responses of nodes to ACME DNS challenges, which prove to a CA that a node controls its name.
 
-use super::Time;
+use super::dns::ClaimKind;
+use super::{Node, NodeAccess, State, Time, names};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -67,4 +68,37 @@ pub struct AcmeChallenge {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcmeChallenges {
     pub challenges: Vec<AcmeChallenge>,
+}
+
+impl State {
+    /// Checks that a node's challenge responses may be published at `now`.
+    ///
+    /// A node keeps a name that was reserved or given to a record after the node took it. It must not get a certificate
+    /// for that name, because it could then impersonate the host that others expect there.
+    pub fn check_certificate_access(&self, node: &Node, now: Time) -> Result<(), CertificateDenied> {
+        match self.node_access(node, now) {
+            NodeAccess::Granted => {}
+            NodeAccess::Expired => return Err(CertificateDenied::Expired),
+            NodeAccess::AwaitingApproval | NodeAccess::UserDisabled => return Err(CertificateDenied::NoAccess),
+        }
+        let name = self.domain_name(node).unwrap_or_default();
+        let has_record = |name: &str| {
+            [ClaimKind::Record, ClaimKind::Configured].iter().any(|kind| self.indexes.dns.has(*kind, name))
+        };
+        if names::is_reserved(&node.given_name) || has_record(&name) || has_record(&format!("_acme-challenge.{name}")) {
+            return Err(CertificateDenied::Name(node.given_name.clone()));
+        }
+        Ok(())
+    }
+}
+
+/// The reason why a node cannot get a certificate.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CertificateDenied {
+    #[error("this node's key has expired: run \"tailscale up\"")]
+    Expired,
+    #[error("this node has no access to the tailnet: run \"tailscale status\" for the reason")]
+    NoAccess,
+    #[error("the name {0:?} is reserved or belongs to a DNS record: rename this node to get a certificate")]
+    Name(String),
 }

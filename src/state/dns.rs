@@ -1,5 +1,11 @@
 //! DNS records and name servers that administrators manage, in addition to those of the configuration file.
 
+mod index;
+
+pub use super::acme_challenge::CertificateDenied;
+pub(super) use index::{ClaimKind, DnsIndex};
+
+use super::ReplicaId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -31,6 +37,11 @@ impl ManagedDns {
         None
     }
 
+    /// Returns the CNAME records.
+    pub(super) fn aliases(&self) -> impl Iterator<Item = &DnsRecord> {
+        self.records.iter().filter(|record| record.data.target().is_some())
+    }
+
     /// The most CNAME records in a row. Resolvers have similar limits.
     pub const MAX_CHAIN: usize = 8;
 }
@@ -53,6 +64,13 @@ pub enum DnsEdit {
     },
     /// Replaces the base domain. Records in the old domain move to the new one.
     SetDomain(DnsName),
+    /// Updates the names of the records in a replica's `dns.extra_records` or `dns.extra_records_path`. Each replica
+    /// reads its own file, so the names have to be replicated before a command can depend on them.
+    UpdateConfiguredNames {
+        replica: ReplicaId,
+        added: BTreeSet<DnsName>,
+        removed: BTreeSet<DnsName>,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -61,6 +79,13 @@ pub struct DnsRecord {
     pub data: RecordData,
     /// Whether the replicas' authoritative name servers answer it to everybody.
     pub public: bool,
+}
+
+impl DnsRecord {
+    /// Returns the key of the record's row. Making a record public replaces the row.
+    pub(super) fn row_key(&self) -> String {
+        format!("{} {} {}", self.name, self.data.kind(), self.data)
+    }
 }
 
 /// The type and value of a record.
@@ -207,16 +232,27 @@ impl fmt::Display for DnsName {
 impl super::State {
     /// Returns the DNS records and name servers that administrators added.
     pub fn dns(&self) -> &std::sync::Arc<ManagedDns> {
-        static NONE: std::sync::LazyLock<std::sync::Arc<ManagedDns>> =
-            std::sync::LazyLock::new(std::sync::Arc::default);
-        self.tables.dns.get(&()).unwrap_or(&NONE)
+        &self.indexes.dns.managed
+    }
+
+    /// Returns the names of the records in each replica's configuration, ordered by replica and name.
+    pub fn configured_dns_names(&self) -> impl Iterator<Item = (ReplicaId, &str)> {
+        self.tables.configured_dns_names.keys().map(|(replica, name)| (*replica, name.as_str()))
+    }
+
+    /// Returns true if any replica's configuration has a record with this name.
+    pub fn is_configured_dns_name(&self, name: &DnsName) -> bool {
+        self.indexes.dns.has(ClaimKind::Configured, name.as_str())
     }
 }
 
 impl DnsEdit {
     /// Returns the oldest [command format](super::Command::format) that has this edit.
     pub(super) fn format(&self) -> u32 {
-        9
+        match self {
+            Self::UpdateConfiguredNames { .. } => 10,
+            _ => 9,
+        }
     }
 }
 

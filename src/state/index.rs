@@ -2,12 +2,14 @@
 //! stored: [`State::load`](super::State::load) makes it anew.
 
 use super::bookkeeping::{Incarnation, RememberedRequest};
+use super::dns::{ClaimKind, DnsIndex};
 use super::*;
 use crate::tailcfg::{MachineKey, NodeKey};
 use imbl::{OrdMap, OrdSet};
 use ipnet::IpNet;
 use smol_str::SmolStr;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::sync::Arc;
 
 /// All indexes.
 #[derive(Clone, Debug, Default)]
@@ -34,7 +36,7 @@ pub(super) struct Indexes {
     pub names: names::FreeSuffixes,
     /// Tagged nodes that offer to be app connectors.
     pub app_connector: OrdSet<NodeId>,
-    pub cname_target: OrdSet<String>,
+    pub dns: DnsIndex,
 
     pub expired_node: OrdSet<NodeId>,
     pub node_awaiting_approval: OrdSet<NodeId>,
@@ -74,10 +76,39 @@ pub(super) fn settings(ix: &mut Indexes, _: &(), _: Option<&Settings>, _: Option
     ix.names = Default::default();
 }
 
-pub(super) fn dns(ix: &mut Indexes, _: &(), _: Option<&ManagedDns>, new: Option<&ManagedDns>) {
-    let records = new.iter().flat_map(|dns| &dns.records);
-    ix.cname_target = records.filter_map(|record| record.data.target()).map(ToString::to_string).collect();
-    // A removed record may free a name, which a replica that loads this state would find.
+/// Indexes the row with the name servers. Releases before 0.3.0 also stored all records in it.
+pub(super) fn dns(ix: &mut Indexes, _: &(), old: Option<&ManagedDns>, new: Option<&ManagedDns>) {
+    let none = ManagedDns::default();
+    let (old, new) = (old.unwrap_or(&none), new.unwrap_or(&none));
+    old.records.difference(&new.records).for_each(|record| ix.dns.remove_record(record));
+    new.records.difference(&old.records).for_each(|record| ix.dns.add_record(record));
+    Arc::make_mut(&mut ix.dns.managed).nameservers.clone_from(&new.nameservers);
+    forget_name_hints(ix);
+}
+
+pub(super) fn dns_records(ix: &mut Indexes, _: &str, old: Option<&DnsRecord>, new: Option<&DnsRecord>) {
+    old.into_iter().for_each(|record| ix.dns.remove_record(record));
+    new.into_iter().for_each(|record| ix.dns.add_record(record));
+    forget_name_hints(ix);
+}
+
+pub(super) fn configured_dns_names(
+    ix: &mut Indexes,
+    (_, name): &(ReplicaId, String),
+    old: Option<&()>,
+    new: Option<&()>,
+) {
+    match (old, new) {
+        (None, Some(())) => ix.dns.claim(ClaimKind::Configured, name),
+        (Some(()), None) => ix.dns.release(ClaimKind::Configured, name),
+        _ => {}
+    }
+    forget_name_hints(ix);
+}
+
+/// Resets the search for free node names. A removed record may free a name, and a replica that loads this state would
+/// find it.
+fn forget_name_hints(ix: &mut Indexes) {
     ix.names = Default::default();
 }
 

@@ -13,6 +13,15 @@ const NAMELESS: &str = "node";
 /// Suffixes that machines put behind their host name by themselves.
 const LOCAL_SUFFIXES: [&str; 3] = [".localdomain", ".local", ".lan"];
 
+/// Labels that software looks up in its search domains, and then trusts: proxy discovery, IPv6 tunnel discovery, mail
+/// client setup and the local host.
+const RESERVED: [&str; 5] = ["wpad", "isatap", "autoconfig", "autodiscover", "localhost"];
+
+/// Returns true if nodes cannot take this label.
+pub(super) fn is_reserved(label: &str) -> bool {
+    RESERVED.contains(&label)
+}
+
 /// The label that a host name gives: lower case, letters, digits and dashes.
 pub(super) fn sanitize(hostname: &str) -> String {
     let hostname = hostname.trim().trim_end_matches('.');

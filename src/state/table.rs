@@ -135,6 +135,8 @@ tables! {
     32 DnsTable dns: ByKey<(), ManagedDns>, index::dns, write_set::dns;
     33 Reservations reservations: ByKey<IpNet, Reservation>, index::none, write_set::none;
     34 RefreshTokens refresh_tokens: ByKey<UserId, RefreshToken>, index::none, write_set::none;
+    35 DnsRecords dns_records: ByKey<String, DnsRecord>, index::dns_records, write_set::dns;
+    36 ConfiguredDnsNames configured_dns_names: ByKey<(ReplicaId, String), ()>, index::configured_dns_names, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {
@@ -244,6 +246,17 @@ impl RowKey for String {
     }
 }
 
+impl RowKey for (ReplicaId, String) {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        self.0.write(bytes);
+        self.1.write(bytes);
+    }
+    fn read(bytes: &[u8]) -> Option<Self> {
+        let (replica, text) = bytes.split_at_checked(8)?;
+        Some((ReplicaId::read(replica)?, String::read(text)?))
+    }
+}
+
 /// A zero byte is in no URL, and so tells the two apart.
 impl RowKey for CertificateId {
     fn write(&self, bytes: &mut Vec<u8>) {
@@ -342,6 +355,7 @@ mod tests {
         round_trip(&[NodeId(0), NodeId(1), NodeId(255), NodeId(256), NodeId(u64::MAX)]);
         round_trip(&[(1, 9), (2, 3), (256, 0)]);
         round_trip(&["".to_owned(), "a".into(), "ab".into(), "b".into()]);
+        round_trip(&[(ReplicaId(1), "b".to_owned()), (ReplicaId(2), "a".into()), (ReplicaId(256), String::new())]);
         let certificate =
             |directory: &str, name: &str| CertificateId { directory: directory.into(), host_name: name.into() };
         round_trip(&[certificate("https://ca", "b"), certificate("https://ca", "c"), certificate("https://ca/x", "a")]);

@@ -63,7 +63,7 @@ pub(super) fn ssh_check(touched: &mut WriteSet, id: &AuthId) {
     touched.ssh_checks.insert(id.clone());
 }
 
-pub(super) fn dns(touched: &mut WriteSet, _: &()) {
+pub(super) fn dns<K>(touched: &mut WriteSet, _: &K) {
     touched.dns = true;
 }
 

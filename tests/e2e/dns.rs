@@ -37,8 +37,8 @@ async fn clients_follow_records_name_servers_and_the_domain_when_the_leader_dies
     web.prints(&query("www.net.example.com"), "100.64.0.1").await;
 
     // A machine does not get the name of a record, and a CNAME follows the nodes.
-    cluster.cli(3, "dns records add --name next --type CNAME --value wiki-1");
     let _namesake = join(&cluster, "wiki").await;
+    cluster.cli(3, "dns records add --name next --type CNAME --value wiki-1");
     web.prints(&query("next.net.example.com"), "100.64.0.2").await;
 
     let at = cluster.kill_leader().await;
@@ -122,7 +122,42 @@ async fn bad_input_is_named_and_changes_nothing() {
         cluster.refuses(1, &format!("dns {line}"), error);
     }
     cluster.refuses(1, "nodes rename -i 1 a", "a DNS record has the name");
+    cluster.refuses(1, "nodes rename -i 1 b", "a CNAME record points to b.net.example.com");
+    cluster.refuses(1, "nodes rename -i 1 wpad", "reserved");
+    reserved(&cluster, 1, "old", true).await;
     assert_eq!(listed(), before);
+}
+
+/// Waits until renaming node 1 is refused because of an extra record, or until it succeeds.
+async fn reserved(cluster: &Cluster, replica: u64, name: &str, expected: bool) {
+    eventually(&format!("{name} is reserved: {expected}"), Duration::from_secs(30), || {
+        let output = cluster.run(replica, &["nodes", "rename", "-i", "1", name]);
+        cluster.cli(replica, "nodes rename -i 1 web");
+        if expected {
+            String::from_utf8_lossy(&output.stderr).contains("dns.extra_records")
+        } else {
+            output.status.success()
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_replicas_file_reserves_names_everywhere() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let config =
+        format!("dns:\n  base_domain: net.example.com\n  extra_records_path: {}/ADDRESS.json\n", dir.path().display());
+    let cluster = Cluster::start_with(3, Settings { config, ..Settings::default() }).await;
+    let _web = join(&cluster, "web").await;
+    let write = |label: &str| {
+        let records = format!(r#"[{{"name": "{label}.net.example.com", "value": "192.0.2.9"}}]"#);
+        std::fs::write(dir.path().join(format!("{}.json", cluster.address(3))), records).expect("a file");
+    };
+    write("grafana");
+    reserved(&cluster, 1, "grafana", true).await;
+    write("wiki");
+    reserved(&cluster, 2, "wiki", true).await;
+    reserved(&cluster, 1, "grafana", false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -179,3 +179,28 @@ proptest! {
         })?;
     }
 }
+
+#[test]
+fn challenge_is_withdrawn_with_access_or_name() {
+    use crate::state::*;
+    let (id, added) = (NodeId(1), ["web.net.example.com".parse().unwrap()].into());
+    let edit = DnsEdit::UpdateConfiguredNames { replica: ReplicaId(1), added, removed: Default::default() };
+    for command in [
+        Command::SetNodeApproval { id, approved: false },
+        // The expiry has passed, but the leader has not applied it yet.
+        Command::SetNodeExpiry { id, expiry: Expiry::At(Time(5)) },
+        Command::EditDns { edit },
+    ] {
+        let (mut state, settings) = (state(1), settings());
+        for (sequence, command) in (1..).zip([Command::ReplicaUp(testing::replica(1, 1)), command]) {
+            let request = RequestId { incarnation: 2, sequence, acknowledged: 0 };
+            let (format, deadline, time) = (COMMAND_FORMAT, Time(9), Time(1));
+            let proposal = Proposal { format, request, deadline, time, idempotency_key: None, origin: None, command };
+            state.apply(state.index() + 1, &proposal).outcome.unwrap();
+        }
+        let query = question("_acme-challenge.web.net.example.com.", RecordType::TXT).to_vec().unwrap();
+        let zone_data = ZoneData { state: &state, settings: &settings, may_be_behind: false };
+        let response = Message::from_vec(&answer(&zone_data, &query, Transport::Udp).unwrap()).unwrap();
+        assert_eq!(response.metadata.response_code, ResponseCode::NXDomain);
+    }
+}

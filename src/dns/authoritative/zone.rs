@@ -1,7 +1,7 @@
 //! The records of the zone.
 
 use super::ZoneSettings;
-use crate::state::{AcmeChallenge, DnsName, RecordData, State};
+use crate::state::{AcmeChallenge, DnsName, RecordData, State, Time};
 use hickory_proto::rr::rdata::{CAA, CNAME, NS, SOA, TXT};
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 
@@ -81,10 +81,13 @@ impl<'a> Zone<'a> {
         }
     }
 
-    /// Returns the challenge responses of the node with this label.
+    /// Returns the challenge responses of the node with this label, if it may get a certificate.
     fn challenges(&self, label: &[u8]) -> Vec<RData> {
         let label = std::str::from_utf8(label).map(str::to_ascii_lowercase).unwrap_or_default();
-        let Some(node) = self.state.node_by_name(&label) else { return Vec::new() };
+        let now = Time::now().max(self.state.clock());
+        let node =
+            self.state.node_by_name(&label).filter(|node| self.state.check_certificate_access(node, now).is_ok());
+        let Some(node) = node else { return Vec::new() };
         let text =
             |known: &AcmeChallenge| TXT::try_new([known.digest.as_str().as_bytes()].into_iter()).ok().map(RData::TXT);
         self.state.acme_challenges(node.id).iter().filter_map(text).collect()

@@ -12,8 +12,9 @@ const LONGEST: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Adds a response, or extends the lifetime of one that exists. If there are too many, deletes those that expire first.
 pub(super) fn put(step: &mut Transaction, node: NodeId, digest: &AcmeDigest, lifetime: Duration) -> Outcome {
-    if step.node(node).is_none() {
-        return Err(Refused::NodeNotFound);
+    let record = step.node(node).ok_or(Refused::NodeNotFound)?;
+    if step.has_strict_access() {
+        step.check_certificate_access(record, step.now()).map_err(|denied| Refused::Conflict(denied.to_string()))?;
     }
     let expires = step.now() + lifetime.min(LONGEST);
     let mut challenges = of(step, node);

@@ -1,9 +1,11 @@
 //! Changes of DNS records, name servers and the base domain.
 
-use super::super::table::{DnsTable, SettingsTable};
+use super::super::dns::ClaimKind;
+use super::super::table::{ConfiguredDnsNames, DnsRecords, DnsTable, SettingsTable};
 use super::super::*;
 use super::audit::{AuditEvent, event};
 use super::transaction::Transaction;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Every client gets all records and name servers with each full map.
@@ -15,7 +17,18 @@ const MAX_RECORDS_OF_NAME: usize = 30;
 pub(super) fn edit(step: &mut Transaction, edit: &DnsEdit) -> Outcome {
     let mut dns = ManagedDns::clone(step.dns());
     match edit {
-        DnsEdit::AddRecord(record) => add_record(step, &mut dns, record).map_err(Refused::Conflict)?,
+        DnsEdit::AddRecord(record) => {
+            add_record(step, &mut dns, record).map_err(Refused::Conflict)?;
+            if step.has_strict_access() && record.data.target().is_some() {
+                // The new record also extends the chains that ended at its name. Chains that an older release let grow
+                // too long must not block unrelated records.
+                let was_valid = |alias: &&DnsRecord| step.dns().canonical(&alias.name).is_some();
+                dns.aliases()
+                    .filter(was_valid)
+                    .try_for_each(|alias| check_chain(&dns, &alias.name))
+                    .map_err(Refused::Conflict)?;
+            }
+        }
         DnsEdit::RemoveRecords { name, kind, value } => {
             let has_value = |data: &RecordData, value: &str| {
                 RecordData::parse(data.kind(), value).and_then(|data| data.qualified(step.base_domain())).as_ref()
@@ -41,8 +54,42 @@ pub(super) fn edit(step: &mut Transaction, edit: &DnsEdit) -> Outcome {
             }
         }
         DnsEdit::SetDomain(domain) => dns = set_domain(step, domain).map_err(Refused::Conflict)?,
+        DnsEdit::UpdateConfiguredNames { replica, added, removed } => {
+            return update_configured_names(step, *replica, added, removed);
+        }
     }
-    step.put::<DnsTable>((), dns);
+    store(step, dns);
+    Ok(Done::Nothing)
+}
+
+/// Writes the rows that differ. The first edit after an upgrade also moves the records out of the single row in which
+/// older releases keep them.
+fn store(txn: &mut Transaction, mut dns: ManagedDns) {
+    if !txn.has_strict_access() {
+        return txn.put::<DnsTable>((), dns);
+    }
+    let records = std::mem::take(&mut dns.records);
+    txn.put::<DnsTable>((), dns);
+    let stored = txn.dns().clone();
+    for record in stored.records.difference(&records) {
+        txn.delete::<DnsRecords>(&record.row_key());
+    }
+    for record in records.difference(&stored.records) {
+        txn.put::<DnsRecords>(record.row_key(), record.clone());
+    }
+}
+
+fn update_configured_names(
+    txn: &mut Transaction,
+    replica: ReplicaId,
+    added: &BTreeSet<DnsName>,
+    removed: &BTreeSet<DnsName>,
+) -> Outcome {
+    if !added.is_empty() && txn.replica(replica).is_none() {
+        return Err(Refused::ReplicaGone);
+    }
+    removed.iter().for_each(|name| txn.delete::<ConfiguredDnsNames>(&(replica, name.to_string())));
+    added.iter().for_each(|name| txn.put::<ConfiguredDnsNames>((replica, name.to_string()), ()));
     Ok(Done::Nothing)
 }
 
@@ -82,19 +129,30 @@ fn add_record(state: &State, dns: &mut ManagedDns, record: &DnsRecord) -> Result
             "{name} has the record {kind} {value}, and a CNAME has to be the only record of a name: remove it first"
         ));
     }
-    dns.records.insert(record.clone());
-    if dns.canonical(name).is_none() {
-        let most = ManagedDns::MAX_CHAIN;
+    if is_alias(record) && state.is_configured_dns_name(name) {
         return Err(format!(
-            "{name} would lead to a loop, or to more than {most} CNAME records: point it to the final name"
+            "{name} has a record in dns.extra_records, and a CNAME has to be the only record of a name: remove it from \
+             each replica's configuration first"
         ));
     }
+    dns.records.insert(record.clone());
+    check_chain(dns, name)?;
     if dns.records.len() > MAX_RECORDS || dns.records_of(name).count() > MAX_RECORDS_OF_NAME {
         return Err(format!(
             "there can be {MAX_RECORDS} records, and {MAX_RECORDS_OF_NAME} of one name: remove some first"
         ));
     }
     Ok(())
+}
+
+fn check_chain(dns: &ManagedDns, name: &DnsName) -> Result<(), String> {
+    let most = ManagedDns::MAX_CHAIN;
+    match dns.canonical(name) {
+        Some(_) => Ok(()),
+        None => Err(format!(
+            "{name} would lead to a loop, or to more than {most} CNAME records: point it to the final name"
+        )),
+    }
 }
 
 fn add_nameserver(state: &State, dns: &mut ManagedDns, server: &Nameserver) -> Result<(), String> {
@@ -117,6 +175,9 @@ fn add_nameserver(state: &State, dns: &mut ManagedDns, server: &Nameserver) -> R
 fn set_domain(step: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, String> {
     step.nodes().try_for_each(|node| names::validate(&node.given_name, domain.as_str()))?;
     let old = step.settings().cloned().ok_or_else(|| Refused::NotBootstrapped.to_string())?;
+    if step.has_strict_access() {
+        step.nodes().try_for_each(|node| check_moved_node(step, node, domain))?;
+    }
     step.put::<SettingsTable>((), Settings { base_domain: domain.to_string(), ..Settings::clone(&old) });
     let moved = |name: &DnsName| match name.within(&old.base_domain) {
         None => Ok(name.clone()),
@@ -129,14 +190,39 @@ fn set_domain(step: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, St
             record.data.target().map_or(Ok(record.data.clone()), |target| moved(target).map(RecordData::Cname))?;
         add_record(step, &mut dns, &DnsRecord { name: moved(&record.name)?, data, public: record.public })?;
     }
+    if step.has_strict_access() {
+        // The move can join a chain in the old domain to one in the new domain.
+        dns.aliases().try_for_each(|alias| check_chain(&dns, &alias.name))?;
+    }
     step.dns().nameservers.iter().try_for_each(|server| add_nameserver(step, &mut dns, server))?;
     Ok(dns)
 }
 
-/// Checks that a name is valid, and that no DNS record and no other node than `owner` has it.
+/// Checks that a node does not take over a name that is already in use in the new domain.
+fn check_moved_node(state: &State, node: &Node, domain: &DnsName) -> Result<(), String> {
+    if domain.as_str() == state.base_domain() {
+        return Ok(());
+    }
+    let name = format!("{}.{domain}", node.given_name);
+    // Stored records and their targets move along if they are in the old domain. Configured records never move.
+    let stays = |(kind, used): &(ClaimKind, &str)| {
+        *kind == ClaimKind::Configured || !used.ends_with(&format!(".{}", state.base_domain()))
+    };
+    match state.indexes.dns.claims_on(&name).find(stays) {
+        Some((kind, used)) => Err(format!(
+            "node {} would be named {name}, but {}: rename the node, or remove the record",
+            node.id,
+            describe_claim(kind, used)
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Checks that a name is valid, and that `owner` (or a new node) may take it. A node can always keep its current name.
 pub(super) fn check_name(state: &State, name: &str, owner: Option<NodeId>) -> Result<(), Refused> {
     names::validate(name, state.base_domain()).map_err(Refused::InvalidName)?;
-    if state.node_by_name(name).is_some_and(|other| Some(other.id) != owner) {
+    let holder = state.node_by_name(name).map(|node| node.id);
+    if holder.is_some() && holder != owner {
         return Err(Refused::NameTaken(name.into()));
     }
     if is_record_name(state, name) {
@@ -144,11 +230,44 @@ pub(super) fn check_name(state: &State, name: &str, owner: Option<NodeId>) -> Re
             "a DNS record has the name {name:?}: choose another name, or remove the record"
         )));
     }
-    Ok(())
+    if holder.is_some() || !state.has_strict_access() {
+        return Ok(());
+    }
+    if names::is_reserved(name) {
+        return Err(Refused::Conflict(format!(
+            "the name {name:?} is reserved, because software on other nodes trusts it: choose another name"
+        )));
+    }
+    match claim_on_label(state, name) {
+        Some((kind, used)) => Err(Refused::Conflict(format!(
+            "a node cannot be named {name:?}, because {}: choose another name, or remove the record",
+            describe_claim(kind, used)
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Returns true if a node cannot take this label, even though no other node has it.
+pub(super) fn is_unavailable(state: &State, label: &str) -> bool {
+    is_record_name(state, label)
+        || state.has_strict_access() && (names::is_reserved(label) || claim_on_label(state, label).is_some())
+}
+
+fn claim_on_label<'a>(state: &'a State, label: &str) -> Option<(ClaimKind, &'a str)> {
+    let index = &state.indexes.dns;
+    if index.is_empty() { None } else { index.claims_on(&format!("{label}.{}", state.base_domain())).next() }
+}
+
+fn describe_claim(kind: ClaimKind, name: &str) -> String {
+    match kind {
+        ClaimKind::Record => format!("a DNS record has the name {name}"),
+        ClaimKind::Configured => format!("a record in dns.extra_records has the name {name}"),
+        ClaimKind::Target => format!("a CNAME record points to {name}"),
+    }
 }
 
 /// Returns whether a record has the name that a node with this label would have.
-pub(super) fn is_record_name(state: &State, label: &str) -> bool {
+fn is_record_name(state: &State, label: &str) -> bool {
     let dns = state.dns();
     let has_records = |name: DnsName| dns.records_of(&name).next().is_some();
     !dns.records.is_empty() && format!("{label}.{}", state.base_domain()).parse().is_ok_and(has_records)
@@ -156,15 +275,15 @@ pub(super) fn is_record_name(state: &State, label: &str) -> bool {
 
 /// Returns whether a change of a node can change the DNS configuration of other nodes. `record` looks the node up.
 pub(super) fn depends_on(state: &State, change: &Change, record: impl Fn(NodeId) -> Option<Arc<Node>>) -> bool {
-    let (id, is_record) = match change {
+    let (id, affects_aliases) = match change {
         Change::NodeAdded(id) | Change::NodeRemoved(id) => (id, true),
-        Change::NodeChanged { node, what } if what.record || what.online || what.key => (node, what.record),
+        Change::NodeChanged { node, what } if what.record || what.online || what.key => (node, what.record || what.key),
         _ => return false,
     };
-    let targets = &state.indexes.cname_target;
+    let index = &state.indexes.dns;
     let Some(node) = record(*id) else { return false };
-    let is_target = || state.domain_name(&node).is_some_and(|name| targets.contains(&name));
-    node.offers_app_connector() || is_record && !targets.is_empty() && is_target()
+    let is_target = || state.domain_name(&node).is_some_and(|name| index.has(ClaimKind::Target, &name));
+    node.offers_app_connector() || affects_aliases && !index.is_empty() && is_target()
 }
 
 /// Describes an edit for the audit log.
@@ -184,5 +303,6 @@ pub(super) fn describe(before: &State, edit: &DnsEdit) -> Option<AuditEvent> {
             event("dns.nameserver.remove", address.as_deref().unwrap_or("all name servers"), scope(domain))
         }
         DnsEdit::SetDomain(domain) => event("dns.domain", before.base_domain(), format!("now {domain}")),
+        DnsEdit::UpdateConfiguredNames { .. } => None,
     }
 }

@@ -133,12 +133,10 @@ impl<'a> Transaction<'a> {
         result
     }
 
-    /// The label for a host name, unique among nodes and DNS records.
+    /// Returns a label for a host name that is not reserved, and that no other node or DNS record uses.
     pub fn choose_name(&mut self, base: &str) -> String {
         let mut names = std::mem::take(&mut self.state.indexes.names);
-        let is_taken = |name: &str| {
-            self.indexes.node_by_name.contains_key(name) || dns::is_record_name(self.context_before(), name)
-        };
+        let is_taken = |name: &str| self.indexes.node_by_name.contains_key(name) || dns::is_unavailable(self, name);
         let name = names.choose(base, is_taken);
         self.state.indexes.names = names;
         name

@@ -8,6 +8,7 @@ mod acme_challenge;
 mod audit;
 mod certificate;
 mod dedupe;
+mod dns;
 mod import;
 mod invitation;
 mod key_logins;

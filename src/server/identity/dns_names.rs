@@ -1,0 +1,79 @@
+//! Replicates the names of this replica's extra DNS records, so that no node can take them through any replica.
+
+use crate::cluster::Cluster;
+use crate::dns::ExtraRecordNames;
+use crate::state::{Command, DnsEdit, DnsName, ReplicaId, STRICT_ACCESS_FORMAT, State};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// How often the file is compared with the state.
+const INTERVAL: Duration = Duration::from_millis(500);
+/// The most names that one command adds, and the most that it removes.
+const BATCH: usize = 1000;
+
+/// Keeps this replica's names up to date. The leader also releases the names of removed replicas. Never returns.
+pub(super) async fn replicate(cluster: Cluster, mut source: ExtraRecordNames) {
+    loop {
+        if cluster.supports(STRICT_ACCESS_FORMAT) {
+            let view = cluster.view();
+            let names = source.read().await.filter(|_| view.replica(cluster.id()).is_some());
+            let own = names.and_then(|names| next_edit(&view, cluster.id(), names));
+            if let Some(edit) = own.or_else(|| cluster.is_leader().then(|| release_removed(&view)).flatten()) {
+                match cluster.write(Command::EditDns { edit }).await {
+                    Ok(_) => continue,
+                    Err(error) => tracing::debug!(%error, "failed to replicate the names of the extra DNS records"),
+                }
+            }
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// Returns the next edit that brings a replica's stored names closer to `names`, or `None` if they are equal.
+fn next_edit(view: &State, replica: ReplicaId, names: &BTreeSet<DnsName>) -> Option<DnsEdit> {
+    let stored = || view.configured_dns_names().filter(|(id, _)| *id == replica).map(|(_, name)| name);
+    if stored().eq(names.iter().map(DnsName::as_str)) {
+        return None;
+    }
+    let stored: BTreeSet<DnsName> = stored().filter_map(|name| name.parse().ok()).collect();
+    let added = names.difference(&stored).take(BATCH).cloned().collect();
+    let removed = stored.difference(names).take(BATCH).cloned().collect();
+    Some(DnsEdit::UpdateConfiguredNames { replica, added, removed })
+}
+
+fn release_removed(view: &State) -> Option<DnsEdit> {
+    let (removed, _) = view.configured_dns_names().find(|(replica, _)| view.replica(*replica).is_none())?;
+    next_edit(view, removed, &BTreeSet::new())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::testing::replica;
+    use crate::state::{Allocation, Settings};
+
+    #[test]
+    fn names_are_replicated_in_batches_and_released_with_their_replica() {
+        let cluster = Cluster::in_memory(Settings {
+            prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
+            prefix_v6: None,
+            allocation: Allocation::Sequential,
+            base_domain: "example.net".into(),
+            node_expiry: Duration::ZERO,
+            ephemeral_timeout: Duration::ZERO,
+        });
+        let apply_all = |next: &dyn Fn(&State) -> Option<DnsEdit>| {
+            let edits = std::iter::from_fn(|| next(&cluster.view()));
+            edits.map(|edit| cluster.write_now(Command::EditDns { edit })).collect::<Result<Vec<_>, _>>().unwrap().len()
+        };
+        cluster.write_now(Command::ReplicaUp(replica(2, 1))).unwrap();
+        let names = (0..=BATCH).map(|n| format!("host-{n}.example.net").parse().unwrap()).collect();
+        assert_eq!(apply_all(&|view| next_edit(view, ReplicaId(2), &names)), 2);
+        assert_eq!(apply_all(&release_removed), 0);
+        assert_eq!(cluster.view().configured_dns_names().count(), BATCH + 1);
+
+        cluster.write_now(Command::ReplicaRemoved(ReplicaId(2))).unwrap();
+        assert_eq!(apply_all(&release_removed), 2);
+        assert_eq!(cluster.view().configured_dns_names().count(), 0);
+    }
+}
