@@ -1,6 +1,9 @@
 //! The server's log on standard error.
 
+mod format;
+
 use crate::config::LogConfig;
+use format::{BoundedFields, BoundedJson};
 use std::io::IsTerminal;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
@@ -24,8 +27,14 @@ pub fn start(log: &LogConfig) {
     let builder = tracing_subscriber::fmt().with_max_level(highest).with_writer(std::io::stderr);
     // If the log was already started in this process (in tests), the first configuration remains.
     let _ = if log.json {
-        builder.json().finish().with(targets).try_init()
+        builder.json().map_event_format(BoundedJson).finish().with(targets).try_init()
     } else {
-        builder.with_target(false).with_ansi(std::io::stderr().is_terminal()).finish().with(targets).try_init()
+        builder
+            .fmt_fields(BoundedFields)
+            .with_target(false)
+            .with_ansi(std::io::stderr().is_terminal())
+            .finish()
+            .with(targets)
+            .try_init()
     };
 }

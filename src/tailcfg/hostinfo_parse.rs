@@ -125,17 +125,14 @@ impl Hostinfo {
         let mut request_tags = texts(&object, "RequestTags");
         request_tags.sort();
         request_tags.dedup();
-        bounded("Hostinfo.RequestTags", request_tags.len())?;
+        RequestError::check("Hostinfo.RequestTags", request_tags.len(), MAX_ANNOUNCED, "entries")?;
 
         let text = |name: &str| object.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
         let (hostname, os, ipn_version) = (text("Hostname"), text("OS"), text("IPNVersion"));
         let json = Value::Object(object).to_string();
         let net_info = net_info.map(|net_info| Value::Object(net_info).to_string());
         let size = json.len() + net_info.as_ref().map_or(0, String::len);
-        if size > MAX_HOSTINFO {
-            let reason = format!("{size} bytes are too many: at most {MAX_HOSTINFO} are stored");
-            return Err(RequestError::Value { field: "Hostinfo".into(), reason });
-        }
+        RequestError::check("Hostinfo", size, MAX_HOSTINFO, "bytes")?;
         Ok(Self { hostname, os, ipn_version, routable_ips, request_tags, json, net_info, preferred_derp })
     }
 }
@@ -155,7 +152,7 @@ fn preferred_derp(net_info: &Map<String, Value>) -> Result<i32, RequestError> {
 }
 
 fn routes(texts: &[String]) -> Result<Vec<IpNet>, RequestError> {
-    bounded("Hostinfo.RoutableIPs", texts.len())?;
+    RequestError::check("Hostinfo.RoutableIPs", texts.len(), MAX_ANNOUNCED, "entries")?;
     // Go writes a zero prefix as an empty text.
     let parsed = texts.iter().filter(|text| !text.is_empty()).map(|text| {
         text.parse::<IpNet>().map(|route| route.trunc()).map_err(|_| RequestError::Value {
@@ -167,12 +164,4 @@ fn routes(texts: &[String]) -> Result<Vec<IpNet>, RequestError> {
     routes.sort();
     routes.dedup();
     Ok(routes)
-}
-
-fn bounded(field: &str, len: usize) -> Result<(), RequestError> {
-    if len <= MAX_ANNOUNCED {
-        return Ok(());
-    }
-    let reason = format!("{len} entries are too many: at most {MAX_ANNOUNCED} are accepted");
-    Err(RequestError::Value { field: field.into(), reason })
 }

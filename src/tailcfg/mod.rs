@@ -13,7 +13,9 @@ mod userprofile;
 
 // What clients send, and what a registration answers.
 mod go_json;
+mod hostinfo_limits;
 mod hostinfo_parse;
+mod one_line;
 mod register;
 mod request;
 
@@ -28,6 +30,7 @@ pub use peerchange::{KeyExpiry, PeerChange};
 pub use userprofile::{UserProfile, plain};
 
 pub use hostinfo_parse::{MAX_ANNOUNCED, MAX_HOSTINFO};
+pub(crate) use one_line::one_line;
 pub use register::{Login, RegisterResponse, RegisteredUser};
 pub use request::{AuthKeyText, MAX_ENDPOINTS, MapRequest, RegisterRequest, RequestError};
 

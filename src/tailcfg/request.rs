@@ -10,9 +10,12 @@ use serde_json::{Map, Value};
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-/// How many endpoints of one node are kept, the first ones: a peer probes each of
-/// them. Real nodes have fewer than 20.
-pub const MAX_ENDPOINTS: usize = 128;
+/// The maximum number of endpoints in a map request. Peers probe each of them. Most nodes have fewer than 20, but a
+/// container host reports one for each of its networks.
+pub const MAX_ENDPOINTS: usize = 512;
+
+/// The maximum length of an auth key or a followup URL, in bytes.
+const MAX_TEXT: usize = 2048;
 
 /// A request's body says something that cannot be.
 #[derive(Debug, thiserror::Error)]
@@ -29,6 +32,16 @@ pub enum RequestError {
     /// A field's value is wrong.
     #[error("field {field}: {reason}")]
     Value { field: String, reason: String },
+    /// A string, list or object is too large.
+    #[error("field {field}: {size} {unit} exceed this server's limit: reduce them to {limit}")]
+    Limit { field: String, size: usize, limit: usize, unit: &'static str },
+}
+
+impl RequestError {
+    /// Returns an error if `size` exceeds `limit`.
+    pub(super) fn check(field: &str, size: usize, limit: usize, unit: &'static str) -> Result<(), Self> {
+        if size <= limit { Ok(()) } else { Err(Self::Limit { field: field.into(), size, limit, unit }) }
+    }
 }
 
 /// A text that does not print: the client's key for `--authkey`.
@@ -104,10 +117,10 @@ impl RegisterRequest {
         Ok(Self {
             version: fields.version,
             node_key: fields.node_key()?,
-            auth_key: auth.text("AuthKey").map(AuthKeyText::new),
+            auth_key: auth.bounded_text("AuthKey")?.map(AuthKeyText::new),
             expiry: fields.text("Expiry").map(|text| time("Expiry", &text)).transpose()?.flatten(),
-            followup: fields.text("Followup"),
-            hostinfo: Hostinfo::from_folded(fields.object("Hostinfo"))?,
+            followup: fields.bounded_text("Followup")?,
+            hostinfo: Hostinfo::from_request(fields.object("Hostinfo"))?,
             ephemeral: fields.bool("Ephemeral"),
         })
     }
@@ -127,7 +140,7 @@ impl MapRequest {
             stream: fields.bool("Stream"),
             omit_peers: fields.bool("OmitPeers"),
             read_only: fields.bool("ReadOnly"),
-            hostinfo: hostinfo.map(Hostinfo::from_folded).transpose()?,
+            hostinfo: hostinfo.map(Hostinfo::from_request).transpose()?,
             endpoints: endpoints(&fields.object)?,
         })
     }
@@ -156,6 +169,12 @@ impl Fields {
             Some(Value::String(text)) if !text.is_empty() => Some(text),
             _ => None,
         }
+    }
+
+    fn bounded_text(&mut self, name: &str) -> Result<Option<String>, RequestError> {
+        let text = self.text(name);
+        RequestError::check(name, text.as_ref().map_or(0, String::len), MAX_TEXT, "bytes")?;
+        Ok(text)
     }
 
     fn bool(&self, name: &str) -> bool {
@@ -193,6 +212,9 @@ fn time(field: &str, text: &str) -> Result<Option<Timestamp>, RequestError> {
 
 fn endpoints(object: &Map<String, Value>) -> Result<Vec<(SocketAddr, i32)>, RequestError> {
     let list = |name: &str| object.get(name).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
+    for name in ["Endpoints", "EndpointTypes"] {
+        RequestError::check(name, list(name).len(), MAX_ENDPOINTS, "entries")?;
+    }
     let kinds = list("EndpointTypes");
     let mut endpoints = Vec::new();
     for (i, text) in list("Endpoints").iter().filter_map(Value::as_str).enumerate() {
@@ -206,9 +228,6 @@ fn endpoints(object: &Map<String, Value>) -> Result<Vec<(SocketAddr, i32)>, Requ
         })?;
         let kind = kinds.get(i).and_then(Value::as_i64).and_then(|kind| i32::try_from(kind).ok()).unwrap_or(0);
         endpoints.push((addr, kind));
-        if endpoints.len() == MAX_ENDPOINTS {
-            break;
-        }
     }
     Ok(endpoints)
 }

@@ -194,11 +194,59 @@ fn routes_are_sorted_canonical_and_without_duplicates() {
     assert_eq!(hostinfo.request_tags, ["tag:a", "tag:b"]);
 }
 
+fn routes(count: u32) -> Vec<String> {
+    (0..count).map(|n| format!("{}/32", std::net::Ipv4Addr::from_bits(0xc633_6400 + n))).collect()
+}
+
 #[test]
-fn a_hostinfo_too_large_to_send_to_everybody_is_refused() {
-    let hostinfo = json!({"Env": "x".repeat(crate::tailcfg::MAX_HOSTINFO)});
-    let error = register(json!({"Version": 142, "NodeKey": key('1'), "Hostinfo": hostinfo})).unwrap_err();
-    assert!(error.to_string().starts_with("field Hostinfo: "), "{error}");
+fn oversized_hostinfo_is_refused() {
+    let long = |bytes: usize| "x".repeat(bytes);
+    let nested = (0..9).fold(json!(1), |inner, _| json!([inner]));
+    for (hostinfo, expected) in [
+        (json!({"Hostname": long(256)}), "Hostinfo.Hostname: 256 bytes"),
+        (json!({"os": long(256)}), "Hostinfo.OS: 256 bytes"),
+        (json!({"IPNVersion": long(256)}), "Hostinfo.IPNVersion: 256 bytes"),
+        (json!({"Env": long(1025)}), "Hostinfo.Env: 1025 bytes"),
+        (json!({"RequestTags": [long(256)]}), "Hostinfo.RequestTags: 256 bytes"),
+        (json!({"RequestTags": vec!["tag:a"; 129]}), "Hostinfo.RequestTags: 129 entries"),
+        (json!({"RoutableIPs": routes(16_385)}), "Hostinfo.RoutableIPs: 16385 entries"),
+        (json!({"Services": vec![json!({}); 1025]}), "Hostinfo.Services: 1025 entries"),
+        (json!({"Services": [{"Description": long(1025)}]}), "Hostinfo.Services: 1025 bytes"),
+        (json!({"sshHostKeys": vec![long(4096); 5]}), "bytes that are sent to peers"),
+        (json!({"NetInfo": {"DERPLatency": {long(129): 1}}}), "Hostinfo.NetInfo: 129 bytes in a field name"),
+        (json!({"NetInfo": {"New": vec![long(1000); 33]}}), "reduce them to 32768"),
+        (json!({"New": vec![long(1000); 300]}), "reduce them to 262144"),
+        (json!({"Location": {"New": nested}}), "Hostinfo.Location: 9 levels"),
+        (json!({long(129): 1}), "Hostinfo: 129 bytes in a field name"),
+    ] {
+        let request = json!({"Version": 142, "NodeKey": key('1'), "Hostinfo": hostinfo});
+        for error in [register(request.clone()).unwrap_err(), map(request).unwrap_err()] {
+            assert!(matches!(error, RequestError::Limit { .. }) && error.to_string().contains(expected), "{error}");
+        }
+    }
+}
+
+#[test]
+fn large_router_is_within_the_limits() {
+    let hostinfo =
+        json!({"Hostname": "x".repeat(255), "RoutableIPs": routes(12_000), "sshHostKeys": ["k".repeat(2800)]});
+    let request = map(json!({"Version": 142, "NodeKey": key('1'), "Hostinfo": hostinfo})).unwrap();
+    assert_eq!(request.hostinfo.unwrap().routable_ips.len(), 12_000);
+}
+
+#[test]
+fn imported_hostinfo_may_exceed_request_limits() {
+    let hostinfo = Hostinfo::parse(&json!({"Hostname": "x".repeat(100_000)}).to_string()).unwrap();
+    assert_eq!(hostinfo.hostname.len(), 100_000);
+}
+
+#[test]
+fn oversized_key_is_refused_without_an_echo() {
+    let text = "secret".repeat(400);
+    for (field, value) in [("Auth", json!({"AuthKey": text})), ("Followup", json!(text))] {
+        let error = register(json!({"Version": 142, "NodeKey": key('1'), field: value})).unwrap_err().to_string();
+        assert!(error.contains("2400 bytes") && !error.contains("secret"), "{error}");
+    }
 }
 
 #[test]
@@ -210,9 +258,9 @@ fn endpoints_go_with_their_types_and_useless_ones_are_left_out() {
     let expected = vec![("192.0.2.1:1".parse().unwrap(), 1), ("[2001:db8::1]:3".parse().unwrap(), 2)];
     assert_eq!(request.unwrap().endpoints, expected);
     assert!(map(json!({"Version": 142, "NodeKey": key('1'), "Endpoints": ["nonsense"]})).is_err());
-    let many = vec!["192.0.2.1:1"; MAX_ENDPOINTS + 5];
-    let request = map(json!({"Version": 142, "NodeKey": key('1'), "Endpoints": many}));
-    assert_eq!(request.unwrap().endpoints.len(), MAX_ENDPOINTS);
+    let with = |count| map(json!({"Version": 142, "NodeKey": key('1'), "Endpoints": vec!["192.0.2.1:1"; count]}));
+    assert_eq!(with(MAX_ENDPOINTS).unwrap().endpoints.len(), MAX_ENDPOINTS);
+    assert!(matches!(with(MAX_ENDPOINTS + 1), Err(RequestError::Limit { .. })));
 }
 
 #[test]

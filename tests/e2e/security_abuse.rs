@@ -81,3 +81,34 @@ async fn only_pages_and_metrics_ask_under_which_name_they_were_found() {
         assert_ne!(reply.status, 421, "{url}: {reply:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requested_tags_cannot_forge_log_lines() {
+    let cluster = Cluster::start(1).await;
+    let (machine, key) = (Machine::new("forger"), server_key(&cluster.url(1)).await);
+    let mut body = machine.registration();
+    body["Hostinfo"]["RequestTags"] = serde_json::json!(["tag:a\nINFO forged"]);
+    let mut session = Session::open(cluster.address(1), &key, &machine).await.expect("a session");
+    let refused = session.register(&body).await.expect("a response");
+    assert!(refused.error().contains(r"tag:a\nINFO forged"), "{refused:?}");
+    let log = cluster.log(1);
+    let lines: Vec<_> = log.lines().filter(|line| line.contains("forged")).collect();
+    assert!(matches!(lines[..], [line] if line.contains("refused a registration")), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_port_cannot_use_the_session() {
+    let cluster = Cluster::start(1).await;
+    let (url, key) = (cluster.url(1), cluster.cli(1, "apikeys create"));
+    let sign_in = serde_json::json!({"key": key}).to_string();
+    let session =
+        request("POST", &format!("{url}/api/v1/console/signin"), &[("origin", &url)], sign_in.as_bytes()).await;
+    let session = session.expect("a response");
+    let cookie = session.header("set-cookie").split(';').next().expect("a cookie");
+    let other_port = format!("http://{}:3000", cluster.address(1));
+    for (origin, status) in [(&other_port, 403), (&url.replace("http:", "https:"), 403), (&url, 200)] {
+        let headers = [("cookie", cookie), ("origin", origin), ("content-type", "application/json")];
+        let reply = request("POST", &format!("{url}/api/v1/user"), &headers, br#"{"name": "mallory"}"#).await;
+        assert_eq!(reply.expect("a response").status, status, "{origin}");
+    }
+}

@@ -1,12 +1,18 @@
 //! `POST /machine/feature/query`: the client asks how to enable `tailscale serve` or `tailscale funnel`, and prints the
 //! text of the response (docs/protocol.md, "Certificates").
 
-use axum::Json;
+use super::ClientMachine;
+use super::node_lookup::now;
+use super::set_dns::Publisher;
+use crate::dns::Certificates;
+use crate::tailcfg::NodeKey;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use bytes::Bytes;
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 const NO_CERTIFICATES: &str = "\
 This tailnet has no HTTPS certificates for machines, which \"tailscale serve TARGET\" needs.
@@ -17,11 +23,12 @@ const NO_FUNNEL: &str = "\
 This control server does not offer Funnel: nobody outside of the tailnet reaches its machines.
 Inside of it, \"tailscale serve\" takes the same arguments.";
 
-/// `tailcfg.QueryFeatureRequest`. The response does not depend on the node.
+/// `tailcfg.QueryFeatureRequest`.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct FeatureRequest {
     feature: String,
+    node_key: Option<NodeKey>,
 }
 
 /// `tailcfg.QueryFeatureResponse`. Without `ShouldWait`, the command ends after it has printed the text.
@@ -30,12 +37,16 @@ struct FeatureRequest {
 struct FeatureResponse {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     complete: bool,
-    #[serde(skip_serializing_if = "str::is_empty")]
-    text: &'static str,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    text: String,
 }
 
-/// Returns whether a feature is available. The state is whether nodes can get certificates.
-pub(super) async fn endpoint(State(has_certificates): State<bool>, body: Bytes) -> Response {
+/// Returns whether a feature is available.
+pub(super) async fn endpoint(
+    State(publisher): State<Arc<Publisher>>,
+    Extension(peer): Extension<ClientMachine>,
+    body: Bytes,
+) -> Response {
     let request: FeatureRequest = match serde_json::from_slice(&body) {
         Ok(request) => request,
         Err(error) => {
@@ -43,9 +54,19 @@ pub(super) async fn endpoint(State(has_certificates): State<bool>, body: Bytes) 
         }
     };
     let response = match request.feature.as_str() {
-        "serve" if has_certificates => FeatureResponse { complete: true, ..Default::default() },
-        "serve" => FeatureResponse { text: NO_CERTIFICATES, ..Default::default() },
-        "funnel" => FeatureResponse { text: NO_FUNNEL, ..Default::default() },
+        "serve" if publisher.certificates != Certificates::Nowhere => {
+            let view = publisher.cluster.view();
+            let node = request.node_key.and_then(|key| view.node_by_key(&key));
+            let Some(node) = node.filter(|node| node.machine_key == peer.machine_key) else {
+                return (StatusCode::NOT_FOUND, "node not found").into_response();
+            };
+            match view.check_certificate_access(node, now(&view)) {
+                Ok(()) => FeatureResponse { complete: true, ..Default::default() },
+                Err(denied) => FeatureResponse { text: denied.to_string(), ..Default::default() },
+            }
+        }
+        "serve" => FeatureResponse { text: NO_CERTIFICATES.into(), ..Default::default() },
+        "funnel" => FeatureResponse { text: NO_FUNNEL.into(), ..Default::default() },
         other => {
             let text = format!("this control server does not know the feature {other:?}\n");
             return (StatusCode::NOT_IMPLEMENTED, text).into_response();

@@ -1,13 +1,13 @@
 //! What a client hears about its own node.
 
-use super::node_lookup::is_expired;
+use super::node_lookup::now;
 use crate::netmap::profile;
 use crate::state::{Node, Owner, State, UserId};
 use crate::tailcfg::{Login, RegisterResponse, RegisteredUser, plain};
 
-/// Whose it is, shown as in every map, and whether its key is still good.
+/// Returns the node's owner and access. A disabled user's node is reported as expired, so that its client offers a login.
 pub(super) fn answer_for(view: &State, node: &Node) -> RegisterResponse {
-    let expired = is_expired(node);
+    let now = now(view);
     let owner = match node.owner {
         Owner::User(id) => id,
         Owner::Tags(_) => UserId::TAGGED_DEVICES,
@@ -16,8 +16,8 @@ pub(super) fn answer_for(view: &State, node: &Node) -> RegisterResponse {
     RegisterResponse {
         user,
         login,
-        node_key_expired: expired,
-        machine_authorized: !expired && view.is_authorized(node),
+        node_key_expired: view.needs_login(node, now),
+        machine_authorized: view.node_access(node, now).is_granted(),
         ..RegisterResponse::default()
     }
 }

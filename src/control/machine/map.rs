@@ -116,8 +116,9 @@ impl MapHandler {
         if !self.cluster.view().node_by_key(&request.node_key).is_some_and(|node| is_ours(node)) {
             self.lookups.ask(peer)?;
         }
-        let (_, node) = find(&self.cluster, &request.node_key, is_ours).await.map_err(WriteError::from)?;
-        // Whether the key has expired does not matter: an expired node sees that it has.
+        let (_, node) =
+            find(&self.cluster, &request.node_key, |_, node| is_ours(node)).await.map_err(WriteError::from)?;
+        // A node without access still gets a map, from which its client learns to log in or to wait for approval.
         let node = node.filter(|node| is_ours(node)).ok_or(MapError::NotFound)?;
         let options = StreamOptions {
             cap_ver: request.version,

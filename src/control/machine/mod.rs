@@ -5,6 +5,7 @@
 //! belong to it. Requests are not routed by authority: clients use several.
 
 mod auth_key;
+mod error_text;
 mod feature;
 mod home_relay;
 mod identity;
@@ -14,6 +15,7 @@ mod map;
 mod node_lookup;
 mod ping;
 mod publish_command;
+mod publish_limiter;
 mod register;
 mod register_error;
 mod report_order;
@@ -27,6 +29,8 @@ use crate::cluster::Cluster;
 use crate::dns::Certificates;
 use crate::limits::{FailureLimiter, Limits};
 use crate::netmap::Hub;
+use axum::extract::DefaultBodyLimit;
+use axum::middleware::map_response;
 use axum::routing::{any, get, head, post};
 use axum::{Extension, Router};
 use http::StatusCode;
@@ -37,6 +41,9 @@ use register::{FOLLOWUP_TIMEOUT, Registrar};
 use set_dns::Publisher;
 use ssh::SshSessions;
 use std::sync::Arc;
+
+/// The maximum size of a feature query or a DNS challenge in bytes. Real ones have fewer than 500.
+const MAX_CERTIFICATE_REQUEST: usize = 4096;
 
 /// Every endpoint; requests carry a [`ClientMachine`] as an extension.
 pub(super) fn router(options: &Options) -> Router {
@@ -68,6 +75,7 @@ pub(super) fn router(options: &Options) -> Router {
         .merge(ping_routes(&options.hub))
         .merge(certificates(cluster, options.hub.certificates(), options.limits))
         .merge(others())
+        .layer(map_response(error_text::bound))
 }
 
 fn registrations(registrar: Registrar) -> Router {
@@ -91,10 +99,12 @@ fn ping_routes(hub: &Hub) -> Router {
 
 fn certificates(cluster: &Cluster, certificates: Certificates, limits: Limits) -> Router {
     let lookups = LookupLimiter::new(cluster, limits, "DNS records");
-    let has_certificates = certificates != Certificates::Nowhere;
-    let publisher = Arc::new(Publisher { cluster: cluster.clone(), lookups, certificates });
-    let features = Router::new().route("/machine/feature/query", post(feature::endpoint)).with_state(has_certificates);
-    Router::new().route("/machine/set-dns", post(set_dns::endpoint)).with_state(publisher).merge(features)
+    let publisher = Publisher { cluster: cluster.clone(), lookups, certificates, limiter: Default::default() };
+    Router::new()
+        .route("/machine/set-dns", post(set_dns::endpoint))
+        .route("/machine/feature/query", post(feature::endpoint))
+        .layer(DefaultBodyLimit::max(MAX_CERTIFICATE_REQUEST))
+        .with_state(Arc::new(publisher))
 }
 
 /// What clients may ask of Tailscale's service and not of this one; README.md lists the same.

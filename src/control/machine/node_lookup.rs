@@ -12,10 +12,10 @@ use std::sync::Arc;
 pub(super) async fn find(
     cluster: &Cluster,
     key: &NodeKey,
-    good: impl Fn(&Node) -> bool,
+    good: impl Fn(&State, &Node) -> bool,
 ) -> Result<(Arc<State>, Option<Arc<Node>>), Unavailable> {
     let here = cluster.view();
-    if let Some(node) = here.node_by_key(key).filter(|node| good(node)).cloned() {
+    if let Some(node) = here.node_by_key(key).filter(|node| good(&here, node)).cloned() {
         return Ok((here, Some(node)));
     }
     let everywhere = cluster.linearizable().await?;
@@ -23,12 +23,12 @@ pub(super) async fn find(
     Ok((everywhere, node))
 }
 
-/// Whether the node's key is valid for this machine now.
-pub(super) fn is_valid(node: &Node, machine: &MachineKey) -> bool {
-    node.machine_key == *machine && !is_expired(node)
+/// Returns true if the node belongs to this machine and does not need to log in again. It may still await approval.
+pub(super) fn is_logged_in(view: &State, node: &Node, machine: &MachineKey) -> bool {
+    node.machine_key == *machine && !view.needs_login(node, now(view))
 }
 
-/// Whether the node has to log in again.
-pub(super) fn is_expired(node: &Node) -> bool {
-    node.expired || node.expiry.is_some_and(|expiry| expiry <= Time::now())
+/// Returns the time at which to evaluate access. A replica whose clock is behind must not extend a key's lifetime.
+pub(super) fn now(view: &State) -> Time {
+    Time::now().max(view.clock())
 }

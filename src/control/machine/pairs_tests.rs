@@ -1,7 +1,7 @@
 //! Every pair of who asks and whose node: what a machine may do to its own node, and that it
 //! can do nothing to anybody else's.
 
-use super::testing::{Answer, get, machine_router, post};
+use super::testing::{Answer, get, machine_router, post, revocations};
 use super::{certificates, maps};
 use crate::cluster::Cluster;
 use crate::control::testing::cluster;
@@ -13,6 +13,7 @@ use crate::state::{
 };
 use crate::tailcfg::{CapVer, DerpMap, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use axum::Router;
+use futures::StreamExt;
 use http::StatusCode;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -422,9 +423,59 @@ async fn without_a_name_server_clients_are_told_what_there_is_instead() {
         assert_eq!((answer.get("Complete"), answer.get("ShouldWait")), (None, None));
     }
     assert_eq!(ask("/machine/feature/query", json!({})).await.status, StatusCode::NOT_IMPLEMENTED);
-    let router = certificates(&cluster(), Certificates::NameServer, Default::default());
-    let answer = post(&router, BobsLaptop.machine(), "/machine/feature/query", r#"{"Feature": "serve"}"#).await;
-    assert_eq!(answer.json(), json!({"Complete": true}));
+}
+
+#[tokio::test]
+async fn node_without_access_gets_a_map_but_no_certificate() {
+    for revocation in revocations(NodeId(1), UserId(1)) {
+        let world = World::new().await;
+        let (node, key) = (world.node(AlicesLaptop), AlicesLaptop.node_key());
+        let ask = async |path: &str, body: Value| post(&world.router, node.machine_key, path, body.to_string()).await;
+        let serve = json!({"Feature": "serve", "NodeKey": key});
+        assert_eq!(ask("/machine/feature/query", serve.clone()).await.json(), json!({"Complete": true}));
+        let other = post(&world.router, Stranger.machine(), "/machine/feature/query", serve.to_string()).await;
+        assert_eq!(other.status, StatusCode::NOT_FOUND);
+
+        world.cluster.write(revocation).await.unwrap();
+        let refused = ask("/machine/set-dns", record(&node, key)).await;
+        assert_eq!(refused.status, StatusCode::FORBIDDEN);
+        assert_eq!(ask("/machine/feature/query", serve).await.json(), json!({"Text": refused.text}));
+        let stream = json!({"Version": 142, "NodeKey": key, "Stream": true}).to_string();
+        let stream = super::testing::request(&world.router, node.machine_key, "/machine/map", stream).await;
+        assert_eq!(stream.status(), StatusCode::OK);
+    }
+}
+
+#[tokio::test]
+async fn canceled_requests_start_no_extra_programs() {
+    use std::os::unix::fs::PermissionsExt;
+    let world = World::new().await;
+    let dir = tempfile::tempdir().unwrap();
+    let [program, running, release] =
+        ["publish", "publish.running", "publish.release"].map(|name| dir.path().join(name));
+    // The program fails if another instance is running, and runs until the test releases it.
+    let script = "#!/bin/sh\nmkdir \"$0.running\" || exit 1\n\
+                  until [ -e \"$0.release\" ] || [ ! -e \"$0\" ]; do sleep 0.01; done\nrmdir \"$0.running\"\n";
+    std::fs::write(&program, script).unwrap();
+    std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let router = certificates(&world.cluster, Certificates::Command(program), Default::default());
+    let body = record(&world.node(BobsLaptop), BobsLaptop.node_key()).to_string();
+    let ask = async || post(&router, BobsLaptop.machine(), "/machine/set-dns", body.clone()).await.status;
+    let started = async {
+        while !running.exists() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::select! {
+        status = ask() => panic!("{status} before the program was released"),
+        () = started => {}
+    }
+    let mut requests: futures::stream::FuturesUnordered<_> = (0..60).map(|_| ask()).collect();
+    for _ in 0..57 {
+        assert_eq!(requests.next().await, Some(StatusCode::TOO_MANY_REQUESTS));
+    }
+    std::fs::write(release, "").unwrap();
+    assert_eq!(requests.collect::<Vec<_>>().await, [StatusCode::OK; 3]);
 }
 
 #[tokio::test]

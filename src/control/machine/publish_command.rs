@@ -1,6 +1,8 @@
 //! Runs `dns.challenge_command`, which publishes responses to ACME challenges on other name servers.
 
+use rustix::process::{Pid, Signal, kill_process_group};
 use std::io;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -31,7 +33,8 @@ pub(super) async fn publish(program: &Path, name: &str, values: Vec<String>) -> 
 
 fn run(mut command: Command, limit: Duration) -> Result<(), PublishError> {
     let until = Instant::now() + limit;
-    let mut child = command.spawn().map_err(PublishError::Start)?;
+    // A timeout also kills the processes that a script started. They would pile up otherwise.
+    let mut child = command.process_group(0).spawn().map_err(PublishError::Start)?;
     loop {
         match child.try_wait().map_err(PublishError::Start)? {
             Some(status) if status.success() => return Ok(()),
@@ -39,7 +42,7 @@ fn run(mut command: Command, limit: Duration) -> Result<(), PublishError> {
             None if Instant::now() < until => std::thread::sleep(POLL),
             None => {
                 // These fail if the program has just ended.
-                let _ = child.kill();
+                let _ = kill_process_group(Pid::from_child(&child), Signal::KILL);
                 let _ = child.wait();
                 return Err(PublishError::Timeout);
             }

@@ -7,15 +7,15 @@ use super::home_relay;
 use super::identity::answer_for;
 use super::login_waiters::LoginWaiters;
 use super::lookup_limiter::LookupLimiter;
-use super::node_lookup::{find, is_expired, is_valid};
-use super::register_error::RegisterError;
+use super::node_lookup::{find, is_logged_in, now};
+use super::register_error::{RegisterError, refusal};
 use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use crate::import::first_use;
 use crate::limits::{FailureLimiter, Limits, SourceNetwork};
 use crate::policy::CompiledPolicies;
 use crate::state::{
-    AdoptedKey, AuthId, Command, Done, LoginDecision, MAX_LOGINS, MAX_LOGINS_PER_SOURCE, NodeId, Origin, Owner,
-    PendingLogin, Refused, Registration, State, Tag, Time, login_source,
+    AdoptedKey, AuthId, Command, Done, LoginDecision, MAX_LOGINS, MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin,
+    Owner, PendingLogin, Refused, Registration, State, Tag, Time, login_source,
 };
 use crate::tailcfg::{AuthKeyText, NodeKey, RegisterRequest, RegisterResponse, RequestError};
 use axum::extract;
@@ -58,7 +58,11 @@ pub(super) async fn endpoint(
         Ok(request) => request,
         Err(error) => {
             tracing::info!(machine = ?peer.machine_key, ip = %peer.ip, %error, "refused a registration");
-            return bad_request(&error);
+            // The client shows only the error of a successful response, and its user can fix this one.
+            return match error {
+                RequestError::Limit { .. } => refusal(&error.to_string()),
+                _ => bad_request(&error),
+            };
         }
     };
     let version = request.version;
@@ -126,7 +130,7 @@ impl Registrar {
     /// not bring back the node with the auth key that clients send along.
     async fn log_out(&self, peer: &ClientMachine, node_key: &NodeKey) -> Result<RegisterResponse, RegisterError> {
         let logged_out = || RegisterResponse { node_key_expired: true, ..RegisterResponse::default() };
-        let (_, node) = find(&self.cluster, node_key, |_| true).await?;
+        let (_, node) = find(&self.cluster, node_key, |_, _| true).await?;
         if node.is_none() {
             return Ok(logged_out());
         }
@@ -150,12 +154,13 @@ impl Registrar {
         node_key: &NodeKey,
         asked: Option<Time>,
     ) -> Result<Option<RegisterResponse>, RegisterError> {
-        let (view, node) = find(&self.cluster, node_key, |node| is_valid(node, &peer.machine_key)).await?;
+        let (view, node) =
+            find(&self.cluster, node_key, |view, node| is_logged_in(view, node, &peer.machine_key)).await?;
         let Some(node) = node else { return Ok(None) };
         if node.machine_key != peer.machine_key {
             return Err(RegisterError::Refused(Refused::MachineMismatch.to_string()));
         }
-        let (Some(expiry), false) = (asked, is_expired(&node)) else {
+        let (Some(expiry), false) = (asked, view.needs_login(&node, now(&view))) else {
             return Ok(Some(answer_for(&view, &node)));
         };
         let command = Command::ShortenExpiry { node_key: *node_key, machine_key: peer.machine_key, expiry };
@@ -187,7 +192,7 @@ impl Registrar {
             LoginDecision::Waiting => Ok(Some(self.ask(&id))),
             LoginDecision::Registered(node) => {
                 let node = view.node(node).filter(|node| node.node_key == *node_key);
-                Ok(node.map(|node| answer_for(&view, node)))
+                node.map(|node| answer_for_new_key(&view, node)).transpose()
             }
             LoginDecision::Rejected => {
                 Err(RegisterError::Refused("this login was rejected by an administrator".into()))
@@ -230,7 +235,8 @@ impl Registrar {
 
     /// Whether the machine proves by its machine key and node key that a node is its own.
     fn is_in(&self, peer: &ClientMachine, node_key: &NodeKey) -> bool {
-        self.cluster.view().node_by_key(node_key).is_some_and(|node| is_valid(node, &peer.machine_key))
+        let view = self.cluster.view();
+        view.node_by_key(node_key).is_some_and(|node| is_logged_in(&view, node, &peer.machine_key))
     }
 
     /// A machine that is in, with a text that is no key, or while a replica runs an older release, which would want a
@@ -242,7 +248,7 @@ impl Registrar {
         asked: Option<Time>,
     ) -> Result<Option<RegisterResponse>, RegisterError> {
         let view = self.cluster.view();
-        let Some(node) = view.node_by_key(node_key).filter(|node| is_valid(node, &peer.machine_key)) else {
+        let Some(node) = view.node_by_key(node_key).filter(|node| is_logged_in(&view, node, &peer.machine_key)) else {
             return Ok(None);
         };
         let is_sooner = |time: &Time| node.expiry.is_none_or(|expiry| *time < expiry);
@@ -266,6 +272,7 @@ impl Registrar {
                 known?;
             }
         }
+        let is_new_key = self.cluster.view().node_by_key(&request.node_key).is_none();
         let hostinfo = home_relay::complete(&self.cluster.view(), peer, &request.node_key, request.hostinfo);
         let registration = Registration {
             expiry: request.expiry.map(Time::from_jiff),
@@ -275,7 +282,7 @@ impl Registrar {
             ..Registration::new(peer.machine_key, request.node_key, hostinfo, request.version)
         };
         match self.write_registration(peer, &key, registration).await {
-            Ok(done) => self.registered(done),
+            Ok(done) => self.registered(done, is_new_key),
             // Another owner's node on this machine has this node key. The client makes a new one when it hears
             // that this one has expired, and asks again with the same auth key, which has to be good for that.
             Err(WriteError::Refused(refused @ Refused::NodeKeyOfOtherOwner)) => match self.opens(&key) {
@@ -317,9 +324,8 @@ impl Registrar {
     /// Whether a new machine could join with the key, as far as this replica knows.
     fn opens(&self, key: &AuthKey) -> bool {
         let view = self.cluster.view();
-        let now = Time::now().max(view.clock());
         let known = view.pre_auth_key_by_prefix(&key.prefix).filter(|known| known.hash.is(&key.hash));
-        known.is_some_and(|known| !known.used && known.expiration.is_none_or(|end| now < end))
+        known.is_some_and(|known| !known.used && known.expiration.is_none_or(|end| now(&view) < end))
     }
 
     /// Refuses who has failed too often just now.
@@ -365,13 +371,15 @@ impl Registrar {
     }
 
     /// What to say about a node that a write gave.
-    fn registered(&self, done: Done) -> Result<RegisterResponse, RegisterError> {
+    fn registered(&self, done: Done, is_new_key: bool) -> Result<RegisterResponse, RegisterError> {
         let view = self.cluster.view();
-        let node = |id: NodeId| view.node(id).map(|node| answer_for(&view, node));
         match done {
-            // It may be gone again by now, which the client will find out.
-            Done::Node(id) => Ok(node(id)
-                .unwrap_or_else(|| RegisterResponse { machine_authorized: true, ..RegisterResponse::default() })),
+            Done::Node(id) => match view.node(id) {
+                Some(node) if is_new_key => answer_for_new_key(&view, node),
+                Some(node) => Ok(answer_for(&view, node)),
+                // It may be gone again by now, which the client will find out.
+                None => Ok(RegisterResponse { machine_authorized: true, ..RegisterResponse::default() }),
+            },
             other => Err(RegisterError::Unavailable(format!("unexpected outcome of a registration: {other:?}"))),
         }
     }
@@ -442,6 +450,17 @@ impl Registrar {
     /// that the client named before may be dead.
     fn ask(&self, id: &AuthId) -> RegisterResponse {
         RegisterResponse { auth_url: format!("{}/register/{id}", self.server_url), ..RegisterResponse::default() }
+    }
+}
+
+/// Returns the response to a login that has just completed. If a disabled user's new key were reported as expired, the
+/// client would keep generating keys without showing a reason.
+fn answer_for_new_key(view: &State, node: &Node) -> Result<RegisterResponse, RegisterError> {
+    match view.node_access(node, now(view)) {
+        NodeAccess::UserDisabled => {
+            Err(RegisterError::Refused("this node's user is disabled: ask an admin to enable the user".into()))
+        }
+        _ => Ok(answer_for(view, node)),
     }
 }
 

@@ -1,9 +1,10 @@
 //! Registrations that come to nothing.
 
+use super::error_text::MAX_ERROR;
 use super::lookup_limiter::RetryLater;
 use crate::cluster::{Unavailable, WriteError};
 use crate::state::Refused;
-use crate::tailcfg::{CapVer, RegisterResponse};
+use crate::tailcfg::{CapVer, RegisterResponse, one_line};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
@@ -66,12 +67,29 @@ impl RegisterError {
                 let retry_after = [(header::RETRY_AFTER, seconds.to_string())];
                 (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response()
             }
-            RegisterError::Refused(_) | RegisterError::BadKey(_) | RegisterError::Busy { .. } => {
-                Json(RegisterResponse { error: text, ..RegisterResponse::default() }).into_response()
-            }
+            RegisterError::Refused(_) | RegisterError::BadKey(_) | RegisterError::Busy { .. } => refusal(&text),
             // With `Retry-After`, clients from capability version 147 on take it for a limit: they say so in place of
             // the reason, and do not try sooner.
             RegisterError::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, text).into_response(),
         }
+    }
+}
+
+/// Returns a response whose error the client shows to its user.
+pub(super) fn refusal(text: &str) -> Response {
+    Json(RegisterResponse { error: one_line(text, MAX_ERROR), ..RegisterResponse::default() }).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn conflict_is_shown_to_the_user() {
+        let text = "an admin expired this node: log in instead";
+        let response = RegisterError::from(WriteError::Refused(Refused::Conflict(text.into()))).answer(CapVer(142));
+        assert_eq!(response.status(), StatusCode::OK);
+        let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
+        assert_eq!(serde_json::from_slice::<serde_json::Value>(&body).unwrap()["Error"], text);
     }
 }

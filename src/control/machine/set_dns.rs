@@ -2,12 +2,13 @@
 
 use super::ClientMachine;
 use super::lookup_limiter::{LookupLimiter, RetryLater};
-use super::node_lookup::{find, is_expired, is_valid};
+use super::node_lookup::{find, now};
 use super::publish_command::{PublishError, publish};
+use super::publish_limiter::{PublishBusy, PublishLimiter, PublishPermit};
 use crate::cluster::{Cluster, WriteError};
 use crate::dns::Certificates;
 use crate::dns::update::UpdateError;
-use crate::state::{AcmeDigest, AcmeDigestError, Command, Refused};
+use crate::state::{AcmeDigest, AcmeDigestError, CertificateDenied, Command, Node, NodeId, Refused, State as View};
 use crate::tailcfg::NodeKey;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -29,6 +30,7 @@ pub(super) struct Publisher {
     pub cluster: Cluster,
     pub lookups: LookupLimiter,
     pub certificates: Certificates,
+    pub limiter: PublishLimiter,
 }
 
 /// The used fields of `tailcfg.SetDNSRequest`.
@@ -76,10 +78,12 @@ enum SetDnsError {
     /// No node of this machine has this key.
     #[error("node not found")]
     NodeNotFound,
-    #[error("this node's key has expired: run \"tailscale up\"")]
-    Expired,
-    #[error("this node has no access to the tailnet: \"tailscale status\" says why")]
-    NotAuthorized,
+    #[error(transparent)]
+    Denied(#[from] CertificateDenied),
+    #[error(transparent)]
+    Busy(#[from] PublishBusy),
+    #[error("the server is stopping: try again")]
+    Interrupted,
     /// Another name, or another type of record. The text is the node's own name for challenges.
     #[error("this node may set TXT records of {0} alone, for certificates")]
     NotItsOwn(String),
@@ -100,49 +104,79 @@ impl IntoResponse for SetDnsError {
         let text = self.to_string();
         let status = match self {
             Self::NodeNotFound | Self::Write(WriteError::Refused(Refused::NodeNotFound)) => StatusCode::NOT_FOUND,
-            Self::Expired | Self::NotAuthorized | Self::NotItsOwn(_) => StatusCode::FORBIDDEN,
+            Self::Denied(_) | Self::NotItsOwn(_) | Self::Write(WriteError::Refused(Refused::Conflict(_))) => {
+                StatusCode::FORBIDDEN
+            }
+            Self::Busy(_) => {
+                metrics::counter!("quorumscale_limited_total", "what" => "DNS records").increment(1);
+                return (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "60")], text).into_response();
+            }
             Self::Value(_) => StatusCode::BAD_REQUEST,
             Self::Later(RetryLater(seconds)) => {
                 let retry_after = [(header::RETRY_AFTER, seconds.to_string())];
                 return (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response();
             }
             Self::Publish(_) | Self::Update(_) => StatusCode::BAD_GATEWAY,
-            Self::Write(_) => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Write(_) | Self::Interrupted => StatusCode::SERVICE_UNAVAILABLE,
         };
         (status, text).into_response()
     }
 }
 
 impl Publisher {
-    async fn publish(&self, peer: &ClientMachine, request: SetDnsRequest) -> Result<(), SetDnsError> {
+    async fn publish(self: Arc<Self>, peer: &ClientMachine, request: SetDnsRequest) -> Result<(), SetDnsError> {
         self.lookups.ask(peer)?;
-        let found = find(&self.cluster, &request.node_key, |node| is_valid(node, &peer.machine_key)).await;
-        let (view, node) = found.map_err(WriteError::from)?;
-        let node = node.filter(|node| node.machine_key == peer.machine_key).ok_or(SetDnsError::NodeNotFound)?;
-        if is_expired(&node) {
-            return Err(SetDnsError::Expired);
-        }
-        if !view.is_authorized(&node) {
-            return Err(SetDnsError::NotAuthorized);
-        }
-        let own = view.domain_name(&node).map(|name| format!("_acme-challenge.{name}")).unwrap_or_default();
-        let is_own = request.name.trim_end_matches('.').eq_ignore_ascii_case(&own);
-        if !is_own || !request.kind.eq_ignore_ascii_case("TXT") {
-            return Err(SetDnsError::NotItsOwn(own));
-        }
+        let is_allowed = |view: &View, node: &Node| request.check(view, node, peer).is_ok();
+        let (view, node) = find(&self.cluster, &request.node_key, is_allowed).await.map_err(WriteError::from)?;
+        let node = node.ok_or(SetDnsError::NodeNotFound)?;
+        request.check(&view, &node, peer)?;
         let digest: AcmeDigest = request.value.parse()?;
-        self.cluster.write(Command::PutAcmeChallenge { node: node.id, digest, lifetime: LIFETIME }).await?;
-        let values: Vec<_> =
-            self.cluster.view().acme_challenges(node.id).iter().map(|known| known.digest.to_string()).collect();
+        let permit = self.limiter.acquire(node.id).await?;
+
+        // The node may have lost its access or its name while the request waited.
+        let view = self.cluster.view();
+        let name = request.check(&view, view.node(node.id).ok_or(SetDnsError::NodeNotFound)?, peer)?;
+        // The task keeps the permit even if the client cancels its request, because the program keeps running.
+        let task = tokio::spawn(self.clone().write(node.id, name.clone(), digest, permit));
+        task.await.map_err(|_| SetDnsError::Interrupted)??;
         match &self.certificates {
-            Certificates::Command(program) => publish(program, &own, values).await?,
-            Certificates::Update(server) => {
-                server.replace_texts(&own, &values).await?;
-                tokio::time::sleep(server.propagation_delay).await;
-            }
+            Certificates::Command(_) => {}
+            Certificates::Update(server) => tokio::time::sleep(server.propagation_delay).await,
             Certificates::NameServer | Certificates::Nowhere => self.cluster.applied_everywhere(PUBLISHED).await,
         }
-        tracing::info!(node = %node.id, name = own, "published a response to an ACME challenge");
+        tracing::info!(node = %node.id, name, "published a response to an ACME challenge");
         Ok(())
+    }
+
+    /// Stores the response, and sends the node's responses to the external name server if there is one.
+    async fn write(
+        self: Arc<Self>,
+        node: NodeId,
+        name: String,
+        digest: AcmeDigest,
+        _permit: PublishPermit,
+    ) -> Result<(), SetDnsError> {
+        self.cluster.write(Command::PutAcmeChallenge { node, digest, lifetime: LIFETIME }).await?;
+        let values: Vec<_> =
+            self.cluster.view().acme_challenges(node).iter().map(|known| known.digest.to_string()).collect();
+        match &self.certificates {
+            Certificates::Command(program) => publish(program, &name, values).await?,
+            Certificates::Update(server) => server.replace_texts(&name, &values).await?,
+            Certificates::NameServer | Certificates::Nowhere => {}
+        }
+        Ok(())
+    }
+}
+
+impl SetDnsRequest {
+    /// Checks that the machine may publish this record for the node, and returns the record's canonical name.
+    fn check(&self, view: &View, node: &Node, peer: &ClientMachine) -> Result<String, SetDnsError> {
+        if node.machine_key != peer.machine_key {
+            return Err(SetDnsError::NodeNotFound);
+        }
+        view.check_certificate_access(node, now(view))?;
+        let own = view.domain_name(node).map(|name| format!("_acme-challenge.{name}")).unwrap_or_default();
+        let is_own = !own.is_empty() && self.name.trim_end_matches('.').eq_ignore_ascii_case(&own);
+        if is_own && self.kind.eq_ignore_ascii_case("TXT") { Ok(own) } else { Err(SetDnsError::NotItsOwn(own)) }
     }
 }

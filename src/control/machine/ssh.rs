@@ -8,6 +8,7 @@
 use super::ClientMachine;
 use super::login_waiters::LoginWaiters;
 use super::lookup_limiter::{LookupLimiter, RetryLater};
+use super::node_lookup::now;
 use crate::cluster::{Cluster, WriteError};
 use crate::policy::{CompiledPolicies, SshAnswer};
 use crate::state::{AuthId, Command, NodeId, Refused, SshCheck, SshVerdict, State, Time};
@@ -127,9 +128,15 @@ impl SshSessions {
             return Err(SshActionError::NotYours);
         }
         let session = SshSession { source, destination, local_user: &asked.local_user };
+        if let Some(refusal) = session.refuse_without_access(&view) {
+            return Ok(refusal);
+        }
         if let Some(id) = self.known(&view, &session, &asked.auth_id) {
             session.log(&id, "SSH action follow-up");
             let view = self.logins.ssh_decided(&self.cluster, &id, self.time_limit).await;
+            if let Some(refusal) = session.refuse_without_access(&view) {
+                return Ok(refusal);
+            }
             return match view.ssh_check(&id).map(|check| check.verdict) {
                 Some(SshVerdict::Waiting) => {
                     Ok(SshAction { hold_and_delegate: session.url(&id), ..SshAction::default() })
@@ -203,9 +210,9 @@ impl SshSessions {
                 ..SshAction::default()
             }),
             // It would ask again and again.
-            Err(WriteError::Refused(refused @ (Refused::TooManySshChecks(_) | Refused::NodeNotFound))) => {
-                Ok(refuse(&refused.to_string()))
-            }
+            Err(WriteError::Refused(
+                refused @ (Refused::TooManySshChecks(_) | Refused::NodeNotFound | Refused::Conflict(_)),
+            )) => Ok(refuse(&refused.to_string())),
             Err(error) => Err(SshActionError::Unavailable(error.to_string())),
         }
     }
@@ -232,9 +239,17 @@ impl SshSession<'_> {
         format!("https://unused/machine/ssh/action/{source}/to/{destination}?local_user={local_user}&auth_id={id}")
     }
 
+    /// Returns a rejection if either end has no access, regardless of the policy and of earlier approvals.
+    fn refuse_without_access(&self, view: &State) -> Option<SshAction> {
+        let lacks_access = |id| view.node(id).is_some_and(|node| !view.node_access(node, now(view)).is_granted());
+        let ends = [("source", self.source), ("destination", self.destination)];
+        let (end, _) = ends.into_iter().find(|(_, id)| lacks_access(*id))?;
+        Some(refuse(&format!("The {end} node has no access to the tailnet.")))
+    }
+
     /// Whether an earlier approval still holds, for as long as the rule says now.
     fn is_approved(&self, view: &State, period: Duration) -> bool {
-        let now = Time::now().max(view.clock());
+        let now = now(view);
         let approval = view.ssh_approval(self.source, self.destination);
         approval.is_some_and(|approval| now < approval.until && now < approval.approved + period)
     }

@@ -1,7 +1,7 @@
-use super::super::testing::{get, machine_router};
+use super::super::testing::{get, machine_router, revocations};
 use super::*;
 use crate::control::testing::cluster;
-use crate::state::{Done, Owner, Registration, SecretHash};
+use crate::state::{Done, Owner, Registration, SecretHash, UserId};
 use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use axum::Router;
 use serde_json::{Value, json};
@@ -193,4 +193,22 @@ fn an_account_cannot_break_out_of_the_url() {
     let id: AuthId = "hskey-authreq-000000000000000000000001".parse().unwrap();
     let url = "https://unused/machine/ssh/action/1/to/2?local_user=a%26auth_id%3D%24DST_NODE_ID%20%C3%A9&auth_id=";
     assert_eq!(session.url(&id), format!("{url}{id}"));
+}
+
+#[tokio::test]
+async fn approval_ends_with_access_at_either_end() {
+    let (laptop, server, alice) = (NodeId(1), NodeId(2), UserId(1));
+    let at_source = revocations(laptop, alice).into_iter().map(|command| ("source", command));
+    let at_destination = revocations(server, alice).into_iter().take(2).map(|command| ("destination", command));
+    for (end, revocation) in at_source.chain(at_destination) {
+        let world = World::new(ENOUGH, CHECK).await;
+        let (approved, waiting) = (world.hold(&world.one).await, world.hold(&world.one).await);
+        world.decide(&approved, true).await;
+        world.cluster.write(revocation).await.unwrap();
+        let rejected =
+            json!({"reject": true, "message": format!("# The {end} node has no access to the tailnet.\r\n")});
+        for path in [&approved.path, &waiting.path, &world.path("deploy")] {
+            assert_eq!(world.ask(&world.two, path).await, rejected, "{path}");
+        }
+    }
 }

@@ -6,6 +6,7 @@ use crate::cluster::Cluster;
 use crate::dns::Certificates;
 use crate::limits::{FailureLimiter, Limits};
 use crate::netmap::ClientActivity;
+use crate::state::{Command, Expiry, NodeId, UserAccess, UserId};
 use crate::tailcfg::{CapVer, MachineKey};
 use axum::Router;
 use axum::body::Body;
@@ -49,6 +50,7 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
         .merge(ssh_actions(sessions))
         .merge(certificates(cluster, Certificates::NameServer, limits))
         .merge(super::others())
+        .layer(axum::middleware::map_response(super::error_text::bound))
 }
 
 /// What came back.
@@ -95,4 +97,23 @@ async fn whole(response: Response) -> Answer {
     let bytes = response.into_body().collect().await.unwrap().to_bytes();
     let text = String::from_utf8_lossy(&bytes).into_owned();
     Answer { status, headers, bytes, text }
+}
+
+/// Returns the command with which the identity provider disables or enables a user.
+pub fn set_disabled(user: UserId, disabled: bool) -> Command {
+    Command::SetUserAccess {
+        user,
+        access: UserAccess { disabled, ..Default::default() },
+        token: None,
+        used_token: None,
+    }
+}
+
+/// Returns one command for each way in which a user's node can lose its access.
+pub fn revocations(id: NodeId, user: UserId) -> [Command; 3] {
+    [
+        Command::SetNodeExpiry { id, expiry: Expiry::Now },
+        Command::SetNodeApproval { id, approved: false },
+        set_disabled(user, true),
+    ]
 }

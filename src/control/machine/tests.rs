@@ -1,5 +1,5 @@
-use super::testing::{Answer, machine_router, post};
-use crate::cluster::Cluster;
+use super::testing::{Answer, machine_router, post, set_disabled};
+use crate::cluster::{Cluster, Unavailable, WriteError};
 use crate::control::testing::cluster;
 use crate::state::testing::replica;
 use crate::state::{
@@ -394,7 +394,11 @@ async fn machines_join_and_come_back_while_a_replica_runs_the_release_before() {
     for text in [key.as_str(), &key, "x"] {
         assert_in(&register(&world.one, MACHINE, node_key(1), with_key(text)).await, "alice");
     }
-    assert_eq!(world.cluster.view().command_format(), 7, "the other replica can apply it all");
+    let format_8 = world.cluster.write(Command::EndConsoleSession { id: String::new() }).await;
+    assert!(
+        matches!(format_8, Err(WriteError::Unavailable(Unavailable::Mixed { .. }))),
+        "the joins used an older format"
+    );
     let bob = world.user("bob").await;
     let spent = world.key(Owner::User(bob), false, false).await;
     register(&world.one, OTHER_MACHINE, node_key(2), with_key(&spent)).await;
@@ -663,4 +667,52 @@ async fn a_new_nodes_address_is_from_its_policys_pool() {
     let key = world.key(Owner::User(alice), false, false).await;
     register(&world.one, MACHINE, node_key(1), with_key(&key)).await;
     assert_eq!(world.only_node().ipv4, Some("100.81.0.1".parse().unwrap()));
+}
+
+#[tokio::test]
+async fn disabled_users_node_is_offered_a_login() {
+    let world = World::new();
+    let alice = world.user("alice").await;
+    let key = world.key(Owner::User(alice), false, false).await;
+    register(&world.one, MACHINE, node_key(1), with_key(&key)).await;
+    world.write(set_disabled(alice, true)).await;
+    let answer = register(&world.two, MACHINE, node_key(1), json!({})).await;
+    assert_eq!((&answer["NodeKeyExpired"], &answer["MachineAuthorized"]), (&json!(true), &json!(false)));
+
+    let asked = register(&world.two, MACHINE, node_key(2), json!({})).await;
+    world.write(set_disabled(alice, false)).await;
+    world.approve(&login_id(&asked), alice, Owner::User(alice)).await;
+    let followup = json!({"Followup": asked["AuthURL"]});
+    assert_in(&register(&world.one, MACHINE, node_key(2), followup.clone()).await, "alice");
+
+    world.write(set_disabled(alice, true)).await;
+    let answer = register(&world.one, MACHINE, node_key(2), followup).await;
+    assert_eq!(answer["NodeKeyExpired"], true, "{answer}");
+    let key = world.key(Owner::User(alice), false, false).await;
+    let answer = register(&world.one, OTHER_MACHINE, node_key(3), with_key(&key)).await;
+    assert!(answer["Error"].as_str().unwrap().contains("disabled"), "{answer}");
+}
+
+#[tokio::test]
+async fn exceeded_limit_is_shown_to_the_user() {
+    let world = World::new();
+    let answer =
+        register(&world.one, MACHINE, node_key(1), json!({"Hostinfo": {"Hostname": "x".repeat(250_000)}})).await;
+    let expected = "field Hostinfo.Hostname: 250000 bytes in a string exceed this server's limit: reduce them to 255";
+    assert_eq!(answer["Error"], expected);
+    assert_eq!(world.cluster.view().logins().count(), 0);
+}
+
+#[tokio::test]
+async fn errors_are_one_bounded_line() {
+    let world = World::new();
+    let key = world.key(tags(&["tag:a"]), true, false).await;
+    let requested: Vec<_> = (0..100).map(|n| format!("tag:{n}\nforged{}", "x".repeat(200))).collect();
+    let more = json!({"Auth": {"AuthKey": key}, "Hostinfo": {"RequestTags": requested}});
+    let refused = register(&world.one, MACHINE, node_key(1), more).await["Error"].as_str().unwrap().to_owned();
+    let feature = json!({"Feature": "x".repeat(4000)}).to_string();
+    let unknown = post(&world.one, MACHINE, "/machine/feature/query", feature).await.text;
+    for text in [&refused, unknown.trim_end()] {
+        assert!(text.len() < 1100 && !text.contains('\n') && text.ends_with("more bytes)"), "{text}");
+    }
 }

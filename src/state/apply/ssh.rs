@@ -27,6 +27,7 @@ pub(super) fn start(step: &mut Transaction, check: &SshCheck) -> Outcome {
     if step.node(check.source).is_none() || step.node(check.destination).is_none() {
         return Err(Refused::NodeNotFound);
     }
+    check_access(step, check)?;
     let now = step.now();
     if let Some(free_at) = first_free_place(step, check) {
         return Err(Refused::TooManySshChecks(free_at.since(now).as_secs() + 1));
@@ -65,6 +66,9 @@ pub(super) fn decide(step: &mut Transaction, id: &AuthId, approve: bool, by: &st
     }
     let owner = |node: NodeId| step.node(node).map(|node| node.owner.clone()).ok_or(Refused::NodeNotFound);
     let (source_owner, destination_owner) = (owner(check.source)?, owner(check.destination)?);
+    if approve {
+        check_access(step, &check)?;
+    }
     let verdict = if approve { SshVerdict::Approved } else { SshVerdict::Rejected };
     if approve && !check.period.is_zero() && check.policy_version == step.policy_version() {
         let (approved, until) = (step.now(), step.now() + check.period.min(MAX_PERIOD));
@@ -74,6 +78,18 @@ pub(super) fn decide(step: &mut Transaction, id: &AuthId, approve: bool, by: &st
     }
     step.put::<SshChecks>(id.clone(), SshCheck { verdict, ..check });
     Ok(Done::Nothing)
+}
+
+/// Checks that both ends of the session have access to the tailnet.
+fn check_access(txn: &Transaction, check: &SshCheck) -> Result<(), Refused> {
+    let mut ends = [check.source, check.destination].into_iter().filter_map(|id| txn.node(id));
+    match ends.find(|node| !txn.node_access(node, txn.now()).is_granted()) {
+        Some(node) if txn.has_strict_access() => Err(Refused::Conflict(format!(
+            "node {} ({}) has no access to the tailnet: restore its access, then connect again",
+            node.id, node.given_name
+        ))),
+        _ => Ok(()),
+    }
 }
 
 fn make_room(step: &mut Transaction) {

@@ -142,3 +142,17 @@ fn a_session_of_nodes_that_are_not_there_is_refused() {
     world.ok(Command::DeleteNode { id: from });
     assert_eq!(world.refused(decide(&one, true)), Refused::NodeNotFound);
 }
+
+#[test]
+fn checks_need_access_at_both_ends() {
+    for end in 0..2 {
+        let (mut world, from, to) = pair();
+        let waiting = check(&world, 1, from, to);
+        world.ok(Command::StartSshCheck(waiting.clone()));
+        world.ok(Command::SetNodeApproval { id: [from, to][end], approved: false });
+        for command in [decide(&waiting, true), Command::StartSshCheck(check(&world, 2, from, to))] {
+            assert!(world.refused(command).to_string().contains("has no access"));
+        }
+        world.ok(decide(&waiting, false));
+    }
+}
