@@ -45,6 +45,8 @@ enum Attempt {
     Superseded,
 }
 
+type Attempts = BTreeMap<UserId, Attempt>;
+
 struct RefusedUser {
     token: RefreshToken,
     refusal: Refusal,
@@ -122,15 +124,12 @@ impl<'a> Refresher<'a> {
     pub async fn run_round(&mut self) {
         let (view, now) = (self.cluster().view(), self.oidc.now());
         self.doubtful.retain(|user, token| view.refresh_token(*user).is_some_and(|it| it.sealed == token.sealed));
-        let (due, mut others): (Vec<_>, Vec<_>) = tokens_of(&view, self.via).partition(|(_, it)| self.is_due(it, now));
-        let mut attempts = self.refresh_all(due.iter().map(|(user, _)| *user).collect()).await;
-
-        let (refused, confirmed) = tally(&attempts);
+        let due = tokens_of(&view, self.via).filter(|(_, token)| self.is_due(token, now));
+        let mut attempts = self.refresh_all(due.map(|(user, _)| user).collect()).await;
+        let (refused, _) = tally(&attempts);
         if refused > 0 {
-            others.retain(|(_, token)| token.grace.is_none());
-            others.sort_by_key(|(_, token)| token.refreshed);
-            let sample = others.iter().take(SAMPLE_SIZE.saturating_sub(refused + confirmed));
-            attempts.extend(self.refresh_all(sample.map(|(user, _)| *user).collect()).await);
+            let sample = self.sample(&attempts, SAMPLE_SIZE.saturating_sub(refused));
+            attempts.extend(self.refresh_all(sample).await);
         }
         // The next leader has the last word on an incomplete round.
         if !self.is_current() {
@@ -154,6 +153,18 @@ impl<'a> Refresher<'a> {
         }
     }
 
+    /// Returns users to check after a refusal, least recently confirmed first. Users who were confirmed in this round
+    /// qualify too, because the provider may have started to refuse everyone in the middle of it.
+    fn sample(&self, attempts: &Attempts, size: usize) -> Vec<UserId> {
+        let view = self.cluster().view();
+        let is_in_good_standing = |(user, token): &(UserId, &Arc<RefreshToken>)| {
+            token.grace.is_none() && matches!(attempts.get(user), None | Some(Attempt::Confirmed))
+        };
+        let mut candidates: Vec<_> = tokens_of(&view, self.via).filter(is_in_good_standing).collect();
+        candidates.sort_by_key(|(_, token)| token.refreshed);
+        candidates.into_iter().take(size).map(|(user, _)| user).collect()
+    }
+
     /// Refused tokens are retried too, so that users recover without a login when the cause is fixed.
     fn is_due(&self, token: &RefreshToken, now: Time) -> bool {
         match token.grace {
@@ -165,7 +176,7 @@ impl<'a> Refresher<'a> {
         }
     }
 
-    async fn refresh_all(&self, users: Vec<UserId>) -> Vec<(UserId, Attempt)> {
+    async fn refresh_all(&self, users: Vec<UserId>) -> Attempts {
         let attempts = futures::stream::iter(users).map(|user| async move { (user, self.refresh(user).await) });
         attempts.buffer_unordered(CONCURRENCY).collect().await
     }
@@ -303,10 +314,9 @@ pub(super) fn tokens_of<'s>(
 }
 
 /// Counts the new refusals and the confirmations. A user who is refused again is no evidence about the provider.
-fn tally(attempts: &[(UserId, Attempt)]) -> (usize, usize) {
-    let refused =
-        attempts.iter().filter(|(_, it)| matches!(it, Attempt::Refused(refused) if refused.token.grace.is_none()));
-    (refused.count(), attempts.iter().filter(|(_, it)| matches!(it, Attempt::Confirmed)).count())
+fn tally(attempts: &Attempts) -> (usize, usize) {
+    let refused = attempts.values().filter(|it| matches!(it, Attempt::Refused(user) if user.token.grace.is_none()));
+    (refused.count(), attempts.values().filter(|it| matches!(it, Attempt::Confirmed)).count())
 }
 
 fn count(outcome: &'static str) {
