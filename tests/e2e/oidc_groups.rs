@@ -91,7 +91,7 @@ async fn access_follows_the_provider_though_the_leader_dies() {
 
     provider.change("carol", "disabled").await;
     vault.omits(&["status"], "laptop").await;
-    laptop.prints(&["status", "--json"], "NeedsMachineAuth").await;
+    laptop.prints(&["status", "--json"], "NeedsLogin").await;
     assert!(cluster.cli(at, "users roles").contains("disabled"));
     assert!(cluster.cli(at, "audit list").contains("user.disable"));
 
@@ -199,4 +199,17 @@ async fn mass_refusal_warning_survives_failover() {
 
     provider.change("all", "").await;
     eventually("users recover without a login", WITHIN, || !warns(&cluster, at)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn login_does_not_undo_users_disable() {
+    let provider = Provider::start().await;
+    let cluster = start(1, provider.config(GROUPS)).await;
+    assert_eq!(sign_in(&cluster, 1, &provider, "carol").await.status, 302);
+    cluster.cli(1, "users disable --name carol");
+    let page = sign_in(&cluster, 1, &provider, "carol").await;
+    assert!(page.status == 403 && page.body.contains("An administrator has disabled your account"), "{page:?}");
+    assert_eq!(cluster.json(1, &["users", "roles"])[0]["disabled"], true);
+    cluster.cli(1, "users enable --name carol");
+    assert_eq!(sign_in(&cluster, 1, &provider, "carol").await.status, 302);
 }
