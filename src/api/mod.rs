@@ -23,7 +23,6 @@
 //! Each file has its operations as a list of `Operation`s: the router, the rights of keys and the
 //! API's description (`openapi`, served as `/api/v1/openapi.json`) are made from these lists.
 
-mod access;
 mod addresses;
 mod admin_actions;
 pub mod apikeys;

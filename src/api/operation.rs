@@ -73,10 +73,6 @@ impl Operation {
         self.needs(permission)
     }
 
-    pub fn scopes(self, _: &'static [&'static str]) -> Self {
-        self
-    }
-
     /// Documents more statuses of errors.
     pub fn errors(self, errors: &'static [u16]) -> Self {
         Self { errors, ..self }

@@ -2,7 +2,7 @@
 
 pub(super) mod workers;
 
-use super::access::Access;
+use super::auth::Permission;
 use super::body::Body;
 use super::operation::Operation;
 use super::problem::ApiError;
@@ -25,7 +25,7 @@ pub fn operations() -> Vec<Operation> {
         Operation::get("/policy", "getPolicy", "Shows the policy in force", show),
         Operation::put("/policy", "setPolicy", "Puts a policy in force", set),
         Operation::post("/policy/check", "checkPolicy", "Says whether a text could be put in force", check)
-            .needs(Access::Read),
+            .needs(Permission::ReadPolicy),
     ]
 }
 

@@ -2,7 +2,6 @@
 //!
 //! They read, but are `POST`s: a policy that is not in force may come along.
 
-use super::access::Access as Needs;
 use super::body::Body;
 use super::operation::Operation;
 use super::policy::workers::READS;
@@ -20,7 +19,7 @@ use std::sync::Arc;
 
 /// The operations; explanations are an [`Explanation`].
 pub fn operations() -> Vec<Operation> {
-    let operations = [
+    vec![
         Operation::post("/policy/test", "testPolicy", "Runs the policy's tests", test)
             .more("Tests that fail are no error."),
         Operation::post(
@@ -34,8 +33,7 @@ pub fn operations() -> Vec<Operation> {
         Operation::post("/policy/explain/ssh", "explainSsh", "Says who may log in as whom, and why", ssh),
         Operation::post("/policy/explain/route", "explainRoute", "Says who approves and who uses a route", route),
         Operation::post("/policy/explain/tag", "explainTag", "Says who may give a tag to nodes, and why", tag),
-    ];
-    operations.into_iter().map(|operation| operation.needs(Needs::Read)).collect()
+    ]
 }
 
 const POLICY: Property =

@@ -2,7 +2,6 @@
 
 mod index;
 
-pub use super::acme_challenge::CertificateDenied;
 pub(super) use index::{ClaimKind, DnsIndex};
 
 use super::ReplicaId;

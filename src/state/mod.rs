@@ -49,7 +49,7 @@ mod view;
 mod wireguard;
 mod write_set;
 
-pub use acme_challenge::{AcmeChallenge, AcmeChallenges, AcmeDigest, AcmeDigestError};
+pub use acme_challenge::{AcmeChallenge, AcmeChallenges, AcmeDigest, AcmeDigestError, CertificateDenied};
 pub use apply::{
     INVITATION_KEPT, LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE,
     REVOKED_KEPT,
@@ -67,7 +67,7 @@ pub use command::{
     STRICT_ACCESS_FORMAT, login_source,
 };
 pub use console::{ConsoleSession, ConsoleSessionKind, Issuer};
-pub use dns::*;
+pub use dns::{DnsEdit, DnsName, DnsRecord, ManagedDns, Nameserver, RecordData};
 pub use id::{ApiKeyId, AuthId, AuthIdError, AuthKeyId, NodeId, ReplicaId, UserId};
 pub use import::{
     AdoptedKey, Import, Imported, LastNumbers, PackedImport, given_name_fault, label_of, user_name_fault,
@@ -89,6 +89,6 @@ pub use ssh_check::{SshApproval, SshCheck, SshVerdict};
 pub use state_hash::{KindHash, StateHash};
 pub use time::Time;
 pub use user::User;
-pub use user_access::*;
+pub use user_access::{GracePeriod, RefreshToken, UserAccess};
 pub use view::{Applied, LoadError, Row, State};
 pub use wireguard::{Masquerade, Wireguard, WireguardPeer};

@@ -19,9 +19,8 @@ use std::sync::Arc;
 /// The operations on the policy.
 pub fn operations() -> Vec<Operation> {
     vec![
-        Operation::get("/tailnet/{tailnet}/acl", "getACL", "Shows the policy in force", show)
-            .scopes(&["policy_file:read"]),
-        Operation::post("/tailnet/{tailnet}/acl", "setACL", "Puts a policy in force", set).scopes(&["policy_file"]),
+        Operation::get("/tailnet/{tailnet}/acl", "getACL", "Shows the policy in force", show),
+        Operation::post("/tailnet/{tailnet}/acl", "setACL", "Puts a policy in force", set),
     ]
 }
 
