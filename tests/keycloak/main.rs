@@ -134,6 +134,7 @@ impl World {
 
         eventually("the breaker opens", WITHIN, || self.warnings().contains(MASS_REFUSAL)).await;
         assert!(self.is_asked_to_log_in() && self.user("carol")["loginDeadline"].is_string());
+        self.laptop.prints(&["status"], "could not confirm your account").await;
         self.assert_disabled_count(1);
         self.wiki.prints(&["status"], "laptop").await;
         for user in USERS {

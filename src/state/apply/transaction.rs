@@ -1,7 +1,7 @@
 //! One command on its way through state: everything is read and written through it.
 
 use super::super::bookkeeping::{Clock, Counters};
-use super::super::table::{ClockTable, CountersTable, Nodes, Sessions, Table, stored_key, stored_value};
+use super::super::table::{ClockTable, CountersTable, Nodes, RefreshTokens, Sessions, Table, stored_key, stored_value};
 use super::super::view::session_range;
 use super::super::write_set::WriteSet;
 use super::super::*;
@@ -261,6 +261,13 @@ impl<'a> Transaction<'a> {
         }
     }
 
+    /// Returns true if the grace period of the node's user began or ended, which the node's client shows.
+    fn login_deadline_changed(&self, node: &Node) -> bool {
+        let Owner::User(user) = node.owner else { return false };
+        let deadline = |token: Option<&Arc<RefreshToken>>| Some(token?.grace?.deadline);
+        deadline(self.record_before::<RefreshTokens>(&user).as_ref()) != deadline(self.refresh_token(user))
+    }
+
     fn difference(&self, old: &Node, new: &Node) -> NodeChange {
         let id = new.id;
         let (online, before) = (self.is_online(id), self.context_before());
@@ -272,6 +279,7 @@ impl<'a> Transaction<'a> {
             key: (old.node_key, old.expiry, old.expired) != (new.node_key, new.expiry, new.expired),
             record: !same_record(old, new)
                 || (old.awaits_approval, before.is_authorized(old)) != (new.awaits_approval, self.is_authorized(new))
+                || self.login_deadline_changed(new)
                 || routes::effective_routes(old) != routes::effective_routes(new)
                 || before.primary_routes(id) != self.primary_routes(id),
         }
