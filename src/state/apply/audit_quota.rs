@@ -32,7 +32,12 @@ fn actor_of(txn: &Transaction, command: &Command, done: &Done) -> Option<Actor> 
     };
     match (command, done) {
         (Command::PutProviderUser(_), Done::User(user)) => Some(Actor::Member(user.id)),
-        (Command::SetUserAccess { user, .. } | Command::ApproveLogin { user, .. }, _) => Some(Actor::Member(*user)),
+        (Command::ApproveLogin { user, .. }, _) => Some(Actor::Member(*user)),
+        // A change of role or status is the identity provider's decision, which the user must not be able to evict.
+        (Command::SetUserAccess { user, access, .. }, _) => {
+            let before = &txn.before().user(*user)?.access;
+            ((before.role, before.disabled) == (access.role, access.disabled)).then_some(Actor::Member(*user))
+        }
         (_, Done::ConsoleSession(ConsoleSession { kind: ConsoleSessionKind::Member(user), .. })) => {
             Some(Actor::Member(*user))
         }

@@ -34,6 +34,12 @@ fn a_flood_evicts_only_its_own_entries() {
     world.key("alice", Owner::User(UserId(1)), true, false);
     world.key("bob", Owner::User(UserId(2)), true, false);
     apply(&mut world, by("carol"), create_user("carol"));
+    let access = UserAccess { role: Role::Admin, ..UserAccess::default() };
+    apply(
+        &mut world,
+        by("provider"),
+        Command::SetUserAccess { user: UserId(1), access, token: None, used_token: None },
+    );
     apply(&mut world, by("bob's key"), with_key("bob", registration(1)));
     for number in 1..=1_010u64 {
         let mut node_key = [0; 32];
@@ -49,7 +55,10 @@ fn a_flood_evicts_only_its_own_entries() {
     let loaded = State::load(world.state.rows().map(|row| (row.key, row.value.unwrap()))).unwrap();
     world.state = loaded;
     apply(&mut world, by("dave"), note(0));
-    assert_eq!(["carol", "bob's key", "alice", "dave"].map(|by| count(&world.state, by)), [1, 1, 1_000, 10_000]);
+    assert_eq!(
+        ["carol", "provider", "bob's key", "alice", "dave"].map(|by| count(&world.state, by)),
+        [1, 1, 1, 1_000, 10_000]
+    );
     let ids: Vec<u64> = world.state.audit().map(|record| record.id).collect();
     assert!(ids.windows(2).all(|pair| pair[0] > pair[1]), "the newest first, across all lists");
 }
