@@ -6,7 +6,7 @@ use super::query::Query;
 use super::request::{ReadState, id, wrong};
 use super::schema::{ObjectSchema, Property, PropertyType, TextFormat};
 use super::types;
-use crate::state::{AdminAction, AuditRecord, Time};
+use crate::state::{AdminAction, AuditRecord, Time, shown_part};
 use axum::Json;
 use serde::Deserialize;
 
@@ -73,7 +73,7 @@ struct Filter {
 impl Filter {
     fn of(asked: &AuditQuery) -> Result<Self, ApiError> {
         Ok(Self {
-            by: asked.by.to_lowercase(),
+            by: bare_prefix(&asked.by).to_lowercase(),
             from: asked.from.to_lowercase(),
             action: asked.action.to_lowercase(),
             subject: asked.subject.to_lowercase(),
@@ -94,6 +94,12 @@ impl Filter {
             && self.until.is_none_or(|until| record.time < until)
             && self.before.is_none_or(|before| record.id < before)
     }
+}
+
+/// Returns the prefix of a key that is given as lists show it, `hskey-api-PREFIX-***`, because entries have only that part.
+fn bare_prefix(actor: &str) -> &str {
+    let starts = [super::apikeys::KEY_START, super::preauthkeys::KEY_START];
+    starts.iter().find_map(|start| actor.strip_prefix(start)).map_or(actor, shown_part)
 }
 
 fn time(name: &str, text: &str) -> Result<Option<Time>, ApiError> {

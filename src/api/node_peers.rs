@@ -4,6 +4,7 @@ use super::Options;
 use super::nodes::node_id;
 use super::problem::ApiError;
 use super::request::ReadState;
+use crate::state::NodeId;
 use axum::Json;
 use axum::extract::{Path, State};
 use schemars::JsonSchema;
@@ -46,7 +47,8 @@ pub async fn show(
     let id = view.node(node_id(&id)?).ok_or_else(|| ApiError::not_found("node not found"))?.id;
     let policy = options.policies.in_force(&view);
     let mut visible = policy.visible_nodes(id);
-    visible.retain(|peer| *peer != id);
+    let has_access = |id: NodeId| view.node(id).is_some_and(|node| view.applied_node_access(node).is_granted());
+    visible.retain(|peer| *peer != id && has_access(id) && has_access(*peer));
     let open = |from, to| {
         let all = policy.open_ports(from, to).into_iter();
         all.map(|(protocol, ports)| OpenPorts { protocol, first: *ports.start(), last: *ports.end() }).collect()

@@ -57,7 +57,9 @@ async fn session_ends_with_its_api_key() {
         assert_eq!(sign_in(&api, &unused).await.unwrap_err(), 401);
         assert_ends(stream).await;
         assert_eq!(world.cluster.view().console_sessions().count(), 0);
-        let by_key = world.ok("GET", &format!("/audit?by={}", key.split('-').nth(2).unwrap()), Value::Null).await;
+        let by_key = world
+            .ok("GET", &format!("/audit?by={}", key.rsplit_once('-').unwrap().0.to_owned() + "-***"), Value::Null)
+            .await;
         let actions: Vec<_> =
             by_key["records"].as_array().unwrap().iter().map(|entry| text(entry, "/action")).collect();
         assert_eq!(actions, ["console.link", "user.create", "console.signin", "console.link", "console.signin"]);
@@ -208,6 +210,10 @@ async fn member_keys_are_limited_and_revocable() {
     world.log_in(1, &key).await.expect("her own logout is hers to undo");
     world.ok("POST", "/node/1/expire", Value::Null).await;
     member.ok(&api, "POST", "/node/1/expire", Value::Null).await;
+    world.join("server", Owner::User(bob)).await;
+    for node in [1, 2] {
+        assert_eq!(world.ok("GET", &format!("/node/{node}/peers"), Value::Null).await["total"], 0);
+    }
     let newer = text(&member.ok(&api, "POST", "/preauthkey", json!({})).await, "/preAuthKey/key");
     for key in [&key, &newer] {
         assert!(world.log_in(1, key).await.unwrap_err().to_string().contains("an admin has expired"));
@@ -215,7 +221,7 @@ async fn member_keys_are_limited_and_revocable() {
 
     let listed = member.ok(&api, "GET", "/preauthkey", Value::Null).await;
     let ids: Vec<_> = listed["preAuthKeys"].as_array().unwrap().iter().map(|key| text(key, "/id")).collect();
-    assert_eq!(ids, ["2", "3"]);
+    assert_eq!(ids, ["2", "4"]);
     assert_eq!(member.call(&api, "GET", "/preauthkey?user=bob", Value::Null).await.status, 403);
     assert_eq!(member.call(&api, "POST", "/preauthkey/expire", json!({"id": "1"})).await.status, 404);
     member.ok(&api, "POST", "/preauthkey/expire", json!({"id": "2"})).await;
