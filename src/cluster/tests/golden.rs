@@ -59,6 +59,19 @@ fn log_of(version: &Path) -> Vec<Proposal> {
     names.iter().map(|name| read(&version.join("commands").join(format!("{name}.json")))).collect()
 }
 
+/// Returns the name of each proposal's file: the kind of its command, numbered from its second use on.
+fn file_names(log: &[Proposal]) -> Vec<String> {
+    let mut uses = BTreeMap::new();
+    let name = |proposal: &Proposal| {
+        let kind = proposal.command.name();
+        match *uses.entry(kind).and_modify(|count| *count += 1).or_insert(1) {
+            1 => kind.to_owned(),
+            count => format!("{kind}-{count}"),
+        }
+    };
+    log.iter().map(name).collect()
+}
+
 /// Applies a log, and returns the final state and all outcomes.
 fn apply(log: &[Proposal]) -> (State, Vec<Outcome>) {
     let mut state = State::default();
@@ -99,10 +112,10 @@ fn this_releases_files_are_written_when_asked_for() {
     }
     let version = root().join(env!("CARGO_PKG_VERSION"));
     let log = samples::log();
-    let names: Vec<&str> = log.iter().map(|proposal| proposal.command.name()).collect();
+    let names = file_names(&log);
     write(&version.join("log.json"), pretty(&names));
-    for proposal in &log {
-        write(&version.join("commands").join(format!("{}.json", proposal.command.name())), pretty(proposal));
+    for (name, proposal) in names.iter().zip(&log) {
+        write(&version.join("commands").join(format!("{name}.json")), pretty(proposal));
     }
     let (state, outcomes) = apply(&log);
     write(&version.join("outcomes.json"), pretty(&outcomes));
@@ -130,8 +143,7 @@ fn every_kind_of_command_has_a_golden_file() {
         return;
     }
     let version = root().join(env!("CARGO_PKG_VERSION"));
-    let known: BTreeSet<_> = samples::log().iter().map(|proposal| proposal.command.name()).collect();
-    for name in known {
+    for name in file_names(&samples::log()) {
         let path = version.join("commands").join(format!("{name}.json"));
         assert!(path.exists(), "{} is missing: run QUORUMSCALE_GOLDEN=write cargo test --lib golden", path.display());
     }
@@ -145,10 +157,7 @@ fn the_log_of_an_earlier_release_means_the_same_to_this_one() {
     }
     for version in versions() {
         let log = log_of(&version);
-        for proposal in &log {
-            let today = samples::log().into_iter().find(|sample| sample.command.name() == proposal.command.name());
-            assert_eq!(Some(proposal), today.as_ref(), "{}", version.display());
-        }
+        assert_eq!(log, samples::log()[..log.len()], "{}", version.display());
         let (state, outcomes) = apply(&log);
         let expected: Vec<Outcome> = read(&version.join("outcomes.json"));
         for ((proposal, now), then) in log.iter().zip(&outcomes).zip(&expected) {
@@ -203,7 +212,7 @@ fn check(state: &State) {
     assert_eq!(state.server_keys().unwrap().cluster_id, "golden");
     assert_eq!(state.settings().unwrap().base_domain, "example.net");
     assert_eq!(state.replica(ReplicaId(1)).unwrap().client_addresses.len(), 1);
-    assert_eq!((state.pre_auth_keys().count(), state.api_keys().count()), (1, 1));
+    assert_eq!((state.pre_auth_keys().count(), state.api_keys().filter(|key| key.user.is_none()).count()), (1, 1));
 }
 
 #[test]

@@ -5,12 +5,13 @@
 
 use crate::cluster::wire::*;
 use crate::state::{
-    AdminAction, AdoptedKey, Allocation, ApiKey, ApiKeyId, AuthKeyId, CertificateChallenge, CertificateId,
+    Actor, AdminAction, AdoptedKey, Allocation, ApiKey, ApiKeyId, AuthKeyId, CertificateChallenge, CertificateId,
     CertificateOrder, CertificateStep, ClientReport, Command, ConsoleSession, ConsoleSessionKind, DnsEdit, DnsRecord,
-    Endpoint, Expiry, Import, InvitationStep, KeyHash, KeyNote, LastNumbers, LoginDecision, Masquerade, Node, NodeId,
-    NodeUpdate, Origin, Owner, PackedImport, PendingLogin, PreAuthKey, Probe, Proposal, ProviderUser, RecordData,
-    RefreshToken, RegisterMethod, Registration, Relay, Replica, ReplicaId, RequestId, Role, SecretHash, ServerKeys,
-    SessionId, Settings, SshCheck, SshVerdict, Standing, Tag, Time, User, UserAccess, UserId, Wireguard, WireguardPeer,
+    Endpoint, Expiry, GracePeriod, Import, InvitationStep, Issuer, KeyHash, KeyNote, LastNumbers, LoginDecision,
+    Masquerade, Node, NodeId, NodeUpdate, Origin, Owner, PackedImport, PendingLogin, PreAuthKey, Probe, Proposal,
+    ProviderUser, RecordData, RefreshToken, RegisterMethod, Registration, Relay, Replica, ReplicaId, RequestId, Role,
+    STRICT_ACCESS_FORMAT, SecretHash, ServerKeys, SessionId, Settings, SshCheck, SshVerdict, Standing, Tag, Time, User,
+    UserAccess, UserId, Wireguard, WireguardPeer,
 };
 use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use ipnet::IpNet;
@@ -23,13 +24,15 @@ const BEGIN: Time = Time(1_700_000_000_000);
 /// Returns proposals with a command of every kind, in a valid order.
 pub fn log() -> Vec<Proposal> {
     let mut log: Vec<Proposal> = Vec::new();
-    let mut next = Some(first());
-    while let Some(command) = next.take() {
-        next = after(&command);
+    for command in std::iter::successors(Some(first()), after).chain(strict_access()) {
         let sequence = log.len() as u64 + 1;
         let time = BEGIN + Duration::from_secs(sequence);
         let repeatable = matches!(command, Command::CreateUser { .. });
-        let origin = repeatable.then(|| Origin::new("root on replica 1", "socket of replica 1"));
+        let mut origin = repeatable.then(|| Origin::new("root on replica 1", "socket of replica 1"));
+        if command.format() >= STRICT_ACCESS_FORMAT {
+            origin =
+                Some(Origin { actor: Some(Actor::Operator("user 1".into())), ..Origin::new("alice", "192.0.2.1") });
+        }
         log.push(Proposal {
             format: Proposal::format_of(&command, origin.as_ref()),
             request: RequestId { incarnation: 5, sequence, acknowledged: sequence.saturating_sub(3) },
@@ -41,6 +44,51 @@ pub fn log() -> Vec<Proposal> {
         });
     }
     log
+}
+
+/// Returns more commands of earlier kinds, with the fields and the results that they have since format 10.
+fn strict_access() -> Vec<Command> {
+    let (user, later) = (UserId(1), BEGIN + Duration::from_secs(86_400));
+    let grace = Some(GracePeriod { started: BEGIN, deadline: later, last_refused: BEGIN, mass_refusal: true });
+    let token = RefreshToken {
+        issuer: "https://id.example.com".into(),
+        subject: "1".into(),
+        sealed: "c2VhbGVk".into(),
+        refreshed: Time(1),
+        client_id: Some("quorumscale".into()),
+        grace,
+    };
+    let access = UserAccess { role: Role::Admin, ..UserAccess::default() };
+    let session = ConsoleSession {
+        id: "0a1b2c3d4e5f".into(),
+        hash: SecretHash::of("derived"),
+        kind: ConsoleSessionKind::Browser,
+        role: Role::NetworkAdmin,
+        owner: "alice".into(),
+        created: Time::default(),
+        expires: later + Duration::from_secs(1),
+        issuer: Some(Issuer::ApiKey(ApiKeyId(2))),
+    };
+    let (added, removed) = (["git.example.net".parse().unwrap()].into(), BTreeSet::new());
+    let data = RecordData::parse("A", "192.0.2.8").unwrap();
+    vec![
+        Command::SetUserDisabled { user, disabled: false },
+        Command::SetUserAccess { user, access, token: Some(token), used_token: None },
+        Command::CreateApiKey {
+            prefix: "5f4e3d2c1b0a".into(),
+            hash: SecretHash::of("of a user"),
+            expiration: Some(later),
+            role: Role::NetworkAdmin,
+            owner: String::new(),
+            user: Some(user),
+        },
+        Command::StartConsoleSession { session, link: None },
+        Command::SetNodeExpiry { id: NodeId(1), expiry: Expiry::At(later) },
+        Command::EditDns { edit: DnsEdit::UpdateConfiguredNames { replica: ReplicaId(1), added, removed } },
+        Command::EditDns {
+            edit: DnsEdit::AddRecord(DnsRecord { name: "nas.example.net".parse().unwrap(), data, public: false }),
+        },
+    ]
 }
 
 fn route() -> IpNet {
