@@ -17,26 +17,30 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+Policy = dict[str, Any]
 
 SPARE = 600 << 20
 TIMEOUT = 120
 CONFIG = pathlib.Path(__file__).resolve().parent.parent / "config-example.yaml"
 
 
-def addresses(count):
+def addresses(count: int) -> list[str]:
     return [f"10.{n >> 15}.{n >> 7 & 255}.{(n & 127) * 2}" for n in range(count)]
 
 
-def ports(count):
+def ports(count: int) -> list[str]:
     return [",".join(str(n % 65535 + 1) for n in range(count))]
 
 
-def tags(count):
+def tags(count: int) -> dict[str, list[str]]:
     return {f"tag:t{n}": [] for n in range(count)}
 
 
-def grant(src, dst, ip=("80",), **more):
-    return {"src": src, "dst": dst, "ip": ip, **more}
+def grant(src: list[str], dst: list[str], ip: Sequence[str] = ("80",)) -> dict[str, Any]:
+    return {"src": src, "dst": dst, "ip": ip}
 
 
 IPSET = {"ipsets": {"ipset:a": addresses(900)}}
@@ -44,11 +48,11 @@ IPSET = {"ipsets": {"ipset:a": addresses(900)}}
 TEST = {"tests": [{"src": "11.0.0.1", "deny": ["11.0.0.2:1"]}]}
 
 
-def tags_to_all(n):
+def tags_to_all(n: int) -> Policy:
     return {"tagOwners": tags(n), "grants": [grant([tag], ["*"], [str(k + 1)]) for k, tag in enumerate(tags(n))]}
 
 
-def ipset_rules(n):
+def ipset_rules(n: int) -> Policy:
     return {**IPSET, **TEST, "grants": [grant(["*"], ["ipset:a"], [str(k + 2)]) for k in range(n)]}
 
 
@@ -73,7 +77,7 @@ CASES = [
 
 
 class Server:
-    def __init__(self, binary):
+    def __init__(self, binary: str) -> None:
         self.directory = tempfile.TemporaryDirectory()
         # Otherwise the allocator reserves a gigabyte in advance, which the limit would not cover.
         environment = {**os.environ, "MIMALLOC_ARENA_RESERVE": "32MiB"}
@@ -98,15 +102,15 @@ class Server:
         resource.prlimit(self.process.pid, resource.RLIMIT_DATA, (limit, limit))
         self.idle = self.memory("VmHWM")
 
-    def memory(self, field):
+    def memory(self, field: str) -> int:
         lines = pathlib.Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
         return next(int(line.split()[1]) << 10 for line in lines if line.startswith(field))
 
-    def cpu_seconds(self):
+    def cpu_seconds(self) -> float:
         fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
-    def send(self, operation, policy):
+    def send(self, operation: str, policy: Policy) -> http.client.HTTPConnection:
         body = {"policy": json.dumps(policy, separators=(",", ":"))}
         if operation == "explain/access":
             body.update(source="tag:t0", destination="tag:t1:80")
@@ -115,20 +119,20 @@ class Server:
         connection.request("POST", f"/api/v1/policy/{operation}", json.dumps(body), headers)
         return connection
 
-    def post(self, operation, policy):
+    def post(self, operation: str, policy: Policy) -> str:
         response = self.send(operation, policy).getresponse()
         body = json.load(response)
         if body.get("complete") is False:
             return "incomplete"
         return f"{response.status} {body.get('message', '')[:70]}".strip()
 
-    def stop(self):
+    def stop(self) -> None:
         self.process.kill()
         self.process.wait()
         self.directory.cleanup()
 
 
-def measure(binary, name, policy, run):
+def measure(binary: str, name: str, policy: Policy, run: Callable[[Server], str]) -> bool:
     """Prints a row of the table. Returns whether the case passed."""
     server = Server(binary)
     size = len(json.dumps(policy, separators=(",", ":"))) // 1000
@@ -146,13 +150,13 @@ def measure(binary, name, policy, run):
     return not result.startswith("FAILED")
 
 
-def at_once(server, policy):
+def at_once(server: Server, policy: Policy) -> str:
     with concurrent.futures.ThreadPoolExecutor(50) as pool:
         results = [result[:3] for result in pool.map(lambda _: server.post("check", policy), range(50))]
     return ", ".join(f"{results.count(status)} x {status}" for status in sorted(set(results)))
 
 
-def disconnect(server, policy):
+def disconnect(server: Server, policy: Policy) -> str:
     connection = server.send("compare", policy)
     time.sleep(0.3)
     connection.close()
@@ -162,7 +166,7 @@ def disconnect(server, policy):
     return "stopped" if server.cpu_seconds() - started < 0.2 else "FAILED: still working"
 
 
-def main():
+def main() -> None:
     if len(sys.argv) < 2:
         sys.exit(__doc__)
     binary, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:] or [""]
