@@ -387,6 +387,7 @@ async fn pages_that_ask_nothing_of_their_reader() {
         "docs/testing.md",
         "docs/reliability.md",
         "docs/security.md",
+        "docs/limits.md",
         "docs/reference/configuration.md",
     ];
     for name in names {

@@ -202,6 +202,34 @@ async fn mass_refusal_warning_survives_failover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn restore_keeps_decisions_and_starts_a_grace_period() {
+    let provider = Provider::start().await;
+    let mut cluster = start(1, provider.config(GROUPS)).await;
+    for account in ["carol", "dave"] {
+        assert_eq!(sign_in(&cluster, 1, &provider, account).await.status, 302);
+    }
+    cluster.cli(1, "users disable --name dave");
+    cluster.cli(1, "dns records add --name nas --type A --value 192.0.2.8");
+    let passphrase = cluster.file("passphrase", "correct horse battery");
+    let backup = format!("{} --passphrase-file {passphrase}", cluster.dir().join("backup").display());
+    cluster.cli(1, &format!("cluster snapshot save {backup}"));
+    let entries = cluster.json(1, &["audit", "list", "--action", "user"]);
+    cluster.kill(1);
+    std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data is lost");
+
+    // The provider refuses a token that was rotated after the backup in the same way.
+    provider.change("carol", "disabled").await;
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    cluster.start_replica(1);
+    cluster.healthy().await;
+    eventually("carol is asked to log in", WITHIN, || cluster.cli(1, "users roles").contains("must log in by")).await;
+    let users = cluster.json(1, &["users", "roles"]);
+    assert_eq!((&users[0]["disabled"], &users[1]["disabledByAdmin"]), (&false.into(), &true.into()));
+    assert_eq!(cluster.json(1, &["audit", "list", "--action", "user"]), entries);
+    assert!(cluster.cli(1, "dns records list").contains("192.0.2.8"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn login_does_not_undo_users_disable() {
     let provider = Provider::start().await;
     let cluster = start(1, provider.config(GROUPS)).await;
