@@ -169,7 +169,14 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Approve(Approve { which, revoke }) => {
             let answer: One =
                 context.client()?.post("approving node", &which.path("/approve"), &json!({ "revoke": revoke })).await?;
-            let done = if revoke { "has no access until it is approved again" } else { "approved" };
+            let done = match revoke {
+                true => format!(
+                    "has no access until you run \"{} nodes approve -i {}\"",
+                    context.invocation(),
+                    answer.node.id
+                ),
+                false => "approved".into(),
+            };
             context.show(format!("Node {} {done}", answer.node.given_name), &answer.node)
         }
         Command::Expire(args) => expire(context, &args).await,

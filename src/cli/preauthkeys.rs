@@ -148,7 +148,14 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
         body["preapproved"] = true.into();
     }
     let answer: One = client.post("creating preauthkey", "/api/v1/preauthkey", &body).await?;
-    context.show(answer.pre_auth_key.key.clone(), &answer.pre_auth_key)
+    let key = &answer.pre_auth_key;
+    if let Some(user) = key.user.as_ref().filter(|user| user.disabled && key.acl_tags.is_empty()) {
+        let (name, id, program) = (&user.name, &user.id, context.invocation());
+        context.say(&format!(
+            "User {name} is disabled, so this key works only after \"{program} users enable --identifier {id}\"."
+        ));
+    }
+    context.show(key.key.clone(), key)
 }
 
 /// Returns the time after this duration.

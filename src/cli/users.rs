@@ -4,6 +4,7 @@ use super::client::{Client, segment};
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
+use super::output::Format;
 use super::table::{Cell, Colour, Table};
 use crate::api::types::{ApiKey, User, UserRole, UserRoles};
 use crate::state::Role;
@@ -151,7 +152,14 @@ async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
             go_format::table_time(&user.created_at).into(),
         ]);
     }
-    context.show(table.render(context.terminal.colour), &users)
+    context.show(table.render(context.terminal.colour), &users)?;
+    // The table has Headscale's columns, which scripts parse.
+    let disabled = users.iter().filter(|user| user.disabled).count();
+    if disabled > 0 && context.format == Format::Human {
+        let program = context.invocation();
+        context.say(&format!("Disabled users: {disabled}. \"{program} users roles\" shows each user's status."));
+    }
+    Ok(())
 }
 
 async fn destroy(context: &mut Context<'_>, which: &Which) -> Result<(), Error> {
@@ -179,8 +187,8 @@ async fn disable(context: &mut Context<'_>, which: &Which) -> Result<(), Error> 
     let client = context.client()?;
     let User { id, name, email, .. } = the_one(&client, which).await?;
     let answer: One = client.post("disabling user", &format!("/api/v1/user/{id}/disable"), &json!({})).await?;
-    let mut text =
-        format!("User {name} is disabled. To undo this, run \"quorumscale users enable --identifier {id}\".");
+    let program = context.invocation();
+    let mut text = format!("User {name} is disabled. To undo this, run \"{program} users enable --identifier {id}\".");
     // Only the label connects these keys to the user, and scripts may depend on them.
     let is_labeled =
         |key: &ApiKey| key.user.is_none() && !key.owner.is_empty() && [&name, &email].contains(&&key.owner);
@@ -191,7 +199,7 @@ async fn disable(context: &mut Context<'_>, which: &Which) -> Result<(), Error> 
     for key in super::apikeys::keys(&client).await?.iter().filter(|key| is_labeled(key) && is_valid(key)) {
         let (prefix, id) = (&key.prefix, &key.id);
         text += &format!(
-            "\nTheir API key {prefix} is still valid. To revoke it, run \"quorumscale apikeys expire --id {id}\"."
+            "\nTheir API key {prefix} is still valid. To revoke it, run \"{program} apikeys expire --id {id}\"."
         );
     }
     context.show(text, &answer.user)

@@ -88,6 +88,10 @@ async fn disabled_user_is_offered_a_login_until_enabled() {
     assert!(cluster.cli(1, "users disable --name alice").contains("apikeys expire --id 1"));
     reaches_state(&laptop, "NeedsLogin", 0).await;
     assert!(cluster.cli(2, "nodes list").contains("user disabled"));
+    for (command, hint) in [("users list", "Disabled users: 1"), ("preauthkeys create --user alice", "users enable")] {
+        let output = cluster.run(1, &command.split(' ').collect::<Vec<_>>());
+        assert!(String::from_utf8_lossy(&output.stderr).contains(hint), "{output:?}");
+    }
     assert!(cluster.cli(3, "users roles").contains("disabled by an admin"));
     let newcomer = fleet.up("newcomer", Up::at(cluster.url(follower)).key(&key)).await;
     assert!(newcomer.login_error().await.contains("users enable"));
