@@ -223,6 +223,8 @@ impl Tsnet<'_> {
                 Ok(body) => return assert_eq!(body, format!("hello from {name}"), "{url} is {name}"),
                 Err(error) => last = error,
             }
+            // Until the peer is in the map, a host without a default route fails at once.
+            tokio::time::sleep(Duration::from_secs(1)).await;
         }
         panic!("{} reaches {name} at {url}: {last}", self.name);
     }
