@@ -297,7 +297,7 @@ pub async fn sign_in_from_provider(
 fn not_a_key() -> ApiError {
     ApiError::new(
         StatusCode::UNAUTHORIZED,
-        "this is not a valid API key: run \"quorumscale console\" on a server for a new link, or \"quorumscale apikeys \
+        "this API key is wrong, expired or revoked: run \"quorumscale console\" on a server for a new link, or \"quorumscale apikeys \
          create\" for a key",
     )
 }

@@ -231,7 +231,7 @@ async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
 fn status(user: &UserRole) -> Cell {
     match user {
         UserRole { disabled_by_admin: true, .. } => Cell::good("disabled by an admin", false),
-        UserRole { disabled: true, .. } => Cell::good("disabled", false),
+        UserRole { disabled: true, .. } => Cell::good("disabled by the identity provider", false),
         UserRole { login_deadline: Some(deadline), .. } => {
             Cell::coloured(format!("must log in by {}", go_format::table_time(deadline)), Colour::Yellow)
         }

@@ -5,6 +5,7 @@
 //! accepts no credential.
 
 use super::credentials::{ClientSecret, PresentedKey};
+use super::key_usage::KeyUsage;
 use super::token::Token;
 use crate::api::console::SESSION_START;
 use crate::api::problem::ApiError;
@@ -34,6 +35,7 @@ pub struct Authenticator {
     quorum: watch::Receiver<bool>,
     rechecks: Arc<Semaphore>,
     proven: Arc<FreshReads>,
+    usage: KeyUsage,
 }
 
 /// Returns the time to check expiries against. A revocation is stamped with the leader's clock, which may be ahead.
@@ -65,20 +67,30 @@ impl FreshReads {
 impl Authenticator {
     pub fn new(cluster: Cluster) -> Self {
         let rechecks = Arc::new(Semaphore::new(MAX_RECHECKS));
-        Self { quorum: cluster.quorum(), rechecks, proven: Arc::default(), cluster }
+        Self {
+            quorum: cluster.quorum(),
+            rechecks,
+            proven: Arc::default(),
+            usage: KeyUsage::new(cluster.clone()),
+            cluster,
+        }
     }
 
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
-    /// Returns a valid API key and its current rights.
+    /// Returns a valid API key and its current rights, and records that the key was used.
     pub async fn api_key(&self, key: &PresentedKey) -> Result<(Arc<ApiKey>, Authority), ApiError> {
         let (view, known) = self.find(|view| view.api_key_by_prefix(&key.prefix).cloned()).await?;
         let authority = view.key_authority(&known, now(&self.cluster, &view)).ok_or_else(unauthorized)?;
         let id = AdoptedKey::Api(known.id);
         let matches = known.hash.is(&key.hash) || self.is_first_use(&known.hash, id, &key.secret).await?;
-        if matches { Ok((known, authority)) } else { Err(unauthorized()) }
+        if !matches {
+            return Err(unauthorized());
+        }
+        self.usage.note(&known, Time::now());
+        Ok((known, authority))
     }
 
     /// Returns the valid session of a cookie, and its current rights.

@@ -2,12 +2,11 @@
 
 use super::authenticator::{Authenticator, unauthorized};
 use super::credentials::{PresentedKey, key_in_cookie, presented};
-use super::key_usage::KeyUsage;
 use super::lease::Credential;
 use super::principal::{Operator, Principal};
 use super::token;
 use crate::api::problem::ApiError;
-use crate::state::{Actor, ApiKey, Authority, ConsoleSession, Issuer, Role, Root, State, Time};
+use crate::state::{Actor, ApiKey, Authority, ConsoleSession, Issuer, Role, Root, State};
 use axum::http::request::Parts;
 use axum::http::{Method, header};
 use std::sync::Arc;
@@ -27,7 +26,7 @@ pub struct CurrentSession(pub Arc<ConsoleSession>);
 
 impl Caller {
     /// Authenticates a request by its token, API key or session cookie.
-    pub async fn of(request: &mut Parts, authenticator: &Authenticator, usage: &KeyUsage) -> Result<Self, ApiError> {
+    pub async fn of(request: &mut Parts, authenticator: &Authenticator) -> Result<Self, ApiError> {
         let Some(text) = presented(&request.headers) else { return Self::of_browser(request, authenticator).await };
         if text.starts_with(token::START) {
             let (token, client) = authenticator.token(&text).await?;
@@ -39,7 +38,6 @@ impl Caller {
             });
         }
         let (key, authority) = authenticator.api_key(&PresentedKey::parse(&text).ok_or_else(unauthorized)?).await?;
-        usage.note(&key, Time::now());
         Ok(Self::with_key(&key, &authority))
     }
 

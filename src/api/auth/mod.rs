@@ -37,7 +37,6 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::http::{Extensions, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
-use key_usage::KeyUsage;
 use lease::{Ending, Lease};
 use members::MemberGate;
 use principal::Operator;
@@ -47,18 +46,12 @@ use std::sync::{Arc, LazyLock};
 /// The state of [`authorize`].
 pub struct Gate {
     authenticator: Authenticator,
-    usage: KeyUsage,
     members: MemberGate,
 }
 
 impl Gate {
     pub fn new(authenticator: Authenticator) -> Arc<Self> {
-        let cluster = authenticator.cluster();
-        Arc::new(Self {
-            usage: KeyUsage::new(cluster.clone()),
-            members: MemberGate::new(cluster.clone()),
-            authenticator,
-        })
+        Arc::new(Self { members: MemberGate::new(authenticator.cluster().clone()), authenticator })
     }
 }
 
@@ -66,8 +59,7 @@ impl Gate {
 /// before it is complete.
 pub async fn authorize(State(gate): State<Arc<Gate>>, request: Request, next: Next) -> Result<Response, ApiError> {
     let (mut parts, body) = request.into_parts();
-    let Caller { principal, credential, name, actor } =
-        Caller::of(&mut parts, &gate.authenticator, &gate.usage).await?;
+    let Caller { principal, credential, name, actor } = Caller::of(&mut parts, &gate.authenticator).await?;
     // Without a matching path, the router responds with 404.
     let path = parts.extensions.get::<MatchedPath>().cloned();
     let needed = path.as_ref().map(|path| permissions(&parts.method, path.as_str())).unwrap_or_default();

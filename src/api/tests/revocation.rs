@@ -67,6 +67,19 @@ async fn session_ends_with_its_api_key() {
 }
 
 #[tokio::test]
+async fn sign_in_counts_as_a_use_of_the_key() {
+    let world = World::new();
+    let key = text(&world.ok("POST", "/apikey", json!({})).await, "/apiKey");
+    sign_in(&world.network(), &key).await.unwrap();
+    let recorded = async {
+        while world.cluster.view().api_keys().all(|key| key.last_used.is_none()) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, recorded).await.expect("the use is recorded");
+}
+
+#[tokio::test]
 async fn session_expires_with_its_api_key() {
     let world = World::new();
     let (api, end) = (world.network(), Time::now() + Duration::from_secs(600));

@@ -20,7 +20,7 @@ export default async function keys(app) {
         app.canWrite && button("Create an auth key", () => createAuthKey(users, draw)),
         table(["Auth key", "Joins as", "Use", "Expires", ""], preAuthKeys.map((/** @type {import("./types").AuthKey} */ key) => [
           key.key, key.aclTags.length ? key.aclTags.join(", ") : key.user?.name,
-          usage(key), when(key.expiration),
+          usage(key), expiry(key.expiration),
           h("div", { class: "actions" },
             app.canWrite && isGood(key) && expireButton(key, draw),
             remove(`the key ${key.id}`, "Machines that joined with it stay.", () => ask("DELETE", `/preauthkey?id=${key.id}`))),
@@ -28,7 +28,7 @@ export default async function keys(app) {
       h("section", {}, h("h2", {}, "API keys"), h("p", { class: "soft" }, "For scripts, and for the command line on other machines."),
         app.canWrite && button("Create an API key", () => create(draw)),
         table(["API key", "Role", "Owner", "Last used", "Expires", ""], apiKeys.map((/** @type {import("./types").ApiKey} */ key) => [
-          key.prefix, roleName(key.role), [key.owner, key.user && h("div", { class: "soft" }, `depends on user ${key.user}`)], when(key.lastSeen), when(key.expiration),
+          key.prefix, roleName(key.role), [key.owner, key.user && h("div", { class: "soft" }, `depends on user ${key.user}`)], when(key.lastSeen), expiry(key.expiration),
           remove(`the API key ${key.prefix}`, "Scripts that use it stop working, and console sessions that were opened with it end.", () => ask("DELETE", `/apikey/?id=${key.id}`)),
         ]), "There are no API keys.")),
       h("section", {}, h("h2", {}, "OAuth clients"), h("p", { class: "soft" }, "For programs that get short-lived tokens, such as Terraform's provider and the Kubernetes operator for Tailscale."),
@@ -54,12 +54,17 @@ async function ownKeys() {
     /** @type {{ preAuthKeys: import("./types").AuthKey[] }} */
     const { preAuthKeys } = await get("/preauthkey");
     show(place, table(["Auth key", "Use", "Created", "Expires", ""], preAuthKeys.map((key) => [
-      key.key, usage(key), when(key.createdAt), when(key.expiration), isGood(key) && expireButton(key, draw),
+      key.key, usage(key), when(key.createdAt), expiry(key.expiration), isGood(key) && expireButton(key, draw),
     ]), "You have no auth keys."));
   };
   await draw();
   return h("div", {}, h("h1", {}, "Keys"),
     h("p", { class: "soft" }, "Anyone with one of these keys can add a machine as you. Create one under ", h("a", { href: "#/add" }, "Add a machine"), "."), place);
+}
+
+/** @param {string | null} time */
+function expiry(time) {
+  return [when(time), time !== null && new Date(time).getTime() <= Date.now() && [" ", badge("expired", "bad")]];
 }
 
 /** @param {import("./types").AuthKey} key */
@@ -74,7 +79,7 @@ function usage(key) {
 function expireButton(key, draw) {
   return button("Expire", async () => {
     await ask("POST", "/preauthkey/expire", { id: key.id });
-    notify(`Auth key ${key.id} has expired. Machines that joined with it stay.`);
+    notify(`Auth key ${key.key} has expired. Machines that joined with it stay.`);
     await draw();
   });
 }

@@ -52,8 +52,8 @@ export default async function people(app) {
 
 /** @param {import("./types").UserRole | undefined} user */
 function roleAndGroups(user) {
-  if (user?.disabled) return badge(user.disabledByAdmin ? "disabled by an admin" : "disabled by the identity provider", "bad");
-  return user && [user.role, user.loginDeadline && h("div", {}, badge("must log in again", "warn"), " deadline: ", when(user.loginDeadline)),
+  const disabled = user?.disabled && h("div", {}, badge(user.disabledByAdmin ? "disabled by an admin" : "disabled by the identity provider", "bad"));
+  return user && [user.role, disabled, user.loginDeadline && h("div", {}, badge("must log in again", "warn"), " deadline: ", when(user.loginDeadline)),
     user.groups.map((group) => h("div", {}, h("code", {}, group))),
     user.refreshedAt && h("div", { class: "soft" }, "refreshed ", when(user.refreshedAt))];
 }
