@@ -77,7 +77,7 @@ impl Oidc {
         );
         describe_gauge!(
             "quorumscale_oidc_mass_refusal",
-            "1: the provider refused many users at once, who keep their access."
+            "1 while the provider refuses many users at once. They keep access."
         );
         describe_gauge!(
             "quorumscale_oidc_users_in_grace",

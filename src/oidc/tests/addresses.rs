@@ -1,4 +1,4 @@
-//! Who gets the access that the policy gives to an address.
+//! Tests which user an address in the policy matches.
 
 use super::*;
 use crate::policy::Policy;

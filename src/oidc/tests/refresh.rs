@@ -1,4 +1,4 @@
-//! What refreshes and refused logins do to a user's access.
+//! Tests how refreshes and refused logins affect a user's access.
 
 use super::super::refresh::Refresher;
 use super::super::refresh_health::RefreshHealth;
