@@ -36,6 +36,8 @@ stage() {
   put() { install -D -m "$1" "$2" "$tree/$3"; }
   strip_program "$tree/usr/bin/quorumscale"
   put 644 "$root/packaging/systemd/quorumscale.service" lib/systemd/system/quorumscale.service
+  put 644 "$root/packaging/systemd/virtual-ip.conf" usr/share/quorumscale/virtual-ip.conf
+  put 755 "$root/packaging/systemd/allow-virtual-ip" usr/share/quorumscale/allow-virtual-ip
   put 644 "$root/packaging/deb/config.yaml" etc/quorumscale/config.yaml
   put 644 "$root/config-example.yaml" usr/share/doc/quorumscale/config-example.yaml
   put 644 "$root/LICENSE" usr/share/doc/quorumscale/copyright
