@@ -16,6 +16,7 @@
 //! | [`cluster`] | Raft, storage, peers; writes and views | `state` |
 //! | [`netmap`] | changes in, bytes for streams out; sessions | `cluster`, `policy`, `dns` |
 //! | [`control`] | `/key`, `/ts2021`, Noise, register, map | `cluster`, `netmap` |
+//! | `client_access` | the virtual IP; detects a single point of failure | `cluster`, `config` |
 //! | [`derp`] | relay and STUN; relay maps from elsewhere | `cluster`, `web`'s trusted proxies |
 //! | [`api`] | the administrators' REST API | `cluster`, `policy` |
 //! | [`import`] | another server's data and keys | `cluster` |
@@ -45,6 +46,7 @@ pub mod bench_support;
 mod built;
 mod certificate_verifier;
 pub mod cli;
+mod client_access;
 pub mod client_messages;
 pub mod cluster;
 pub mod config;

@@ -18,6 +18,11 @@ pub fn spawn_until(stop: &CancellationToken, task: impl Future<Output = ()> + Se
     tokio::spawn(supervised_until(stop.clone(), task));
 }
 
+/// Starts a task that runs forever, and drops it when `stop` is cancelled.
+pub fn spawn_cancellable(stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
+    tokio::spawn(stop.clone().run_until_cancelled_owned(supervised_until(stop.clone(), task)));
+}
+
 /// Runs a task that may end when its work is done. Ends the process if the task panics.
 pub async fn supervised(task: impl Future<Output = ()>) {
     let name = task_name(&task);

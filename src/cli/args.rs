@@ -2,8 +2,8 @@
 //! Headscale uses.
 
 use super::{
-    addresses, apikeys, audit, auth, check, cluster, completion, console, debug, dns, generate, import, join, machine,
-    nodes, oauth_clients, policy, preauthkeys, server, users,
+    addresses, apikeys, audit, auth, check, cluster, completion, console, debug, dns, generate, import, join, nodes,
+    oauth_clients, policy, preauthkeys, server, setup, users,
 };
 use crate::sensitive::Sensitive;
 use clap::{Args, Parser, Subcommand};
@@ -47,7 +47,7 @@ pub(super) enum Command {
     /// It writes the configuration, starts the server, and tells what to type on the first client. Without -c, files are
     /// where the package's service has them; with it, they are beside that file, and root is not needed. It replaces
     /// nothing without --force.
-    Setup(machine::MachineArgs),
+    Setup(setup::Setup),
     /// Make this machine a replica of a cluster, by an invitation
     ///
     /// "quorumscale cluster invite" prints the whole line on a member. This machine gets the configuration, copies the

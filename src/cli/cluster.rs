@@ -1,5 +1,7 @@
 //! The command group `cluster`: manages the replicas.
 
+mod backup_status;
+mod client_access;
 mod encryption;
 mod invitations;
 mod recover;
@@ -192,6 +194,9 @@ async fn remove(context: &mut Context<'_>, id: u64) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(CHANGE);
     let status = ask_status(&client).await?;
     context.say(&show::removal(&status, id)?);
+    if let Some(warning) = client_access::removal_warning(&status, id) {
+        context.say(&warning);
+    }
     if !context.confirm(&format!("Do you want to remove replica {id}?")) {
         return context.show("Replica not removed", &json!({ "Result": "Replica not removed" }));
     }

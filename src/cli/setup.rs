@@ -12,7 +12,14 @@ use std::net::{IpAddr, TcpListener};
 /// which of this machine's addresses would be used for it.
 const OUTSIDE: ([u8; 4], u16) = ([192, 0, 2, 1], 9);
 
-pub(super) async fn run(context: &mut Context<'_>, args: &MachineArgs) -> Result<(), Error> {
+#[derive(Debug, clap::Args)]
+pub(super) struct Setup {
+    #[command(flatten)]
+    machine: MachineArgs,
+}
+
+pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), Error> {
+    let args = &setup.machine;
     let place = Place::find(context)?;
     let found = place.occupied();
     if !found.is_empty() && !context.globals.force {

@@ -8,6 +8,7 @@ mod autopilot;
 pub mod backup;
 mod blocking;
 mod bootstrap;
+mod client_access;
 mod clock_skew;
 mod compat;
 #[cfg(test)]
@@ -57,17 +58,18 @@ mod verify;
 mod wire;
 
 pub use autopilot::Autopilot;
+pub use backup::{BackupFailure, BackupStatus, LastBackup};
+pub use client_access::*;
 pub use errors::{MembershipError, StartError, Unavailable, WriteError};
 pub(crate) use fatal::end_process;
 pub use fatal::end_process_after;
 pub use initial_state::{InitialState, NEW_CLUSTER};
 pub use keys::{KeysError, import_noise_key};
-pub use options::Options;
+pub use options::{ConfiguredTiming, Options};
 pub use request_context::RequestContext;
 pub use secret::{SecretError, check_secrets};
 pub use status::{
-    BackupStatus, ClusterStatus, LastBackup, MemberStatus, PeerContact, Problem, ProblemKind, Rotation, Verification,
-    VerifiedReplica,
+    ClusterStatus, MemberStatus, PeerContact, Problem, ProblemKind, Rotation, RoundTrip, Verification, VerifiedReplica,
 };
 pub use store::{StoreError, has_data};
 

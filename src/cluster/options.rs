@@ -67,3 +67,11 @@ impl Options {
     /// the lease that the follower gave its leader. The lease is as long as the upper bound here.
     pub const ELECTION_TIMEOUT: Range<Duration> = Duration::from_millis(300)..Duration::from_millis(450);
 }
+
+/// The timeouts that the configuration sets explicitly.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ConfiguredTiming {
+    pub heartbeat_interval: Option<Duration>,
+    pub election_timeout_min: Option<Duration>,
+    pub election_timeout_max: Option<Duration>,
+}

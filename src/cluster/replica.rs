@@ -80,6 +80,7 @@ pub struct Replica {
     /// [`Cluster::share_configuration`](super::Cluster::share_configuration).
     pub shared_configuration: OnceLock<Sensitive<String>>,
     pub backups: ScheduledBackups,
+    pub client_access: Mutex<Option<super::ClientAccess>>,
     /// Cancelled when this replica should get no more clients.
     pub leaving: CancellationToken,
     pub stopping: CancellationToken,
@@ -176,6 +177,7 @@ impl Replica {
             notes: Mutex::default(),
             shared_configuration: OnceLock::new(),
             backups: ScheduledBackups::default(),
+            client_access: Mutex::default(),
             leaving: CancellationToken::new(),
             stopping: CancellationToken::new(),
             handle: parts.handle,

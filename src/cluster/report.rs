@@ -59,7 +59,7 @@ impl Replica {
             problems: self.problems().into_iter().map(Into::into).collect(),
             time_ms: self.time_ms(),
             incarnation: self.incarnation,
-            backups: self.options.backup.as_ref().map(|schedule| self.backups.report(schedule)),
+            backups: self.backup_report(),
         }
     }
 
@@ -126,6 +126,9 @@ impl Replica {
             outside: self.outside(answers),
             backup: super::backup::status(answers, self.clocks.now()),
             members: list,
+            client_access: self.client_access.lock().unwrap_or_else(PoisonError::into_inner).clone(),
+            preferred_leader: None,
+            unstable: None,
         }
     }
 
@@ -159,15 +162,7 @@ impl Replica {
             warnings.extend(answer.notes.iter().map(|note| format!("replica {id}: {note}")));
         }
         warnings.extend(super::backup::status(answers, self.clocks.now()).and_then(|backup| backup.warning()));
-        for replica in self.feed.view().replicas() {
-            warnings.extend(replica.config_differs.iter().map(|d| format!("replica {}: {d}", replica.id)));
-            if !replica.device_approval && self.feed.view().requires_approval() {
-                warnings.push(format!(
-                    "replica {}: devices.approval is off in its file, but in force because another replica has it",
-                    replica.id
-                ));
-            }
-        }
+        warnings.extend(self.feed.view().settings_warnings());
         warnings
     }
 }
@@ -248,5 +243,6 @@ fn describe(
         secret: answer.map(|answer| answer.secret.clone()).unwrap_or_default(),
         healthy: follows && lag.is_some_and(|lag| lag <= HEALTHY_LAG),
         problems,
+        round_trips: Vec::new(),
     }
 }

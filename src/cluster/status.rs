@@ -1,10 +1,11 @@
 //! The types of the answers to `cluster status`, `cluster rotate-secret` and `cluster verify`.
 
+use super::{BackupStatus, ClientAccess};
 use crate::state::ReplicaId;
 use std::time::Instant;
 
 /// What `cluster status` shows. Always an answer, also without a quorum.
-#[derive(Clone, Debug, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct ClusterStatus {
     pub cluster_id: String,
@@ -28,37 +29,19 @@ pub struct ClusterStatus {
     /// Scheduled backups; `None`: no replica that answers has `cluster.backup`.
     #[serde(default)]
     pub backup: Option<BackupStatus>,
-}
-
-/// The cluster's scheduled backups.
-#[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub struct BackupStatus {
-    /// From one to the next.
-    pub interval_seconds: u64,
-    /// The newest one that is whole, of those that the replicas that answer have.
-    pub last: Option<LastBackup>,
-}
-
-/// A scheduled backup that was read back and found whole.
-#[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub struct LastBackup {
-    /// The replica that has it.
-    pub replica: u64,
-    /// When it was saved (RFC 3339).
-    pub time: String,
-    pub age_seconds: u64,
-    /// The log index of the last command in it.
-    pub index: u64,
-    /// Bytes of the file.
-    pub size: u64,
-    /// The file, on that replica's machine.
-    pub path: String,
+    /// How clients reach the cluster, once the replica that answered has checked.
+    #[serde(default)]
+    pub client_access: Option<ClientAccess>,
+    /// The replica that should lead whenever it is healthy (`cluster.preferred_leader`).
+    #[serde(default)]
+    pub preferred_leader: Option<u64>,
+    /// Set while elections are frequent: how many there were, and the remedy.
+    #[serde(default)]
+    pub unstable: Option<String>,
 }
 
 /// One replica, as the one that answered sees it.
-#[derive(Clone, Debug, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 pub struct MemberStatus {
     pub id: u64,
     /// Where its peers reach it.
@@ -81,6 +64,16 @@ pub struct MemberStatus {
     /// What is wrong with its machine, its data, or its way to the others.
     #[serde(default)]
     pub problems: Vec<Problem>,
+    /// The round-trip times that it measured to the other replicas.
+    #[serde(default)]
+    pub round_trips: Vec<RoundTrip>,
+}
+
+/// The round-trip time from one replica to another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
+pub struct RoundTrip {
+    pub to: u64,
+    pub microseconds: u64,
 }
 
 /// Something that is wrong with a replica.

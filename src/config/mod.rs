@@ -55,6 +55,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// The current configuration: a replica's file, overridden by the settings that are stored in the cluster.
+pub type LiveConfig = tokio::sync::watch::Receiver<std::sync::Arc<Config>>;
+
 /// Everything that a replica reads from its file and environment: plain data, checked.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
@@ -334,6 +337,22 @@ pub struct ClusterConfig {
     pub backup: Option<crate::cluster::backup::BackupSchedule>,
     /// A follower that hears nothing for a random time in this range asks for votes.
     pub election_timeout: std::ops::Range<Duration>,
+    /// The timeouts that are set explicitly, and are therefore not derived from round-trip times.
+    pub timing: crate::cluster::ConfiguredTiming,
+    /// The replica that should lead whenever it is healthy.
+    pub preferred_leader: Option<u64>,
+    pub client_access: ClientAccessConfig,
+}
+
+/// How clients reach the cluster when a replica is down.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClientAccessConfig {
+    /// The address that one healthy replica holds at a time.
+    pub virtual_ip: Option<IpAddr>,
+    /// The network interface for the virtual IP. By default, the one on its subnet.
+    pub interface: Option<String>,
+    /// Whether a load balancer in front of all replicas serves `server_url`.
+    pub load_balancer: bool,
 }
 
 /// A replica that makes the cluster together with others.

@@ -1,11 +1,14 @@
 //! Starts the parts in order, and stops them in reverse.
 
 mod acme;
+mod backup_settings;
 mod body_timeout;
 mod certificate_expiry;
+mod cluster_options;
 mod debug;
 mod delegation_monitor;
 mod directory_permissions;
+mod event_recorder;
 mod gauges;
 mod identity;
 pub(crate) mod leader_tasks;
@@ -32,7 +35,7 @@ use crate::oidc::{self, Oidc};
 use crate::policy::CompiledPolicies;
 use crate::sensitive::Sensitive;
 use crate::state::{ReplicaId, Settings};
-use crate::supervisor::{spawn_until, supervised};
+use crate::supervisor::{spawn_cancellable, spawn_until, supervised};
 use crate::{api, cluster, console, control, derp, dns, metrics, web};
 use axum::Extension;
 use futures::future::LocalBoxFuture;
@@ -86,7 +89,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let providers = providers.map_err(|e| StartError::new("login with OpenID Connect", e))?;
 
     let cluster =
-        Cluster::start(cluster_options(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?;
+        Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?;
     if config.device_approval {
         // The setting takes effect with the record, and no device may join before that.
         cluster.require_record();
@@ -99,6 +102,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         policy_file::check_first(path, &cluster.view()).await?;
     }
     let stop = CancellationToken::new();
+    let (_settings, live) = watch::channel(Arc::new(config.clone()));
     let policies = Arc::new(CompiledPolicies::default());
     let relay = relay::RelayParts::new(&config, &cluster)?;
     let derp_map = relay::maps(&config, relay.is_some(), &stop).await?;
@@ -176,6 +180,10 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_until(&stop, identity::announce(cluster.clone(), identity, settings(&config), stop.clone()));
     spawn_until(&stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
     spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));
+    spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));
+    spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), live.clone()));
+    spawn_cancellable(&stop, event_recorder::run(cluster.clone()));
+    spawn_until(&stop, crate::client_access::run(cluster.clone(), config.clone(), live.clone(), stop.clone()));
     if let Some(probing) = config.probing {
         spawn_until(&stop, router_prober::run(cluster.clone(), hub.clone(), probing, stop.clone()));
     }
@@ -309,33 +317,6 @@ fn settings(config: &Config) -> Settings {
         base_domain: config.dns.base_domain.clone(),
         node_expiry: config.node.expiry,
         ephemeral_timeout: config.node.ephemeral_inactivity_timeout,
-    }
-}
-
-fn cluster_options(config: &Config) -> cluster::Options {
-    let section = &config.cluster;
-    cluster::Options {
-        id: ReplicaId(section.id),
-        data_dir: config.data_dir.clone(),
-        listen_addr: section.listen_addr,
-        advertise_addr: section.advertise_addr.clone(),
-        peers: section.peers.iter().map(|peer| (ReplicaId(peer.id), peer.address.clone())).collect(),
-        initial_state: section.initial_state,
-        secret_path: section.secret_path.clone(),
-        previous_secret_path: section.previous_secret_path.clone(),
-        settings: settings(config),
-        noise_key_path: config.noise_private_key_path.clone(),
-        heartbeat_interval: section.heartbeat_interval,
-        snapshot_every: section.snapshot_every,
-        keep_log: section.keep_log,
-        compare_every: cluster::Options::COMPARE_INTERVAL,
-        scrub_interval: section.scrub_interval,
-        disk_reserve: section.disk_reserve,
-        slow_sync: section.slow_sync,
-        peer_handshakes: config.limits.peer_handshakes,
-        backup: section.backup.clone(),
-        autopilot: section.autopilot,
-        election_timeout: section.election_timeout.clone(),
     }
 }
 

@@ -2,9 +2,9 @@
 
 use super::record::*;
 use super::{
-    AcmeDigest, AdminAction, AdoptedKey, ApiKeyId, AuthId, AuthKeyId, CertificateId, CertificateStep, ConsoleSession,
-    DnsEdit, InvitationStep, KeyNote, NodeId, Origin, PackedImport, ProviderUser, RefreshToken, ReplicaId, Role, Scope,
-    SshCheck, Time, UserAccess, UserId, WireguardPeer,
+    AcmeDigest, AdminAction, AdoptedKey, ApiKeyId, AuthId, AuthKeyId, CertificateId, CertificateStep, ClientAccessEdit,
+    ClusterEvent, ConsoleSession, DnsEdit, InvitationStep, KeyNote, NodeId, Origin, PackedImport, ProviderUser,
+    RefreshToken, ReplicaId, Role, Scope, SshCheck, Time, UserAccess, UserId, WireguardPeer,
 };
 use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use ipnet::{IpNet, Ipv4Net};
@@ -360,6 +360,14 @@ pub enum Command {
     EditDns {
         edit: DnsEdit,
     },
+    /// Records how clients reach a replica, or moves the virtual IP.
+    EditClientAccess {
+        edit: ClientAccessEdit,
+    },
+    /// Appends to the history of the cluster.
+    RecordEvents {
+        events: Vec<ClusterEvent>,
+    },
     /// Everything that is due at the command's time: key expiry, ephemeral
     /// nodes, pending logins, SSH checks and approvals, answers to CAs, remembered outcomes.
     Tick,
@@ -519,6 +527,8 @@ impl Command {
             Command::AdvanceInvitation { .. } => "AdvanceInvitation",
             Command::PutAcmeChallenge { .. } => "PutAcmeChallenge",
             Command::EditDns { .. } => "EditDns",
+            Command::EditClientAccess { .. } => "EditClientAccess",
+            Command::RecordEvents { .. } => "RecordEvents",
             Command::Tick => "Tick",
         }
     }
@@ -531,7 +541,7 @@ impl Command {
     /// would not give.
     pub fn format(&self) -> u32 {
         match self {
-            Command::SetUserDisabled { .. } => 10,
+            Command::SetUserDisabled { .. } | Command::EditClientAccess { .. } | Command::RecordEvents { .. } => 10,
             Command::CreateApiKey { role, user, .. } if user.is_some() || !role.is_known_to_old_keys() => 10,
             Command::StartConsoleSession { session, .. } => session.format(),
             Command::SetUserAccess { access, token, .. } => {

@@ -18,6 +18,8 @@ mod authority;
 mod bookkeeping;
 mod certificate;
 mod change;
+mod client_access;
+mod cluster_event;
 mod command;
 mod console;
 mod dns;
@@ -35,6 +37,7 @@ mod provider;
 mod record;
 mod role;
 mod scope;
+mod settings_drift;
 mod ssh_check;
 mod state_hash;
 mod table;
@@ -62,6 +65,8 @@ pub use certificate::{
     IssuedCertificate,
 };
 pub use change::{Batch, Change, NodeChange};
+pub use client_access::*;
+pub use cluster_event::*;
 pub use command::{
     COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,
     STRICT_ACCESS_FORMAT, login_source,

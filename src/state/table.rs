@@ -137,6 +137,9 @@ tables! {
     34 RefreshTokens refresh_tokens: ByKey<UserId, RefreshToken>, index::none, write_set::none;
     35 DnsRecords dns_records: ByKey<String, DnsRecord>, index::dns_records, write_set::dns;
     36 ConfiguredDnsNames configured_dns_names: ByKey<(ReplicaId, String), ()>, index::configured_dns_names, write_set::none;
+    37 VirtualIpTable virtual_ip: ByKey<(), VirtualIpLease>, index::none, write_set::none;
+    38 ReplicaAccessTable replica_access: ByKey<ReplicaId, ReplicaAccess>, index::none, write_set::none;
+    39 ClusterEvents cluster_events: ByKey<u64, ClusterEvent>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

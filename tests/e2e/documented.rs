@@ -4,9 +4,13 @@
 //! Each page has a reader here. Commands of a page are run as they are, without a word in this file; a reader only
 //! does what the page leaves to its reader: stopping a server, copying a file, knowing an address.
 
+mod client_access;
 mod markdown;
+mod multi_region;
 mod names;
+mod outages;
 mod page;
+mod settings;
 
 use crate::support::{Cluster, Machine, Provider, Session, Settings, server_key};
 use page::Page;
@@ -418,7 +422,13 @@ fn every_example_of_a_policy_can_be_put_in_force() {
 
 #[test]
 fn every_page_with_commands_has_a_reader() {
-    let readers = include_str!("documented.rs");
+    let readers = concat!(
+        include_str!("documented.rs"),
+        include_str!("documented/client_access.rs"),
+        include_str!("documented/multi_region.rs"),
+        include_str!("documented/outages.rs"),
+        include_str!("documented/settings.rs"),
+    );
     for (name, text) in names::pages() {
         let is_read = readers.contains(&format!("{name:?}"));
         assert!(

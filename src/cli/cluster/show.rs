@@ -2,9 +2,7 @@
 
 use crate::cli::error::Error;
 use crate::cli::table::{Cell, Colour, Table, paint};
-use crate::cluster::{BackupStatus, ClusterStatus, MemberStatus, Verification, VerifiedReplica};
-use crate::config::duration::display_prometheus;
-use std::time::Duration;
+use crate::cluster::{ClusterStatus, MemberStatus, Verification, VerifiedReplica};
 
 /// Returns the status: a headline, the next steps if there is a problem, the replicas, and the
 /// warnings.
@@ -19,8 +17,9 @@ pub(super) fn status(status: &ClusterStatus, colour: bool, program: &str) -> Str
         text += &members(status).render(colour);
     }
     if let Some(backup) = &status.backup {
-        text += &format!("\n{}\n", last_backup(backup));
+        text += &format!("\n{}\n", super::backup_status::last_backup(backup));
     }
+    text += &super::client_access::summary(status, colour, program);
     if !status.warnings.is_empty() {
         text += "\n";
     }
@@ -28,16 +27,6 @@ pub(super) fn status(status: &ClusterStatus, colour: bool, program: &str) -> Str
         text += &format!("{} {warning}\n", paint("Warning:", Some(Colour::Yellow).filter(|_| colour)));
     }
     text
-}
-
-fn last_backup(backup: &BackupStatus) -> String {
-    let Some(last) = &backup.last else {
-        return "Last backup: none that a replica which answers has".into();
-    };
-    // For longer times, minutes are precise enough.
-    let unit = if last.age_seconds < 3600 { 1 } else { 60 };
-    let age = display_prometheus(Duration::from_secs(last.age_seconds / unit * unit));
-    format!("Last backup: {age} ago, at replica {} in {}", last.replica, last.path)
 }
 
 fn headline(status: &ClusterStatus) -> (String, Colour) {

@@ -134,7 +134,7 @@ mod tests {
             version: String::new(),
             secret: String::new(),
             healthy: true,
-            problems: Vec::new(),
+            ..MemberStatus::default()
         };
         ClusterStatus {
             cluster_id: String::new(),
@@ -143,10 +143,7 @@ mod tests {
             has_quorum: true,
             failures_tolerated: 0,
             members: role.map(member).into_iter().collect(),
-            warnings: Vec::new(),
-            outside: None,
-            writes_refused: None,
-            backup: None,
+            ..ClusterStatus::default()
         }
     }
 

@@ -18,7 +18,7 @@ fn member(id: u64, role: &str, healthy: bool) -> MemberStatus {
         version: if healthy { "0.1.0".into() } else { String::new() },
         secret: if healthy { "0a1b2c3d".into() } else { String::new() },
         healthy,
-        problems: Vec::new(),
+        ..MemberStatus::default()
     }
 }
 
@@ -30,10 +30,7 @@ fn status(leader: Option<u64>, failures_tolerated: usize, members: Vec<MemberSta
         has_quorum: leader.is_some(),
         failures_tolerated,
         members,
-        warnings: Vec::new(),
-        outside: None,
-        writes_refused: None,
-        backup: None,
+        ..ClusterStatus::default()
     }
 }
 
@@ -75,11 +72,11 @@ fn the_age_of_the_last_scheduled_backup_is_shown() {
         size: 4711,
         path: "/var/lib/quorumscale/backups/a.snapshot".into(),
     };
-    status.backup = Some(BackupStatus { interval_seconds: 86_400, last: Some(last) });
+    status.backup = Some(BackupStatus { interval_seconds: 86_400, last: Some(last), failures: Vec::new() });
     let shown = |status: &ClusterStatus| call("cluster status").at(&serving(status)).out;
     let expected = "\nLast backup: 3h25m ago, at replica 2 in /var/lib/quorumscale/backups/a.snapshot\n";
     assert!(shown(&status).ends_with(expected), "{}", shown(&status));
-    status.backup = Some(BackupStatus { interval_seconds: 86_400, last: None });
+    status.backup = Some(BackupStatus { interval_seconds: 86_400, last: None, failures: Vec::new() });
     assert!(shown(&status).ends_with("\nLast backup: none that a replica which answers has\n"));
 }
 

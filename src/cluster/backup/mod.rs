@@ -11,6 +11,7 @@ mod archive;
 mod directory;
 mod envelope;
 mod file;
+mod report;
 mod restore;
 mod save;
 mod schedule;
@@ -20,6 +21,7 @@ mod tests;
 
 pub use envelope::EncryptionKey;
 pub use file::{BackupWriter, inspect};
+pub use report::{BackupFailure, BackupStatus, LastBackup};
 pub use restore::{Restore, RestoreTarget};
 pub(super) use save::ScheduledBackups;
 pub use schedule::BackupSchedule;

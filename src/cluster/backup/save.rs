@@ -71,6 +71,11 @@ impl ScheduledBackups {
 }
 
 impl Replica {
+    /// Returns this replica's report for the others, if it saves scheduled backups.
+    pub fn backup_report(&self) -> Option<wire::Backups> {
+        self.options.backup.as_ref().map(|schedule| self.backups.report(schedule))
+    }
+
     /// Saves scheduled backups and watches their directory until this replica stops.
     pub async fn keep_backups(self: Arc<Self>) {
         let Some(schedule) = &self.options.backup else { return };

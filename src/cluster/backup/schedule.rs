@@ -155,7 +155,13 @@ pub fn status(answers: &PeerAnswers, now: Time) -> Option<BackupStatus> {
         size: last.size,
         path: last.path.clone(),
     });
-    Some(BackupStatus { interval_seconds: interval.as_secs(), last: newest })
+    let failures = answers
+        .iter()
+        .filter_map(|(id, answer)| Some((id.0, &answer.as_ref().ok()?.backups.as_ref()?.problem)))
+        .filter(|(_, reason)| !reason.is_empty())
+        .map(|(replica, reason)| super::BackupFailure { replica, reason: reason.clone() })
+        .collect();
+    Some(BackupStatus { interval_seconds: interval.as_secs(), last: newest, failures })
 }
 
 impl BackupStatus {

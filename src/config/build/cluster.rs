@@ -1,6 +1,5 @@
 //! `cluster`: the replica among the others.
 
-use crate::cluster::backup::BackupSchedule;
 use crate::cluster::{Autopilot, InitialState};
 use crate::config::reader::Reader;
 use crate::config::tree::Value;
@@ -15,9 +14,6 @@ const NOBODY_DIALS: &str = "127.0.0.1:7946";
 
 /// A replica that the autopilot takes for dead has been away for longer than this.
 const MIN_DEAD_AFTER: Duration = Duration::from_secs(60);
-
-/// Each backup is everything that the cluster holds.
-const MIN_BACKUP_INTERVAL: Duration = Duration::from_secs(60);
 
 /// More voters than this make every write slower and the cluster no safer.
 const MAX_PEERS: usize = 9;
@@ -37,7 +33,8 @@ pub(super) fn cluster(
     let own = peers.iter().find(|peer| peer.id == id).map(|peer| peer.address.clone());
     let listen_addr = listen_addr(reader, &peers, own.as_deref());
     let advertise_addr = advertise_addr(reader, listen_addr, own);
-    let (heartbeat_interval, election_timeout) = timing(reader);
+    let timing = super::timing::configured(reader);
+    let (heartbeat_interval, election_timeout) = super::timing::timing(reader, timing);
     // With TLS in front of it, clients cannot dial what this replica listens on.
     let clients_dial = (tls || !server_url.is_https()).then_some(main_listener.ip());
     ClusterConfig {
@@ -51,9 +48,12 @@ pub(super) fn cluster(
         initial_state: initial_state(reader),
         heartbeat_interval,
         election_timeout,
+        timing,
+        preferred_leader: preferred_leader(reader),
+        client_access: super::client_access::client_access(reader),
         snapshot_every: entries(reader, "cluster.snapshot_every", 50_000),
         autopilot: autopilot(reader),
-        backup: backup(reader),
+        backup: super::backup::backup(reader),
         keep_log: entries(reader, "cluster.keep_log", 10_000),
         scrub_interval: reader.duration("cluster.scrub_interval").unwrap_or(Duration::from_secs(600)),
         disk_reserve: bytes(reader, "cluster.disk_reserve", 64 << 20),
@@ -71,6 +71,10 @@ fn initial_state(reader: &mut Reader) -> InitialState {
             InitialState::New
         }
     }
+}
+
+fn preferred_leader(reader: &mut Reader) -> Option<u64> {
+    reader.parsed("cluster.preferred_leader", "must be a replica's ID, such as 2").map(std::num::NonZeroU64::get)
 }
 
 fn autopilot(reader: &mut Reader) -> Autopilot {
@@ -94,42 +98,6 @@ fn autopilot(reader: &mut Reader) -> Autopilot {
         dead_server_last_contact_threshold: threshold,
         min_quorum,
     }
-}
-
-/// `None`: `directory` is not set. What is wrong with the other keys is told even then.
-fn backup(reader: &mut Reader) -> Option<BackupSchedule> {
-    const DIRECTORY: &str = "cluster.backup.directory";
-    const KEY: &str = "cluster.backup.key_path";
-    const INTERVAL: &str = "cluster.backup.interval";
-    const KEEP: &str = "cluster.backup.keep";
-    let (directory, key_path) = (reader.path(DIRECTORY), reader.path(KEY));
-    let interval = reader.duration(INTERVAL).unwrap_or(Duration::from_secs(24 * 3600));
-    if interval < MIN_BACKUP_INTERVAL {
-        reader.problem(INTERVAL, &duration::display(interval), "must be at least 1m, such as 24h");
-    }
-    let keep = reader.parsed(KEEP, "must be a number from 1 on").unwrap_or(7);
-    if keep == 0 {
-        reader.problem(KEEP, "0", "must be a number from 1 on");
-    }
-    let Some(directory) = directory else {
-        if key_path.is_some() || reader.is_set(INTERVAL) || reader.is_set(KEEP) {
-            reader.warn(format!("cluster.backup has no effect: {DIRECTORY} is not set, so no backups are saved"));
-        }
-        return None;
-    };
-    let Some(key_path) = key_path else {
-        let why = "must be set when cluster.backup.directory is: \"generate secret\" makes a key; keep a copy of it \
-                   where neither the replicas nor their backups are";
-        reader.problem(KEY, "", why);
-        return None;
-    };
-    if !key_path.exists() {
-        reader.warn(format!(
-            "{KEY} {:?} is not there, and without it no backup is saved: \"generate secret\" makes one",
-            key_path.display().to_string()
-        ));
-    }
-    Some(BackupSchedule { interval, directory, keep, key_path })
 }
 
 /// A number of log entries.
@@ -286,25 +254,6 @@ fn client_addresses(
         }
     }
     addresses
-}
-
-fn timing(reader: &mut Reader) -> (Duration, std::ops::Range<Duration>) {
-    let heartbeat = reader.duration("cluster.heartbeat_interval").unwrap_or(Duration::from_millis(200));
-    let shortest = reader.duration("cluster.election_timeout_min").unwrap_or(heartbeat * 3 / 2);
-    let longest = reader.duration("cluster.election_timeout_max").unwrap_or(shortest * 3 / 2);
-    if heartbeat < Duration::from_millis(10) {
-        reader.problem("cluster.heartbeat_interval", &duration::display(heartbeat), "must be at least 10ms");
-    }
-    // The lease that a follower gives its leader comes on top.
-    if shortest <= heartbeat {
-        let why = "must be more than cluster.heartbeat_interval, so that one late message starts no election";
-        reader.problem("cluster.election_timeout_min", &duration::display(shortest), why);
-    }
-    if longest <= shortest {
-        let why = "must be more than cluster.election_timeout_min, so that replicas do not all ask at once";
-        reader.problem("cluster.election_timeout_max", &duration::display(longest), why);
-    }
-    (heartbeat, shortest..longest)
 }
 
 fn is_host_port(text: &str) -> bool {

@@ -4,6 +4,8 @@
 //! wrong with it. When something is wrong, it goes on with a stand-in, so that
 //! everything that is wrong is found at once; nobody sees the stand-ins.
 
+mod backup;
+mod client_access;
 mod cluster;
 mod console;
 mod derp;
@@ -12,6 +14,7 @@ pub(super) mod general;
 mod limits;
 mod oidc;
 mod rfc2136;
+mod timing;
 mod tls;
 
 pub use derp::own_region;

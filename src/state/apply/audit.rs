@@ -204,6 +204,8 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
         | Command::Probed(_)
         | Command::AdvanceCertificate { .. }
         | Command::PutAcmeChallenge { .. }
+        | Command::EditClientAccess { .. }
+        | Command::RecordEvents { .. }
         | Command::Tick => None,
     }
 }

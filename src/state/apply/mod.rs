@@ -9,7 +9,9 @@ mod acme_challenge;
 mod audit;
 mod audit_quota;
 mod certificate;
+mod client_access;
 mod cluster;
+mod cluster_event;
 mod console;
 mod dedupe;
 mod dns;
@@ -164,6 +166,8 @@ fn run(step: &mut Transaction, command: &Command) -> Outcome {
         Command::AdvanceInvitation { id, step: what } => invitation::advance(step, id, what),
         Command::PutAcmeChallenge { node, digest, lifetime } => acme_challenge::put(step, *node, digest, *lifetime),
         Command::EditDns { edit } => dns::edit(step, edit),
+        Command::EditClientAccess { edit } => client_access::edit(step, edit),
+        Command::RecordEvents { events } => cluster_event::record(step, events),
         Command::Tick => tick::tick(step),
     }
 }

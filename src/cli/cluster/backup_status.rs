@@ -1,0 +1,15 @@
+//! Formats the status of scheduled backups.
+
+use crate::cluster::BackupStatus;
+use crate::config::duration::display_prometheus;
+use std::time::Duration;
+
+pub(super) fn last_backup(backup: &BackupStatus) -> String {
+    let Some(last) = &backup.last else {
+        return "Last backup: none that a replica which answers has".into();
+    };
+    // For longer times, minutes are precise enough.
+    let unit = if last.age_seconds < 3600 { 1 } else { 60 };
+    let age = display_prometheus(Duration::from_secs(last.age_seconds / unit * unit));
+    format!("Last backup: {age} ago, at replica {} in {}", last.replica, last.path)
+}

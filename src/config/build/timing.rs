@@ -1,0 +1,35 @@
+//! Raft's heartbeat interval and election timeouts.
+
+use crate::cluster::ConfiguredTiming;
+use crate::config::duration;
+use crate::config::reader::Reader;
+use std::time::Duration;
+
+/// Returns the values that are set explicitly.
+pub(super) fn configured(reader: &mut Reader) -> ConfiguredTiming {
+    ConfiguredTiming {
+        heartbeat_interval: reader.duration("cluster.heartbeat_interval"),
+        election_timeout_min: reader.duration("cluster.election_timeout_min"),
+        election_timeout_max: reader.duration("cluster.election_timeout_max"),
+    }
+}
+
+/// Validates the values, and returns the heartbeat interval and the election timeout on a LAN.
+pub(super) fn timing(reader: &mut Reader, configured: ConfiguredTiming) -> (Duration, std::ops::Range<Duration>) {
+    let heartbeat = configured.heartbeat_interval.unwrap_or(Duration::from_millis(200));
+    let shortest = configured.election_timeout_min.unwrap_or(heartbeat * 3 / 2);
+    let longest = configured.election_timeout_max.unwrap_or(shortest * 3 / 2);
+    if heartbeat < Duration::from_millis(10) {
+        reader.problem("cluster.heartbeat_interval", &duration::display(heartbeat), "must be at least 10ms");
+    }
+    // The lease that a follower gives its leader comes on top.
+    if shortest <= heartbeat {
+        let why = "must be more than cluster.heartbeat_interval, so that one late message starts no election";
+        reader.problem("cluster.election_timeout_min", &duration::display(shortest), why);
+    }
+    if longest <= shortest {
+        let why = "must be more than cluster.election_timeout_min, so that replicas do not all ask at once";
+        reader.problem("cluster.election_timeout_max", &duration::display(longest), why);
+    }
+    (heartbeat, shortest..longest)
+}

@@ -1,0 +1,38 @@
+//! Derives the cluster's options from the configuration.
+
+use super::settings;
+use crate::cluster::{self, Cluster};
+use crate::config::{Config, LiveConfig};
+use crate::state::ReplicaId;
+
+pub(super) fn of(config: &Config) -> cluster::Options {
+    let section = &config.cluster;
+    cluster::Options {
+        id: ReplicaId(section.id),
+        data_dir: config.data_dir.clone(),
+        listen_addr: section.listen_addr,
+        advertise_addr: section.advertise_addr.clone(),
+        peers: section.peers.iter().map(|peer| (ReplicaId(peer.id), peer.address.clone())).collect(),
+        initial_state: section.initial_state,
+        secret_path: section.secret_path.clone(),
+        previous_secret_path: section.previous_secret_path.clone(),
+        settings: settings(config),
+        noise_key_path: config.noise_private_key_path.clone(),
+        heartbeat_interval: section.heartbeat_interval,
+        snapshot_every: section.snapshot_every,
+        keep_log: section.keep_log,
+        compare_every: cluster::Options::COMPARE_INTERVAL,
+        scrub_interval: section.scrub_interval,
+        disk_reserve: section.disk_reserve,
+        slow_sync: section.slow_sync,
+        peer_handshakes: config.limits.peer_handshakes,
+        backup: section.backup.clone(),
+        autopilot: section.autopilot,
+        election_timeout: section.election_timeout.clone(),
+    }
+}
+
+/// Passes changed settings on to the cluster.
+pub(super) async fn follow(_cluster: Cluster, _config: LiveConfig) {
+    std::future::pending().await
+}

@@ -1,0 +1,1 @@
+//! Clients reach the cluster whichever replica dies, also after they restart.

@@ -1,0 +1,1 @@
+//! One command restores a cluster, from a file or from S3.

@@ -1,0 +1,1 @@
+//! A cluster is stable and fast when its replicas are far apart.

@@ -1,0 +1,1 @@
+//! The console and the CLI report an outage truthfully.

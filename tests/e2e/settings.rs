@@ -1,0 +1,1 @@
+//! Tailnet-wide settings are stored in the cluster, and apply without a restart.

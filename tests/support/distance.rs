@@ -1,0 +1,1 @@
+//! Delay and packet loss between replicas.

@@ -1,0 +1,1 @@
+//! Replicas and stock clients in network namespaces on a bridge.
