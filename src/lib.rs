@@ -25,6 +25,8 @@
 //! | [`web`] | pages, health, client addresses, headers | `cluster` |
 //! | [`limits`] | what strangers may make a replica do, for each address | `state` |
 //! | [`config`] | file, environment, validation | nothing |
+//! | [`settings`] | tailnet-wide settings: stores them in the cluster, and lays them over the file | `cluster`, `config` |
+//! | [`live`] | values that follow a setting | nothing |
 //! | `batcher` | sends together what arrives together | nothing |
 //! | `id_map` | a map by id whose versions share memory | nothing |
 //! | `http_client` | requests to servers elsewhere | nothing |
@@ -60,12 +62,14 @@ mod http_client;
 mod id_map;
 pub mod import;
 pub mod limits;
+pub mod live;
 pub mod metrics;
 pub mod netmap;
 pub mod oidc;
 pub mod policy;
 pub mod sensitive;
 pub mod server;
+pub mod settings;
 pub mod state;
 mod supervisor;
 pub mod swarm;

@@ -115,7 +115,7 @@ async fn status(
     local: Option<Extension<types::LocalSettings>>,
 ) -> Json<ClusterAnswer> {
     let view = options.cluster.view();
-    let url = options.server_url.parse::<Uri>().unwrap_or_default();
+    let url = options.server_url.get().parse::<Uri>().unwrap_or_default();
     let host = url.host().unwrap_or_default();
     let from_ca = || {
         let own = view.certificates().filter(|(id, _)| id.host_name.eq_ignore_ascii_case(host));
@@ -129,7 +129,7 @@ async fn status(
     let checks = view.ssh_checks().filter(|check| check.verdict == SshVerdict::Waiting && now < check.deadline);
     Json(ClusterAnswer {
         status,
-        server_url: options.server_url.clone(),
+        server_url: options.server_url.get(),
         has_tls: options.has_tls,
         certificate_end: end.map(|end| end.to_string()),
         nodes: view.node_count(),

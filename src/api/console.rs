@@ -152,7 +152,7 @@ async fn link(
     let link = NewSession { kind: ConsoleSessionKind::Link, role, owner, issuer: Some(creator.credential.clone()) };
     let (key, link) = link.start(&options.cluster, ctx, None).await.map_err(|error| ApiError::write(ACTION, error))?;
     let link = link.ok_or_else(|| unexpected(ACTION, &Done::Nothing))?;
-    let url = format!("{}/console/#signin={}", options.server_url.trim_end_matches('/'), key.text());
+    let url = format!("{}/console/#signin={}", options.server_url.get().trim_end_matches('/'), key.text());
     Ok(Json(types::ConsoleLink { url, key: key.text(), expiration: link.expires.to_string() }))
 }
 
@@ -204,7 +204,7 @@ struct WaysToSignIn {
 }
 
 async fn ways_to_sign_in(State((options, _)): State<(Arc<Options>, Authenticator)>) -> Json<WaysToSignIn> {
-    Json(WaysToSignIn { provider: options.has_provider })
+    Json(WaysToSignIn { provider: options.has_provider.get() })
 }
 
 /// Begins a session with a link's key or an API key. Wrong ones count against the address, as elsewhere.

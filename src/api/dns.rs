@@ -229,7 +229,7 @@ async fn remove_nameservers(
 
 async fn set_domain(State(options): State<Arc<Options>>, once: WriteContext, Body(body): Body<NewDomain>) -> Changed {
     let domain: DnsName = body.domain.parse().map_err(ApiError::conflict)?;
-    let host = options.server_url.parse::<http::Uri>().ok().and_then(|url| url.host()?.parse::<DnsName>().ok());
+    let host = options.server_url.get().parse::<http::Uri>().ok().and_then(|url| url.host()?.parse::<DnsName>().ok());
     if let Some(host) = host.filter(|host| host.within(domain.as_str()).is_some()) {
         return Err(ApiError::conflict(format!(
             "{domain} contains the server's name {host}, which clients would no longer find: choose one such as net.{domain}"

@@ -181,7 +181,7 @@ impl Event {
                 }
                 Change::UserChanged(_) => "user",
                 Change::PolicyChanged => "policy",
-                Change::SettingsChanged | Change::DnsChanged => "settings",
+                Change::SettingsChanged | Change::StoredSettingsChanged | Change::DnsChanged => "settings",
                 Change::ReplicasChanged(_) => "cluster",
                 Change::LoginDecided(_) => "login",
                 Change::SessionClosed(_) => continue,

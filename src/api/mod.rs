@@ -64,6 +64,7 @@ mod wireguard;
 mod tests;
 
 use crate::cluster::Cluster;
+use crate::live::Live;
 use crate::policy::CompiledPolicies;
 use auth::Permission;
 pub use auth::limited;
@@ -91,9 +92,9 @@ pub struct Options {
     /// Whether this replica serves its clients over TLS.
     pub has_tls: bool,
     /// The URL that clients and browsers are given.
-    pub server_url: String,
+    pub server_url: Live<String>,
     /// Whether people can sign in to the console through an OpenID provider.
-    pub has_provider: bool,
+    pub has_provider: Live<bool>,
 }
 
 /// `policy.mode`: where this replica's policy is given.

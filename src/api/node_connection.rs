@@ -41,7 +41,7 @@ pub async fn show(
     let node = view.node(id).ok_or_else(|| ApiError::not_found("node not found"))?;
     let region =
         node.hostinfo.preferred_derp.and_then(|region| u32::try_from(region).ok()).filter(|region| *region > 0);
-    let settings = local.as_ref().map(|local| local.messages).unwrap_or_default();
+    let settings = local.as_ref().map(|local| local.messages.get()).unwrap_or_default();
     let shown = settings.messages(&view, &options.policies.in_force(&view), node, Time::now());
 
     Ok(Json(NodeConnection {

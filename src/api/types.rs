@@ -395,7 +395,7 @@ pub struct LocalSettings {
     pub derp_map: watch::Receiver<Arc<DerpMap>>,
     /// When the certificate ends that the main listener shows now.
     pub certificate_end: Arc<dyn Fn() -> Option<Time> + Send + Sync>,
-    pub messages: crate::client_messages::MessageSettings,
+    pub messages: crate::live::Live<crate::client_messages::MessageSettings>,
     /// Why CAs would not find this replica's name server.
     pub delegation_problem: watch::Receiver<Option<String>>,
 }

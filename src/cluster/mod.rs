@@ -299,8 +299,8 @@ impl Cluster {
     }
 
     /// Sets, once, the part of this replica's configuration that invited replicas copy, as YAML.
-    pub fn share_configuration(&self, shared: Sensitive<String>) {
-        let _ = self.replica.shared_configuration.set(shared);
+    pub fn share_configuration(&self, shared: impl Into<crate::live::Live<Sensitive<String>>>) {
+        let _ = self.replica.shared_configuration.set(shared.into());
     }
 
     /// Transfers leadership to another voter. With `None`, the most up-to-date one takes over.

@@ -78,7 +78,7 @@ pub struct Replica {
     pub notes: Mutex<BTreeMap<&'static str, String>>,
     /// The part of this replica's configuration that invited replicas copy: see
     /// [`Cluster::share_configuration`](super::Cluster::share_configuration).
-    pub shared_configuration: OnceLock<Sensitive<String>>,
+    pub shared_configuration: OnceLock<crate::live::Live<Sensitive<String>>>,
     pub backups: ScheduledBackups,
     pub client_access: Mutex<Option<super::ClientAccess>>,
     /// Cancelled when this replica should get no more clients.

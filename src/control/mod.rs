@@ -21,6 +21,7 @@ pub(crate) use noise::{InitiateError, Initiator, RecordEncryptor, respond};
 
 use crate::cluster::Cluster;
 use crate::limits::Limits;
+use crate::live::Live;
 use crate::netmap::Hub;
 use crate::policy::CompiledPolicies;
 use admission::Admission;
@@ -42,11 +43,11 @@ pub struct Options {
     /// The compiled policies: which SSH session needs somebody's approval.
     pub policies: Arc<CompiledPolicies>,
     /// This replica's own URL, without a slash at its end: login pages are below it.
-    pub server_url: String,
+    pub server_url: Live<String>,
     /// What strangers may do.
     pub limits: Limits,
     /// Whether people log in by themselves, with an OpenID provider.
-    pub by_provider: bool,
+    pub by_provider: Live<bool>,
     /// When it is cancelled, open connections are told to go elsewhere, and end.
     pub stop: CancellationToken,
 }

@@ -207,7 +207,8 @@ impl ChangeSet {
                         self.closed.push(*session);
                     }
                 }
-                Change::LoginDecided(_) => {}
+                // The hub is told about the settings that concern clients.
+                Change::StoredSettingsChanged | Change::LoginDecided(_) => {}
             }
         }
         self.batch = batch;

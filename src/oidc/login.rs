@@ -150,7 +150,7 @@ impl Oidc {
 
     fn begin_at(&self, via: &DiscoveredProvider, purpose: LoginPurpose) -> Option<LoginRedirect> {
         let metadata = via.provider.metadata()?;
-        let server_url = self.environment.server_url.clone();
+        let server_url = self.environment.server_url.get();
         let carried = SealedState {
             purpose,
             provider: Some(via.rules.name.clone()),
@@ -375,7 +375,7 @@ impl Oidc {
             value: text,
             path: "/".into(),
             strict: true,
-            secure: self.environment.server_url.starts_with("https:"),
+            secure: self.environment.server_url.get().starts_with("https:"),
             lives: api::SESSION_LIFETIME,
         })
     }
@@ -522,7 +522,7 @@ impl Oidc {
             value: sealer.secret(attempt, "browser"),
             path,
             strict,
-            secure: self.environment.server_url.starts_with("https:"),
+            secure: self.environment.server_url.get().starts_with("https:"),
             lives: self.lifetime(),
         }
     }

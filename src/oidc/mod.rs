@@ -50,6 +50,7 @@ pub use login::{CallbackOutcome, CallbackParams, Cookie, Cookies, LoginPurpose, 
 use crate::cluster::Cluster;
 use crate::config::{self, ClientSecret, WhenUnavailable};
 use crate::limits::{FailureLimiter, Limits};
+use crate::live::Live;
 use crate::policy::CompiledPolicies;
 use crate::sensitive::Sensitive;
 use crate::state::State;
@@ -85,7 +86,7 @@ pub struct Environment {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,
     /// This replica's own, without a slash at its end: the provider sends browsers back there.
-    pub server_url: String,
+    pub server_url: Live<String>,
     pub limits: Limits,
 }
 

@@ -34,7 +34,7 @@ use crate::netmap::{Environment, Hub};
 use crate::oidc::{self, Oidc};
 use crate::policy::CompiledPolicies;
 use crate::sensitive::Sensitive;
-use crate::state::{ReplicaId, Settings};
+use crate::state::Settings;
 use crate::supervisor::{spawn_cancellable, spawn_until, supervised};
 use crate::{api, cluster, console, control, derp, dns, metrics, web};
 use axum::Extension;
@@ -126,7 +126,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         let environment = oidc::Environment {
             cluster: cluster.clone(),
             policies: policies.clone(),
-            server_url: config.server_url.as_str().to_owned(),
+            server_url: config.server_url.as_str().into(),
             limits: config.limits,
         };
         Oidc::start(providers, environment, &stop)
@@ -146,7 +146,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
             dns,
             derp_map,
             certificate_end: Arc::new(move || from_files.as_ref()?.end()),
-            messages: config.messages,
+            messages: config.messages.into(),
             delegation_problem: delegation_monitor::start(config.dns.authoritative.clone(), &cluster, &stop),
         },
         oidc,
@@ -244,19 +244,19 @@ impl Edges<'_> {
                 PolicySource::File(_) => api::PolicyMode::File,
             },
             has_tls: config.tls.is_some(),
-            server_url: config.server_url.as_str().to_owned(),
-            has_provider: oidc.is_some(),
+            server_url: config.server_url.as_str().into(),
+            has_provider: oidc.is_some().into(),
         };
-        let server_url = config.server_url.as_str().to_owned();
+        let server_url: crate::live::Live<String> = config.server_url.as_str().into();
         let hosts = hosts(config, cluster);
-        let by_provider = oidc.is_some();
+        let by_provider = oidc.is_some().into();
         let pages = web::Options {
             cluster: cluster.clone(),
             server_url: server_url.clone(),
             hosts: hosts.clone(),
             limits: config.limits,
             has_console: config.console.enabled,
-            oidc,
+            oidc: oidc.into(),
         };
         let mut public = web::router(pages)
             .merge(control::router(control::Options {
@@ -293,7 +293,8 @@ impl Edges<'_> {
         let prefixes = [config.prefixes.v4.map(Into::into), config.prefixes.v6.map(Into::into)];
         let access = debug::DebugAccess::of_this_process(prefixes.into_iter().flatten().collect());
         Routers {
-            public: web::common(public, web::TrustedProxies::new(config.trusted_proxies.clone())),
+            public: web::common(public, web::TrustedProxies::new(config.trusted_proxies.clone()))
+                .layer(Extension(web::PublicOrigin::new(config.server_url.as_str(), config.tls.is_some()))),
             socket: api::router(api).layer(Extension(local)),
             acme: acme.map(|acme| acme.router(config.server_url.as_str())),
             metrics: web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts),

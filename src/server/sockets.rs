@@ -6,8 +6,7 @@ use super::{Routers, StartError, directory_permissions, listen, relay};
 use crate::config::{AcmeChallenge, Config, RelayListener, Tls};
 use crate::derp;
 use crate::supervisor::spawn_until;
-use crate::web::{PublicOrigin, TrustedProxies};
-use axum::Extension;
+use crate::web::TrustedProxies;
 use socket2::{Domain, Socket, Type};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -24,7 +23,6 @@ const BACKLOG: i32 = 1024;
 /// All sockets.
 pub struct Sockets {
     public: TcpListener,
-    origin: PublicOrigin,
     /// The certificate for `public`, if it is in files.
     pub certificate: Option<TlsReload>,
     /// The listener for a CA's challenges over HTTP.
@@ -54,7 +52,6 @@ impl Sockets {
         };
         Ok(Self {
             public: tcp("listen_addr", config.listen_addr)?,
-            origin: PublicOrigin::new(config.server_url.as_str(), config.tls.is_some()),
             certificate,
             acme,
             admin: admin(&config.unix_socket, config.unix_socket_permission)?,
@@ -84,8 +81,7 @@ impl Sockets {
         limiter: impl Fn() -> ListenerLimiter,
         stop: &CancellationToken,
     ) {
-        let public = routers.public.layer(Extension(self.origin));
-        spawn_until(stop, listen::tcp(self.public, tls, public, limiter(), stop.clone()));
+        spawn_until(stop, listen::tcp(self.public, tls, routers.public, limiter(), stop.clone()));
         if let (Some(listener), Some(router)) = (self.acme, routers.acme) {
             spawn_until(stop, listen::tcp(listener, None, router, limiter(), stop.clone()));
         }

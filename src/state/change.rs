@@ -19,6 +19,8 @@ pub enum Change {
     PolicyChanged,
     /// The settings, or the server's keys.
     SettingsChanged,
+    /// A tailnet-wide setting was set or unset.
+    StoredSettingsChanged,
     /// Records or name servers, or a node that they depend on: the target of a CNAME record, or an app connector.
     DnsChanged,
     /// A replica came, went, or has other addresses or another relay.

@@ -3,8 +3,9 @@
 use super::record::*;
 use super::{
     AcmeDigest, AdminAction, AdoptedKey, ApiKeyId, AuthId, AuthKeyId, CertificateId, CertificateStep, ClientAccessEdit,
-    ClusterEvent, ConsoleSession, DnsEdit, InvitationStep, KeyNote, NodeId, Origin, PackedImport, ProviderUser,
-    RefreshToken, ReplicaId, Role, Scope, SshCheck, Time, UserAccess, UserId, WireguardPeer,
+    ClusterEvent, ConsoleSession, DnsEdit, FileSettings, InvitationStep, KeyNote, NodeId, Origin, PackedImport,
+    ProviderUser, RefreshToken, ReplicaId, Role, Scope, SettingsEdit, SshCheck, Time, UserAccess, UserId,
+    WireguardPeer,
 };
 use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use ipnet::{IpNet, Ipv4Net};
@@ -360,6 +361,15 @@ pub enum Command {
     EditDns {
         edit: DnsEdit,
     },
+    /// Sets or unsets tailnet-wide settings. Refused as stale if they have changed since the edit was validated.
+    EditSettings {
+        edit: SettingsEdit,
+    },
+    /// Records the tailnet-wide values in a replica's file, so that differences can be reported.
+    ReportFileSettings {
+        replica: ReplicaId,
+        values: FileSettings,
+    },
     /// Records how clients reach a replica, or moves the virtual IP.
     EditClientAccess {
         edit: ClientAccessEdit,
@@ -527,6 +537,8 @@ impl Command {
             Command::AdvanceInvitation { .. } => "AdvanceInvitation",
             Command::PutAcmeChallenge { .. } => "PutAcmeChallenge",
             Command::EditDns { .. } => "EditDns",
+            Command::EditSettings { .. } => "EditSettings",
+            Command::ReportFileSettings { .. } => "ReportFileSettings",
             Command::EditClientAccess { .. } => "EditClientAccess",
             Command::RecordEvents { .. } => "RecordEvents",
             Command::Tick => "Tick",
@@ -542,6 +554,7 @@ impl Command {
     pub fn format(&self) -> u32 {
         match self {
             Command::SetUserDisabled { .. } | Command::EditClientAccess { .. } | Command::RecordEvents { .. } => 10,
+            Command::EditSettings { .. } | Command::ReportFileSettings { .. } => 10,
             Command::CreateApiKey { role, user, .. } if user.is_some() || !role.is_known_to_old_keys() => 10,
             Command::StartConsoleSession { session, .. } => session.format(),
             Command::SetUserAccess { access, token, .. } => {

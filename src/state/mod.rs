@@ -37,6 +37,7 @@ mod provider;
 mod record;
 mod role;
 mod scope;
+mod settings;
 mod settings_drift;
 mod ssh_check;
 mod state_hash;
@@ -90,6 +91,8 @@ pub use record::{
 };
 pub use role::{Role, RoleError};
 pub use scope::{Scope, ScopeError};
+pub use settings::{CoreChange, SettingsEdit, StoredValue};
+pub use settings_drift::{FileSetting, FileSettings};
 pub use ssh_check::{SshApproval, SshCheck, SshVerdict};
 pub use state_hash::{KindHash, StateHash};
 pub use time::Time;

@@ -307,7 +307,10 @@ impl State {
 
     /// Returns whether new nodes wait for an administrator's approval.
     pub fn requires_approval(&self) -> bool {
-        self.replicas().any(|replica| replica.device_approval)
+        match self.stored_setting("devices.approval") {
+            Some(stored) => matches!(stored, super::StoredValue::Text(text) if text == "true"),
+            None => self.replicas().any(|replica| replica.device_approval),
+        }
     }
 
     /// Whether the node has a session.

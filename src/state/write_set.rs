@@ -16,6 +16,7 @@ pub(super) struct WriteSet {
     pub replicas: BTreeSet<ReplicaId>,
     pub policy: bool,
     pub settings: bool,
+    pub stored_settings: bool,
     pub dns: bool,
     pub primaries: bool,
 }
@@ -32,6 +33,10 @@ pub(super) fn none<K>(_: &mut WriteSet, _: &K) {}
 
 pub(super) fn settings(touched: &mut WriteSet, _: &()) {
     touched.settings = true;
+}
+
+pub(super) fn stored_settings(touched: &mut WriteSet, _: &()) {
+    touched.stored_settings = true;
 }
 
 pub(super) fn policy(touched: &mut WriteSet, _: &()) {

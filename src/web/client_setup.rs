@@ -17,7 +17,7 @@ pub fn routes() -> Router<Arc<Options>> {
 }
 
 async fn apple(State(options): State<Arc<Options>>) -> Page {
-    let url = &options.server_url;
+    let url = &options.server_url.get();
     Page::new("Apple", "iPhone, iPad, Mac and Apple TV")
         .section("iPhone and iPad")
         .steps(&[
@@ -75,7 +75,7 @@ async fn profile(State(options): State<Arc<Options>>, Path(platform): Path<Strin
         (header::CONTENT_TYPE, "application/x-apple-aspen-config; charset=utf-8"),
         (header::CONTENT_DISPOSITION, "attachment; filename=\"quorumscale.mobileconfig\""),
     ];
-    (headers, mobileconfig(domain, &options.server_url)).into_response()
+    (headers, mobileconfig(domain, &options.server_url.get())).into_response()
 }
 
 /// The profile (Apple's Configuration Profile Reference: one payload in a profile).

@@ -8,6 +8,7 @@
 use super::error::error_page;
 use super::origin::Origin;
 use crate::cluster::Cluster;
+use crate::live::Live;
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, COOKIE, HOST, ORIGIN};
 use axum::http::uri::Authority;
@@ -28,18 +29,28 @@ pub struct KnownHosts {
     cluster: Cluster,
     /// In lower case.
     own: Arc<BTreeSet<String>>,
+    /// The host of `server_url`, which the cluster can override.
+    server_host: Live<String>,
 }
 
 impl KnownHosts {
     /// `own` are this replica's names; those of the others are in the cluster's state.
     pub fn new(cluster: Cluster, own: impl IntoIterator<Item = String>) -> Self {
         let own = own.into_iter().map(|name| tidy(&name)).collect();
-        Self { cluster, own: Arc::new(own) }
+        Self { cluster, own: Arc::new(own), server_host: Live::default() }
+    }
+
+    /// Also accepts the host of the current `server_url`.
+    pub fn with_server_host(self, server_host: Live<String>) -> Self {
+        Self { server_host, ..self }
     }
 
     /// Whether a host, as a URL has it without its port, is a member or this machine.
     fn knows(&self, host: &str, local: Option<IpAddr>) -> bool {
         let host = tidy(host);
+        if !host.is_empty() && host == tidy(&self.server_host.get()) {
+            return true;
+        }
         let view = self.cluster.view();
         if let Ok(ip) = host.trim_matches(['[', ']']).parse::<IpAddr>() {
             let ip = ip.to_canonical();

@@ -70,7 +70,7 @@ async fn show(
             Some(to_provider) => to_provider,
             None => {
                 let page = waiting(options, &login, now(&cluster.view()));
-                if options.oidc.is_some() { page.note(NO_PROVIDER).into_response() } else { page.into_response() }
+                if options.oidc.get().is_some() { page.note(NO_PROVIDER).into_response() } else { page.into_response() }
             }
         },
         decided => decision(cluster, decided),

@@ -38,6 +38,7 @@ pub use page::{Page, escape};
 
 use crate::cluster::Cluster;
 use crate::limits::Limits;
+use crate::live::Live;
 use crate::oidc::Oidc;
 use axum::Router;
 use axum::middleware::{from_fn, from_fn_with_state};
@@ -50,7 +51,7 @@ pub struct Options {
     /// Where pending logins are read.
     pub cluster: Cluster,
     /// The URL that clients are given.
-    pub server_url: String,
+    pub server_url: Live<String>,
     /// The names under which the pages are shown.
     pub hosts: KnownHosts,
     /// How often one address may ask for pages that the leader has to be asked about.
@@ -58,7 +59,7 @@ pub struct Options {
     /// Whether browsers are served the web console.
     pub has_console: bool,
     /// How people log in by themselves; `None`: administrators let their machines in.
-    pub oidc: Option<Arc<Oidc>>,
+    pub oidc: Live<Option<Arc<Oidc>>>,
 }
 
 /// The pages. Its fallback answers every path that nobody else has with an
@@ -68,12 +69,10 @@ pub fn router(options: Options) -> Router {
         .route("/", get(page::blank))
         .route("/favicon.ico", get(icon::icon))
         .merge(page_limiter::limited(login::routes(), options.cluster.clone(), options.limits))
+        .merge(page_limiter::limited(oidc::routes(), options.cluster.clone(), options.limits))
         .merge(client_setup::routes());
     if options.has_console {
         pages = pages.merge(oidc::console_routes());
-    }
-    if options.oidc.is_some() {
-        pages = pages.merge(page_limiter::limited(oidc::routes(), options.cluster.clone(), options.limits));
     }
     let pages = no_foreign_origin(pages, options.hosts.clone());
     let pages = pages.layer(from_fn_with_state(options.hosts.clone(), hosts::only_ours));

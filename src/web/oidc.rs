@@ -41,7 +41,7 @@ pub fn console_routes() -> Router<Arc<Options>> {
 
 /// To the provider, or to a page with a choice of providers. `None`: there is none, or none was found yet.
 pub fn redirect(options: &Options, purpose: LoginPurpose) -> Option<Response> {
-    let oidc = options.oidc.as_ref()?;
+    let oidc = options.oidc.get()?;
     let begun = oidc.begin(&purpose);
     let first = begun.first()?;
     let mut response = if oidc.has_several_providers() {
@@ -73,7 +73,7 @@ const HERE: &str = "here";
 async fn sign_in(State(options): State<Arc<Options>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
     const OTHERWISE: &str = "Run \"quorumscale console\" on one of the servers and open the link that it prints, or sign \
                              in at /console/ with an API key.";
-    if options.oidc.is_none() {
+    if options.oidc.get().is_none() {
         let text = format!("This server has no OpenID provider (oidc.issuer) through which to sign in. {OTHERWISE}");
         return error::page(StatusCode::NOT_FOUND, &text).link("/console/", TO_CONSOLE).into_response();
     }
@@ -82,7 +82,7 @@ async fn sign_in(State(options): State<Arc<Options>>, RawQuery(query): RawQuery,
     let login = parameters.iter().find(|(name, _)| name == "approve").and_then(|(_, id)| id.parse::<AuthId>().ok());
     // Cookies are for one name, and the provider sends the browser back to `server_url`. Only once: behind a proxy this
     // server may never see that name.
-    if !is_at(&options.server_url, &headers) && !parameters.iter().any(|(name, _)| name == HERE) {
+    if !is_at(&options.server_url.get(), &headers) && !parameters.iter().any(|(name, _)| name == HERE) {
         let approve = login.iter().map(|id| format!("&approve={id}")).collect::<String>();
         if let Some(response) = found(&format!("{}/console/login?{HERE}{approve}", options.server_url)) {
             return response;
@@ -108,7 +108,7 @@ async fn callback(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let Some(oidc) = &options.oidc else { return error_page(StatusCode::NOT_FOUND, "") };
+    let Some(oidc) = options.oidc.get() else { return error_page(StatusCode::NOT_FOUND, "") };
     let query = query.unwrap_or_default();
     let parameters: Vec<_> = form_urlencoded::parse(query.as_bytes()).collect();
     let parameter = |name: &str| parameters.iter().find(|(n, _)| n == name).map(|(_, value)| &**value);
@@ -162,7 +162,7 @@ async fn confirm(
     headers: HeaderMap,
     body: Body,
 ) -> Response {
-    let Some(oidc) = &options.oidc else { return error_page(StatusCode::NOT_FOUND, "") };
+    let Some(oidc) = options.oidc.get() else { return error_page(StatusCode::NOT_FOUND, "") };
     let Ok(id) = auth_id.parse::<AuthId>() else {
         return error_page(StatusCode::BAD_REQUEST, "This is not a complete login link.");
     };

@@ -3,6 +3,7 @@
 //! Browsers send a host's cookies to all of its ports, and `SameSite` ignores ports too. A request that relies on a
 //! cookie must therefore come from the same scheme, host and port.
 
+use crate::live::Live;
 use axum::extract::Request;
 use axum::http::header::HOST;
 use axum::http::uri::{Authority, Uri};
@@ -10,14 +11,14 @@ use axum::http::uri::{Authority, Uri};
 /// Describes how browsers reach the public listener. It is an extension of each request on that listener.
 #[derive(Clone, Debug)]
 pub struct PublicOrigin {
-    server_url: Option<Origin>,
+    server_url: Live<String>,
     has_tls: bool,
 }
 
 impl PublicOrigin {
     /// `has_tls` is true if the listener terminates TLS itself.
-    pub fn new(server_url: &str, has_tls: bool) -> Self {
-        Self { server_url: Origin::parse(server_url), has_tls }
+    pub fn new(server_url: impl Into<Live<String>>, has_tls: bool) -> Self {
+        Self { server_url: server_url.into(), has_tls }
     }
 }
 
@@ -45,8 +46,8 @@ impl Origin {
     /// Returns true if a page at this origin is one of the server's own, for this request.
     pub fn is_own(&self, request: &Request) -> bool {
         let public = request.extensions().get::<PublicOrigin>();
-        let server_url = public.and_then(|public| public.server_url.as_ref());
-        if server_url == Some(self) {
+        let server_url = public.and_then(|public| Self::parse(&public.server_url.get()));
+        if server_url.as_ref() == Some(self) {
             return true;
         }
         // Pages cannot set this header, and it is correct no matter what a proxy rewrites. Browsers omit it over plain

@@ -44,7 +44,7 @@ pub async fn show(options: &Options, id: &AuthId, query: Option<&str>) -> Option
     Some(match check.verdict {
         SshVerdict::Waiting => match oidc::redirect(options, LoginPurpose::SshSession(id.clone())) {
             Some(to_provider) => to_provider,
-            None if options.oidc.is_some() => waiting(&view, &check).note(NO_PROVIDER).into_response(),
+            None if options.oidc.get().is_some() => waiting(&view, &check).note(NO_PROVIDER).into_response(),
             None => waiting(&view, &check).into_response(),
         },
         SshVerdict::Approved => Page::new("Approved", "Approved")

@@ -29,7 +29,7 @@ fn options(cluster: &Cluster) -> Options {
     let hosts = KnownHosts::new(cluster.clone(), ["vpn.example.com".into()]);
     let limits = Limits { lookups_per_minute: LOOKUPS, ..Limits::default() };
     let server_url = "https://vpn.example.com?a&b".into();
-    Options { cluster: cluster.clone(), server_url, hosts, limits, has_console: true, oidc: None }
+    Options { cluster: cluster.clone(), server_url, hosts, limits, has_console: true, oidc: None.into() }
 }
 
 impl World {

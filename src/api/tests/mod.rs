@@ -89,7 +89,7 @@ impl World {
             policy_mode,
             has_tls: false,
             server_url: "http://127.0.0.1:8080".into(),
-            has_provider: false,
+            has_provider: false.into(),
         };
         Self { cluster, api: router(options) }
     }
@@ -102,7 +102,7 @@ impl World {
             policy_mode: PolicyMode::Database,
             has_tls: true,
             server_url: "https://hs.example.com".into(),
-            has_provider: true,
+            has_provider: true.into(),
         })
     }
 

@@ -131,6 +131,15 @@ impl Client {
         self.call(doing, Method::PUT, path, Some(body)).await
     }
 
+    pub(super) async fn patch<T: DeserializeOwned>(
+        &self,
+        doing: &'static str,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, Error> {
+        self.call(doing, Method::PATCH, path, Some(body)).await
+    }
+
     async fn call<T: DeserializeOwned>(
         &self,
         doing: &'static str,

@@ -144,6 +144,12 @@ fn last(backups: &wire::Backups) -> Option<Time> {
 /// Returns the backups for `cluster status`, or `None` if no replica that answers is configured to
 /// save any.
 pub fn status(answers: &PeerAnswers, now: Time) -> Option<BackupStatus> {
+    let failures = answers
+        .iter()
+        .filter_map(|(id, answer)| Some((id.0, &answer.as_ref().ok()?.backups.as_ref()?.problem)))
+        .filter(|(_, reason)| !reason.is_empty())
+        .map(|(replica, reason)| super::BackupFailure { replica, reason: reason.clone() })
+        .collect();
     let answers = || answers.iter().filter_map(|(id, answer)| Some((*id, answer.as_ref().ok()?.backups.as_ref()?)));
     let interval = answers().map(|(_, backups)| Duration::from_millis(backups.interval_ms)).min()?;
     let newest = answers().filter_map(|(id, backups)| Some((id, backups.last.as_ref()?)));
@@ -155,12 +161,6 @@ pub fn status(answers: &PeerAnswers, now: Time) -> Option<BackupStatus> {
         size: last.size,
         path: last.path.clone(),
     });
-    let failures = answers
-        .iter()
-        .filter_map(|(id, answer)| Some((id.0, &answer.as_ref().ok()?.backups.as_ref()?.problem)))
-        .filter(|(_, reason)| !reason.is_empty())
-        .map(|(replica, reason)| super::BackupFailure { replica, reason: reason.clone() })
-        .collect();
     Some(BackupStatus { interval_seconds: interval.as_secs(), last: newest, failures })
 }
 

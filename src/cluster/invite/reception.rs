@@ -106,7 +106,7 @@ impl Replica {
             secret: self.secrets.current().reveal(),
             members: membership.into_iter().map(|(id, (address, _))| (id.0, address)).collect(),
             from: self.options.advertise_addr.clone(),
-            configuration: self.shared_configuration.get().cloned().unwrap_or_default(),
+            configuration: self.shared_configuration.get().map(crate::live::Live::get).unwrap_or_default(),
         })))
     }
 

@@ -54,7 +54,7 @@ pub(super) async fn endpoint(
         }
     };
     let response = match request.feature.as_str() {
-        "serve" if publisher.certificates != Certificates::Nowhere => {
+        "serve" if publisher.certificates.get() != Certificates::Nowhere => {
             let view = publisher.cluster.view();
             let node = request.node_key.and_then(|key| view.node_by_key(&key));
             let Some(node) = node.filter(|node| node.machine_key == peer.machine_key) else {

@@ -28,6 +28,7 @@ use super::connection::ClientMachine;
 use crate::cluster::Cluster;
 use crate::dns::Certificates;
 use crate::limits::{FailureLimiter, Limits};
+use crate::live::Live;
 use crate::netmap::Hub;
 use axum::extract::DefaultBodyLimit;
 use axum::middleware::map_response;
@@ -48,14 +49,14 @@ const MAX_CERTIFICATE_REQUEST: usize = 4096;
 /// Every endpoint; requests carry a [`ClientMachine`] as an extension.
 pub(super) fn router(options: &Options) -> Router {
     let cluster = &options.cluster;
-    let server_url = options.server_url.trim_end_matches('/').to_owned();
+    let server_url = options.server_url.clone();
     let logins = LoginWaiters::follow(cluster);
     let sessions = SshSessions {
         cluster: cluster.clone(),
         policies: options.policies.clone(),
         server_url: server_url.clone(),
         logins: logins.clone(),
-        by_provider: options.by_provider,
+        by_provider: options.by_provider.clone(),
         lookups: LookupLimiter::new(cluster, options.limits, "SSH sessions"),
         time_limit: ssh::TIMEOUT,
     };
@@ -69,11 +70,12 @@ pub(super) fn router(options: &Options) -> Router {
         lookups: LookupLimiter::new(cluster, options.limits, "registrations"),
         time_limit: FOLLOWUP_TIMEOUT,
     };
+    let hub = options.hub.clone();
     registrations(registrar)
         .merge(ssh_actions(sessions))
         .merge(maps(cluster, &options.hub, options.limits))
         .merge(ping_routes(&options.hub))
-        .merge(certificates(cluster, options.hub.certificates(), options.limits))
+        .merge(certificates(cluster, Live::new(move || hub.certificates()), options.limits))
         .merge(others())
         .layer(map_response(error_text::bound))
 }
@@ -97,7 +99,7 @@ fn ping_routes(hub: &Hub) -> Router {
     Router::new().route("/machine/ping/{name}", head(ping::endpoint)).with_state(hub.clone())
 }
 
-fn certificates(cluster: &Cluster, certificates: Certificates, limits: Limits) -> Router {
+fn certificates(cluster: &Cluster, certificates: Live<Certificates>, limits: Limits) -> Router {
     let lookups = LookupLimiter::new(cluster, limits, "DNS records");
     let publisher = Publisher { cluster: cluster.clone(), lookups, certificates, limiter: Default::default() };
     Router::new()

@@ -412,7 +412,7 @@ async fn a_machine_answers_a_ca_for_its_own_name_and_sets_nothing_else() {
 
 #[tokio::test]
 async fn without_a_name_server_clients_are_told_what_there_is_instead() {
-    let router = certificates(&cluster(), Certificates::Nowhere, Default::default());
+    let router = certificates(&cluster(), Certificates::Nowhere.into(), Default::default());
     let ask = async |path: &str, body: Value| post(&router, BobsLaptop.machine(), path, body.to_string()).await;
     let answer = ask("/machine/set-dns", json!({})).await;
     assert_eq!(answer.status, StatusCode::NOT_IMPLEMENTED);
@@ -458,7 +458,7 @@ async fn canceled_requests_start_no_extra_programs() {
                   until [ -e \"$0.release\" ] || [ ! -e \"$0\" ]; do sleep 0.01; done\nrmdir \"$0.running\"\n";
     std::fs::write(&program, script).unwrap();
     std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let router = certificates(&world.cluster, Certificates::Command(program), Default::default());
+    let router = certificates(&world.cluster, Certificates::Command(program).into(), Default::default());
     let body = record(&world.node(BobsLaptop), BobsLaptop.node_key()).to_string();
     let ask = async || post(&router, BobsLaptop.machine(), "/machine/set-dns", body.clone()).await.status;
     let started = async {

@@ -12,6 +12,7 @@ use super::register_error::{RegisterError, refusal};
 use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use crate::import::first_use;
 use crate::limits::{FailureLimiter, Limits, SourceNetwork};
+use crate::live::Live;
 use crate::policy::CompiledPolicies;
 use crate::state::{
     AdoptedKey, AuthId, Command, Done, LoginDecision, MAX_LOGINS, MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin,
@@ -38,7 +39,7 @@ pub(super) struct Registrar {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,
     /// This replica's own, without a slash at its end.
-    pub server_url: String,
+    pub server_url: Live<String>,
     pub logins: Arc<LoginWaiters>,
     pub limits: Limits,
     /// Keys that opened nothing, by the address that they came from.

@@ -8,6 +8,7 @@ use super::publish_limiter::{PublishBusy, PublishLimiter, PublishPermit};
 use crate::cluster::{Cluster, WriteError};
 use crate::dns::Certificates;
 use crate::dns::update::UpdateError;
+use crate::live::Live;
 use crate::state::{AcmeDigest, AcmeDigestError, CertificateDenied, Command, Node, NodeId, Refused, State as View};
 use crate::tailcfg::NodeKey;
 use axum::extract::State;
@@ -29,7 +30,7 @@ const PUBLISHED: Duration = Duration::from_secs(3);
 pub(super) struct Publisher {
     pub cluster: Cluster,
     pub lookups: LookupLimiter,
-    pub certificates: Certificates,
+    pub certificates: Live<Certificates>,
     pub limiter: PublishLimiter,
 }
 
@@ -52,7 +53,7 @@ pub(super) async fn endpoint(
     Extension(peer): Extension<ClientMachine>,
     body: Bytes,
 ) -> Response {
-    if publisher.certificates == Certificates::Nowhere {
+    if publisher.certificates.get() == Certificates::Nowhere {
         let text =
             "this control server gives nodes no certificates: set dns.authoritative.listen_addr in its configuration\n";
         return (StatusCode::NOT_IMPLEMENTED, text).into_response();
@@ -139,7 +140,7 @@ impl Publisher {
         // The task keeps the permit even if the client cancels its request, because the program keeps running.
         let task = tokio::spawn(self.clone().write(node.id, name.clone(), digest, permit));
         task.await.map_err(|_| SetDnsError::Interrupted)??;
-        match &self.certificates {
+        match &self.certificates.get() {
             Certificates::Command(_) => {}
             Certificates::Update(server) => tokio::time::sleep(server.propagation_delay).await,
             Certificates::NameServer | Certificates::Nowhere => self.cluster.applied_everywhere(PUBLISHED).await,
@@ -159,7 +160,7 @@ impl Publisher {
         self.cluster.write(Command::PutAcmeChallenge { node, digest, lifetime: LIFETIME }).await?;
         let values: Vec<_> =
             self.cluster.view().acme_challenges(node).iter().map(|known| known.digest.to_string()).collect();
-        match &self.certificates {
+        match &self.certificates.get() {
             Certificates::Command(program) => publish(program, &name, values).await?,
             Certificates::Update(server) => server.replace_texts(&name, &values).await?,
             Certificates::NameServer | Certificates::Nowhere => {}

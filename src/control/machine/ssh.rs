@@ -10,6 +10,7 @@ use super::login_waiters::LoginWaiters;
 use super::lookup_limiter::{LookupLimiter, RetryLater};
 use super::node_lookup::now;
 use crate::cluster::{Cluster, WriteError};
+use crate::live::Live;
 use crate::policy::{CompiledPolicies, SshAnswer};
 use crate::state::{AuthId, Command, NodeId, Refused, SshCheck, SshVerdict, State, Time};
 use axum::extract::{self, Path, Query};
@@ -33,10 +34,10 @@ pub(super) struct SshSessions {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,
     /// This replica's own, without a slash at its end.
-    pub server_url: String,
+    pub server_url: Live<String>,
     pub logins: Arc<LoginWaiters>,
     /// Whether people log in by themselves, with an OpenID provider.
-    pub by_provider: bool,
+    pub by_provider: Live<bool>,
     pub lookups: LookupLimiter,
     /// [`TIMEOUT`], but for tests.
     pub time_limit: Duration,
@@ -200,7 +201,7 @@ impl SshSessions {
             Ok(_) => Ok(SshAction {
                 message: format!(
                     "# {}\r\n#\r\n#    {}/auth/{id}\r\n#\r\n",
-                    match self.by_provider {
+                    match self.by_provider.get() {
                         true => "This session waits until you have logged in here:",
                         false => "This session waits until an administrator lets it through. Send them this page:",
                     },

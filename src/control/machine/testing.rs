@@ -5,6 +5,7 @@ use super::{ClientMachine, LoginWaiters, Registrar, SshSessions, certificates, r
 use crate::cluster::Cluster;
 use crate::dns::Certificates;
 use crate::limits::{FailureLimiter, Limits};
+use crate::live::Live;
 use crate::netmap::ClientActivity;
 use crate::state::{Command, Expiry, NodeId, UserAccess, UserId};
 use crate::tailcfg::{CapVer, MachineKey};
@@ -25,14 +26,14 @@ pub fn machine_router(cluster: &Cluster, server_url: &str, time_limit: Duration)
 
 /// The same with other limits than the usual ones.
 pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration, limits: Limits) -> Router {
-    let server_url = server_url.trim_end_matches('/').to_owned();
+    let server_url: Live<String> = server_url.trim_end_matches('/').into();
     let logins = LoginWaiters::follow(cluster);
     let sessions = SshSessions {
         cluster: cluster.clone(),
         policies: Default::default(),
         server_url: server_url.clone(),
         logins: logins.clone(),
-        by_provider: false,
+        by_provider: false.into(),
         lookups: LookupLimiter::new(cluster, limits, "SSH sessions"),
         time_limit,
     };
@@ -48,7 +49,7 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
     };
     registrations(registrar)
         .merge(ssh_actions(sessions))
-        .merge(certificates(cluster, Certificates::NameServer, limits))
+        .merge(certificates(cluster, Certificates::NameServer.into(), limits))
         .merge(super::others())
         .layer(axum::middleware::map_response(super::error_text::bound))
 }

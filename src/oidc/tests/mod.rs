@@ -165,7 +165,7 @@ impl World {
         let stop = CancellationToken::new();
         let (mut sites, mut first) = (Vec::new(), None);
         for n in 1..=3 {
-            let server_url = format!("https://vpn{n}.example.com");
+            let server_url: crate::live::Live<String> = format!("https://vpn{n}.example.com").into();
             let policies = Arc::new(CompiledPolicies::default());
             let environment =
                 Environment { cluster: cluster.clone(), policies, server_url: server_url.clone(), limits };
@@ -179,7 +179,7 @@ impl World {
                 hosts,
                 limits,
                 has_console: true,
-                oidc: Some(oidc),
+                oidc: Some(oidc).into(),
             };
             sites.push(web::common(web::router(options), web::TrustedProxies::default()));
         }

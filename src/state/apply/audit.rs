@@ -185,6 +185,7 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
 
         Command::AdvanceInvitation { id, step: what } => invitation(step, id, what),
         Command::EditDns { edit } => super::dns::describe(step.before(), edit),
+        Command::EditSettings { edit } => super::settings::describe(step.before(), edit),
 
         // The cluster's own doings, and what clients report of themselves. A login that
         // waits is recorded when somebody decides.
@@ -204,6 +205,7 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
         | Command::Probed(_)
         | Command::AdvanceCertificate { .. }
         | Command::PutAcmeChallenge { .. }
+        | Command::ReportFileSettings { .. }
         | Command::EditClientAccess { .. }
         | Command::RecordEvents { .. }
         | Command::Tick => None,

@@ -42,6 +42,7 @@ pub(super) fn set_standing(step: &mut Transaction, id: ReplicaId, incarnation: u
 
 pub(super) fn replica_removed(step: &mut Transaction, id: ReplicaId) -> Outcome {
     step.delete::<Replicas>(&id);
+    super::settings::forget_replica(step, id);
     super::client_access::forget_replica(step, id);
     session::close_where(step, |session| session.replica == id);
     Ok(Done::Nothing)

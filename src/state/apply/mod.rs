@@ -29,6 +29,7 @@ mod register;
 pub(super) mod routes;
 mod self_service;
 mod session;
+mod settings;
 mod ssh;
 pub(super) mod tick;
 mod transaction;
@@ -166,6 +167,8 @@ fn run(step: &mut Transaction, command: &Command) -> Outcome {
         Command::AdvanceInvitation { id, step: what } => invitation::advance(step, id, what),
         Command::PutAcmeChallenge { node, digest, lifetime } => acme_challenge::put(step, *node, digest, *lifetime),
         Command::EditDns { edit } => dns::edit(step, edit),
+        Command::EditSettings { edit } => settings::edit(step, edit),
+        Command::ReportFileSettings { replica, values } => settings::report_file(step, *replica, values),
         Command::EditClientAccess { edit } => client_access::edit(step, edit),
         Command::RecordEvents { events } => cluster_event::record(step, events),
         Command::Tick => tick::tick(step),

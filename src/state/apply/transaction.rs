@@ -199,6 +199,7 @@ impl<'a> Transaction<'a> {
         let (added, rest) = self.node_changes();
         let touched = &self.touched;
         changes.extend(touched.settings.then_some(Change::SettingsChanged));
+        changes.extend(touched.stored_settings.then_some(Change::StoredSettingsChanged));
         changes.extend(touched.policy.then_some(Change::PolicyChanged));
         changes.extend(touched.replicas.iter().copied().map(Change::ReplicasChanged));
         changes.extend(touched.users.iter().copied().map(Change::UserChanged));

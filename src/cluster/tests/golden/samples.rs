@@ -530,7 +530,11 @@ fn after(command: &Command) -> Option<Command> {
             used_token: None,
         },
         Command::SetUserAccess { user, .. } => Command::SetUserDisabled { user: *user, disabled: true },
-        Command::SetUserDisabled { .. } => return None,
+        Command::SetUserDisabled { .. }
+        | Command::EditSettings { .. }
+        | Command::ReportFileSettings { .. }
+        | Command::EditClientAccess { .. }
+        | Command::RecordEvents { .. } => return None,
     })
 }
 

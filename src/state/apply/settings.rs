@@ -1,0 +1,64 @@
+//! Applies changes to tailnet-wide settings.
+
+use super::super::table::{FileSettingsTable, SettingsTable, SettingsVersion, StoredSettings};
+use super::super::*;
+use super::audit::{AuditEvent, event};
+use super::transaction::Transaction;
+
+pub(super) fn edit(txn: &mut Transaction, edit: &SettingsEdit) -> Outcome {
+    if edit.version != txn.settings_version() {
+        return Err(Refused::Stale);
+    }
+    if let Some(core) = &edit.core {
+        change_core(txn, core)?;
+    }
+    for (key, value) in &edit.values {
+        match value {
+            Some(value) => txn.put::<StoredSettings>(key.clone(), value.clone()),
+            None => txn.delete::<StoredSettings>(key),
+        }
+    }
+    txn.put::<SettingsVersion>((), edit.version + 1);
+    Ok(Done::Nothing)
+}
+
+/// Nodes keep their addresses and expiry times. Only what is assigned later follows the new values.
+fn change_core(txn: &mut Transaction, CoreChange { before, after }: &CoreChange) -> Result<(), Refused> {
+    if txn.settings().is_none_or(|current| **current != *before) {
+        return Err(Refused::Stale);
+    }
+    if after.base_domain != before.base_domain {
+        let domain = after.base_domain.parse().map_err(Refused::Conflict)?;
+        super::dns::edit(txn, &DnsEdit::SetDomain(domain))?;
+    }
+    txn.put::<SettingsTable>((), after.clone());
+    Ok(())
+}
+
+pub(super) fn report_file(txn: &mut Transaction, replica: ReplicaId, values: &FileSettings) -> Outcome {
+    txn.replica(replica).ok_or(Refused::ReplicaGone)?;
+    txn.put::<FileSettingsTable>(replica, values.clone());
+    Ok(Done::Nothing)
+}
+
+pub(super) fn forget_replica(txn: &mut Transaction, replica: ReplicaId) {
+    txn.delete::<FileSettingsTable>(&replica);
+}
+
+/// Describes an edit for the audit log, without secrets.
+pub(super) fn describe(before: &State, edit: &SettingsEdit) -> Option<AuditEvent> {
+    let shown = |value: Option<&StoredValue>| match value {
+        None => "unset".to_owned(),
+        Some(StoredValue::Text(text) | StoredValue::Json(text)) => text.clone(),
+        Some(StoredValue::Sealed(_)) => "(secret)".to_owned(),
+    };
+    let action = if edit.values.values().all(Option::is_none) { "settings.unset" } else { "settings.set" };
+    let changes: Vec<_> = edit.values.iter().map(|(key, value)| (key.as_str(), shown(value.as_ref()))).collect();
+    match &changes[..] {
+        [(key, now)] => event(action, *key, format!("now {now}; before {}", shown(before.stored_setting(key)))),
+        _ => {
+            let (keys, values): (Vec<_>, Vec<_>) = changes.into_iter().unzip();
+            event(action, keys.join(", "), format!("now {}", values.join(", ")))
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Tailnet-wide settings that are stored in the cluster. `config` defines what they mean.
+
+use super::{Settings, State};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The value of a stored setting.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StoredValue {
+    /// A single value, in its canonical spelling.
+    Text(String),
+    /// A list or a map, as JSON.
+    Json(String),
+    /// JSON that contains a secret, encrypted under the cluster's data key.
+    Sealed(String),
+}
+
+/// A change to several settings, which is applied as a whole.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SettingsEdit {
+    /// The [`State::settings_version`] that the change was validated against.
+    pub version: u64,
+    /// `None` removes a value.
+    pub values: BTreeMap<String, Option<StoredValue>>,
+    /// Present if the change affects the settings that commands depend on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub core: Option<Box<CoreChange>>,
+}
+
+/// A change to the [`Settings`] record. An import or `dns set-domain` can also change it, so the edit names both versions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CoreChange {
+    pub before: Settings,
+    pub after: Settings,
+}
+
+impl State {
+    /// Returns a number that increases with every [`SettingsEdit`].
+    pub fn settings_version(&self) -> u64 {
+        self.tables.settings_version.get(&()).map_or(0, |version| **version)
+    }
+
+    /// Returns the stored settings, sorted by key.
+    pub fn stored_settings(&self) -> impl Iterator<Item = (&str, &StoredValue)> {
+        self.tables.stored_settings.iter().map(|(key, value)| (key.as_str(), &**value))
+    }
+
+    /// Returns the stored value of a setting, if it has one.
+    pub fn stored_setting(&self, key: &str) -> Option<&StoredValue> {
+        self.tables.stored_settings.get(key).map(AsRef::as_ref)
+    }
+
+    /// Returns the stored value of a setting that is a single value and not a secret.
+    pub fn setting_text(&self, key: &str) -> Option<String> {
+        match self.stored_setting(key)? {
+            StoredValue::Text(text) => Some(text.clone()),
+            StoredValue::Json(_) | StoredValue::Sealed(_) => None,
+        }
+    }
+}
