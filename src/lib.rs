@@ -18,6 +18,7 @@
 //! | [`control`] | `/key`, `/ts2021`, Noise, register, map | `cluster`, `netmap` |
 //! | `client_access` | the virtual IP; detects a single point of failure | `cluster`, `config` |
 //! | [`derp`] | relay and STUN; relay maps from elsewhere | `cluster`, `web`'s trusted proxies |
+//! | [`journal`] | cluster events and audit entries that wait for a quorum | `state` |
 //! | [`api`] | the administrators' REST API | `cluster`, `policy` |
 //! | [`import`] | another server's data and keys | `cluster` |
 //! | [`oidc`] | login through an OpenID provider | `cluster`, `policy` |
@@ -61,6 +62,7 @@ mod fuzzing;
 mod http_client;
 mod id_map;
 pub mod import;
+pub mod journal;
 pub mod limits;
 pub mod live;
 pub mod metrics;

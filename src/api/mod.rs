@@ -67,7 +67,7 @@ use crate::cluster::Cluster;
 use crate::live::Live;
 use crate::policy::CompiledPolicies;
 use auth::Permission;
-pub use auth::limited;
+pub use auth::{OutageSessions, limited};
 use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
 pub use console::{COOKIE, SESSION_LIFETIME, sign_in_from_provider};
@@ -95,6 +95,10 @@ pub struct Options {
     pub server_url: Live<String>,
     /// Whether people can sign in to the console through an OpenID provider.
     pub has_provider: Live<bool>,
+    /// What this replica has observed and could not replicate yet.
+    pub journal: crate::journal::Journal,
+    /// The read-only console sessions that the socket started during an outage.
+    pub outage_sessions: OutageSessions,
 }
 
 /// `policy.mode`: where this replica's policy is given.
@@ -117,7 +121,7 @@ pub fn router(options: Options) -> Router {
 /// Returns the API for the network, where a request needs an API key, an OAuth token or a console session.
 pub fn authenticated(options: Options) -> Router {
     let gate = auth::Authenticator::new(options.cluster.clone());
-    let guard = axum::middleware::from_fn_with_state(auth::Gate::new(gate.clone()), auth::authorize);
+    let guard = axum::middleware::from_fn_with_state(auth::Gate::new(gate.clone(), &options), auth::authorize);
     let version = |(root, operations)| {
         let guarded = routes(root, operations, &options).layer(guard.clone());
         Router::new().nest(root, guarded.layer(axum::middleware::from_fn(problem::as_readable)))

@@ -2,7 +2,7 @@
 
 mod backup_status;
 mod client_access;
-mod encryption;
+pub(super) mod encryption;
 mod invitations;
 mod recover;
 mod show;

@@ -2,6 +2,6 @@
 
 use crate::cluster::Cluster;
 
-pub(super) async fn run(_cluster: Cluster) {
+pub(super) async fn run(_cluster: Cluster, _journal: crate::journal::Journal) {
     std::future::pending().await
 }

@@ -30,6 +30,7 @@ mod tls_files;
 use crate::cluster::Cluster;
 use crate::config::{Config, PolicySource, Tls};
 use crate::dns::DnsSettings;
+use crate::journal::Journal;
 use crate::netmap::{Environment, Hub};
 use crate::oidc::{self, Oidc};
 use crate::policy::CompiledPolicies;
@@ -136,7 +137,9 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         _ => None,
     };
     let from_files = sockets.certificate.as_ref().map(tls_files::TlsReload::served);
+    let journal = Journal::open(&config.data_dir);
     let edges = Edges {
+        journal: journal.clone(),
         config: &config,
         cluster: &cluster,
         hub: &hub,
@@ -182,8 +185,10 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), live.clone()));
-    spawn_cancellable(&stop, event_recorder::run(cluster.clone()));
-    spawn_until(&stop, crate::client_access::run(cluster.clone(), config.clone(), live.clone(), stop.clone()));
+    spawn_cancellable(&stop, event_recorder::run(cluster.clone(), journal));
+    let stop_access = stop.child_token();
+    let access = crate::client_access::run(cluster.clone(), config.clone(), live.clone(), stop_access.clone());
+    let access = tokio::spawn(crate::supervisor::supervised_until(stop_access.clone(), access));
     if let Some(probing) = config.probing {
         spawn_until(&stop, router_prober::run(cluster.clone(), hub.clone(), probing, stop.clone()));
     }
@@ -199,6 +204,9 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     signals.wait(&[&reload, &reload_certificate]).await;
     tracing::info!("stopping");
     cluster::end_process_after(STOP_TIMEOUT);
+    // Handing over the virtual IP needs a write, so it comes first.
+    stop_access.cancel();
+    let _ = access.await;
     cluster.leave().await;
     let streams = u32::try_from(hub.streams()).unwrap_or(u32::MAX);
     hub.drain(DRAIN.min(DRAIN_PER_STREAM.saturating_mul(streams))).await;
@@ -222,6 +230,7 @@ struct Routers {
 
 /// What the edges are made of.
 struct Edges<'a> {
+    journal: Journal,
     config: &'a Config,
     cluster: &'a Cluster,
     hub: &'a Hub,
@@ -235,7 +244,7 @@ struct Edges<'a> {
 
 impl Edges<'_> {
     fn routers(self, recorder: metrics::Handle) -> Routers {
-        let Self { config, cluster, hub, policies, relay, local, oidc, acme, stop } = self;
+        let Self { journal, config, cluster, hub, policies, relay, local, oidc, acme, stop } = self;
         let api = api::Options {
             cluster: cluster.clone(),
             policies: policies.clone(),
@@ -246,6 +255,8 @@ impl Edges<'_> {
             has_tls: config.tls.is_some(),
             server_url: config.server_url.as_str().into(),
             has_provider: oidc.is_some().into(),
+            journal,
+            outage_sessions: api::OutageSessions::new(config.listen_addr),
         };
         let server_url: crate::live::Live<String> = config.server_url.as_str().into();
         let hosts = hosts(config, cluster);
@@ -275,7 +286,7 @@ impl Edges<'_> {
                 hosts.clone(),
             ));
         if config.console.enabled {
-            public = public.merge(web::inside(console::router(), hosts.clone()));
+            public = public.merge(web::inside(console::router().layer(Extension(cluster.clone())), hosts.clone()));
         }
         if let Some(parts) = relay.filter(|parts| parts.listener.is_none()) {
             public = public.merge(parts.router());

@@ -18,6 +18,7 @@ mod key_usage;
 mod lease;
 mod limiter;
 pub mod members;
+mod outage;
 mod permission;
 mod principal;
 pub mod token;
@@ -26,6 +27,7 @@ pub use authenticator::{Authenticator, REVOKED_EVERYWHERE, now};
 pub use caller::{Caller, CurrentSession};
 pub use credentials::{CLIENT_START, ClientSecret, PresentedKey, basic, key_in_cookie};
 pub use limiter::{AuthAttempts, limited};
+pub use outage::OutageSessions;
 pub use permission::Permission;
 pub use principal::Principal;
 
@@ -50,7 +52,7 @@ pub struct Gate {
 }
 
 impl Gate {
-    pub fn new(authenticator: Authenticator) -> Arc<Self> {
+    pub fn new(authenticator: Authenticator, _options: &super::Options) -> Arc<Self> {
         Arc::new(Self { members: MemberGate::new(authenticator.cluster().clone()), authenticator })
     }
 }

@@ -38,9 +38,11 @@ use std::time::Duration;
 use tower::ServiceExt;
 
 /// A cluster in memory, and its API as the socket serves it.
+#[derive(Clone)]
 pub struct World {
     pub cluster: Cluster,
     pub api: Router,
+    pub options: Options,
 }
 
 /// A response.
@@ -90,8 +92,10 @@ impl World {
             has_tls: false,
             server_url: "http://127.0.0.1:8080".into(),
             has_provider: false.into(),
+            journal: Default::default(),
+            outage_sessions: Default::default(),
         };
-        Self { cluster, api: router(options) }
+        Self { cluster, api: router(options.clone()), options }
     }
 
     /// The API as the network gets it.
@@ -103,6 +107,8 @@ impl World {
             has_tls: true,
             server_url: "https://hs.example.com".into(),
             has_provider: true.into(),
+            journal: self.options.journal.clone(),
+            outage_sessions: self.options.outage_sessions.clone(),
         })
     }
 

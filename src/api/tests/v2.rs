@@ -20,7 +20,7 @@ impl Client {
 
     /// The same API, asked with another key or token.
     pub fn with(&self, key: &str) -> Self {
-        let world = World { cluster: self.world.cluster.clone(), api: self.world.api.clone() };
+        let world = self.world.clone();
         Self { world, api: self.api.clone(), authorization: format!("Bearer {key}") }
     }
 
