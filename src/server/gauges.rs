@@ -25,7 +25,9 @@ pub async fn keep(cluster: Cluster, stop: CancellationToken) {
             tailnet(&view);
         }
         process();
-        members(&cluster.status().await);
+        let status = cluster.status().await;
+        members(&status);
+        client_access(&status);
         tokio::select! {
             () = tokio::time::sleep(EVERY) => {}
             () = stop.cancelled() => return,
@@ -50,6 +52,9 @@ fn describe() {
         ("quorumscale_cluster_warnings", "Warnings that \"cluster status\" shows."),
         ("quorumscale_cluster_applied_index", "The last log entry that this replica has applied."),
         ("quorumscale_cluster_lag_entries", "Log entries that this replica is behind the leader."),
+        ("quorumscale_single_point_of_failure", "1: clients that restart depend on a single replica or address."),
+        ("quorumscale_virtual_ip_configured", "1: the cluster has a virtual IP."),
+        ("quorumscale_virtual_ip_held", "1: this replica holds the virtual IP."),
         ("quorumscale_backup_interval_seconds", "cluster.backup.interval, where a replica saves backups."),
         (
             "quorumscale_backup_last_timestamp_seconds",
@@ -93,6 +98,13 @@ fn members(status: &ClusterStatus) {
         let saved = backup.last.as_ref().and_then(|last| last.time.parse::<jiff::Timestamp>().ok());
         gauge!("quorumscale_backup_last_timestamp_seconds").set(saved.map_or(0.0, |saved| saved.as_second() as f64));
     }
+}
+
+fn client_access(status: &ClusterStatus) {
+    let Some(access) = &status.client_access else { return };
+    gauge!("quorumscale_single_point_of_failure").set(flag(access.single_point_of_failure.is_some()));
+    gauge!("quorumscale_virtual_ip_configured").set(flag(access.virtual_ip.is_some()));
+    gauge!("quorumscale_virtual_ip_held").set(flag(access.virtual_ip_holder == Some(status.answered_by)));
 }
 
 /// Updates the metrics of the process. The names are those of Prometheus' own client libraries.

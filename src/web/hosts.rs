@@ -58,7 +58,8 @@ impl KnownHosts {
             return ip.is_loopback()
                 || local.is_some_and(|local| local.to_canonical() == ip)
                 || self.own.contains(&host)
-                || view.replicas().any(|replica| replica.client_addresses.iter().any(is_member));
+                || view.replicas().any(|replica| replica.client_addresses.iter().any(is_member))
+                || view.virtual_ip_lease().is_some_and(|lease| lease.address == ip && lease.belongs_to(lease.holder));
         }
         host == "localhost"
             || self.own.contains(&host)

@@ -4,7 +4,7 @@ use super::super::context::Context;
 use super::super::error::Error;
 use super::super::go_format;
 use super::super::table::Table;
-use super::CHANGE;
+use super::{CHANGE, ask_status, client_access};
 use crate::api::types::{InvitationList, NewInvitation};
 use clap::Args;
 use serde_json::{Value, json};
@@ -32,6 +32,11 @@ pub(super) async fn invite(context: &mut Context<'_>, args: &Invite) -> Result<(
         context.say(&format!(
             "Replica {dead} does not answer: the new one takes its place, unless it is back by then (--one-more: it keeps it)."
         ));
+        // The invitation already exists, so a failure here must not hide its token.
+        let status = ask_status(&client).await.ok();
+        if let Some(warning) = status.and_then(|status| client_access::removal_warning(&status, dead)) {
+            context.say(&warning);
+        }
     }
     context.say(&format!(
         "Type this on the new machine, as root, before {}. It is good for one machine; whoever has it can join.",

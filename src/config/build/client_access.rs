@@ -2,11 +2,63 @@
 
 use crate::config::ClientAccessConfig;
 use crate::config::reader::Reader;
+use std::net::IpAddr;
+
+/// The kernel's limit for the name of a network interface.
+const MAX_INTERFACE_NAME: usize = 15;
 
 pub(super) fn client_access(reader: &mut Reader) -> ClientAccessConfig {
     ClientAccessConfig {
-        virtual_ip: reader.parsed("cluster.virtual_ip", "must be an IP address, such as 192.168.1.100"),
-        interface: reader.non_empty("cluster.virtual_ip_interface"),
+        virtual_ip: virtual_ip(reader),
+        interface: interface(reader),
         load_balancer: reader.boolean("cluster.load_balancer").unwrap_or(false),
+    }
+}
+
+fn virtual_ip(reader: &mut Reader) -> Option<IpAddr> {
+    const KEY: &str = "cluster.virtual_ip";
+    let address: IpAddr = reader.parsed(KEY, "must be an IP address without a prefix length, such as 192.168.1.100")?;
+    let address = address.to_canonical();
+    let Some(kind) = unusable_kind(address) else { return Some(address) };
+    let remedy = "choose an unused address on the replicas' subnet, such as 192.168.1.100";
+    reader.problem(KEY, &address.to_string(), format_args!("{kind} address cannot move between replicas: {remedy}"));
+    None
+}
+
+fn unusable_kind(address: IpAddr) -> Option<&'static str> {
+    match address {
+        _ if address.is_unspecified() => Some("the wildcard"),
+        _ if address.is_loopback() => Some("a loopback"),
+        _ if address.is_multicast() => Some("a multicast"),
+        IpAddr::V4(v4) if v4.is_broadcast() => Some("the broadcast"),
+        IpAddr::V4(v4) if v4.is_link_local() => Some("a link-local"),
+        IpAddr::V6(v6) if v6.is_unicast_link_local() => Some("a link-local"),
+        _ => None,
+    }
+}
+
+fn interface(reader: &mut Reader) -> Option<String> {
+    const KEY: &str = "cluster.virtual_ip_interface";
+    let name = reader.non_empty(KEY)?;
+    if name.len() > MAX_INTERFACE_NAME || name.contains(|c: char| c.is_whitespace() || c == '/' || c == ':') {
+        reader.problem(KEY, &name, "must be the name of a network interface, such as eth0");
+        return None;
+    }
+    Some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn virtual_ip_must_be_routable_unicast() {
+        let kind = |text: &str| unusable_kind(text.parse().unwrap());
+        for text in ["0.0.0.0", "::", "127.0.0.5", "::1", "224.0.0.1", "255.255.255.255", "169.254.0.9", "fe80::1"] {
+            assert!(kind(text).is_some(), "{text}");
+        }
+        for text in ["192.168.1.100", "203.0.113.7", "fd00::100"] {
+            assert_eq!(kind(text), None, "{text}");
+        }
     }
 }

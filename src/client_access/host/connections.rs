@@ -1,0 +1,52 @@
+//! Resets TCP connections, like `ss --kill` (see `sock_diag(7)`).
+
+use super::netlink::Netlink;
+use netlink_packet_core::{NLM_F_ACK, NLM_F_DUMP};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+const SOCK_DIAG_BY_FAMILY: u16 = 20;
+const SOCK_DESTROY: u16 = 21;
+/// The mask for the state `TCP_ESTABLISHED`.
+const ESTABLISHED: u32 = 1 << 1;
+const SOCKET_ID_LEN: usize = 48;
+/// The position of the socket's ID in `struct inet_diag_msg`.
+const SOCKET_ID: Range<usize> = 4..4 + SOCKET_ID_LEN;
+/// Removing the address must not be delayed for longer. Any remaining clients notice when they next send something.
+const TIME_LIMIT: Duration = Duration::from_millis(200);
+
+/// Resets the established connections to a local address.
+pub(super) fn reset(local: SocketAddr) -> io::Result<()> {
+    let deadline = Instant::now() + TIME_LIMIT;
+    let mut netlink = Netlink::open(libc::NETLINK_SOCK_DIAG)?;
+    // A dual-stack listener accepts IPv4 connections on IPv6 sockets.
+    for family in [libc::AF_INET as u8, libc::AF_INET6 as u8] {
+        let sockets = netlink.request(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, &request(family, &[0; SOCKET_ID_LEN]))?;
+        let ids = sockets.iter().filter_map(|socket| socket.get(SOCKET_ID));
+        for id in ids.filter(|id| local_address(family, id) == Some(local)).take_while(|_| Instant::now() < deadline) {
+            match netlink.request(SOCK_DESTROY, NLM_F_ACK, &request(family, id)) {
+                // The connection has closed in the meantime.
+                Err(error) if matches!(error.raw_os_error(), Some(libc::ENOENT | libc::ESTALE)) => {}
+                result => drop(result?),
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Encodes `struct inet_diag_req_v2`.
+fn request(family: u8, socket_id: &[u8]) -> Vec<u8> {
+    [&[family, libc::IPPROTO_TCP as u8, 0, 0][..], &ESTABLISHED.to_ne_bytes(), socket_id].concat()
+}
+
+/// Decodes the local end of `struct inet_diag_sockid`, which starts with both ports and the local address.
+fn local_address(family: u8, socket_id: &[u8]) -> Option<SocketAddr> {
+    let (port, address) = (u16::from_be_bytes(*socket_id.first_chunk()?), socket_id.get(4..)?);
+    let ip = match family == libc::AF_INET as u8 {
+        true => IpAddr::from(*address.first_chunk::<4>()?),
+        false => IpAddr::from(*address.first_chunk::<16>()?),
+    };
+    Some(SocketAddr::new(ip.to_canonical(), port))
+}

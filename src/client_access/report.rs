@@ -1,0 +1,115 @@
+//! Records how clients reach this replica, and summarizes all replicas' records for `cluster status`.
+
+use super::liveness::Liveness;
+use super::resolver::Resolution;
+use super::verdict::{self, Deployment, Member};
+use super::{FORMAT, IDLE_INTERVAL, RENEW_INTERVAL};
+use crate::cluster::{ClientAccess, Cluster};
+use crate::config::{Config, LiveConfig};
+use crate::state::{ClientAccessEdit, Command, LeasePhase, ReplicaAccess, ReplicaId, State, VirtualIpReadiness};
+use std::net::{IpAddr, SocketAddr};
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+/// Keeps this replica's record up to date until the future is dropped.
+pub(super) async fn keep_record(
+    cluster: &Cluster,
+    config: &LiveConfig,
+    mut readiness: watch::Receiver<Option<VirtualIpReadiness>>,
+) {
+    let replica = cluster.id();
+    loop {
+        let server_url = config.borrow().server_url.as_str().to_owned();
+        let access = ReplicaAccess { server_url, virtual_ip: readiness.borrow_and_update().clone() };
+        let view = cluster.view();
+        let is_due = view.replica(replica).is_some() && view.replica_access(replica) != Some(&access);
+        drop(view);
+        if is_due && cluster.supports(FORMAT) {
+            let edit = ClientAccessEdit::Report { replica, access };
+            if let Err(error) = cluster.write(Command::EditClientAccess { edit }).await {
+                tracing::debug!(%error, "cannot record how clients reach this replica yet");
+            }
+        }
+        tokio::select! {
+            Ok(()) = readiness.changed() => {}
+            () = sleep(IDLE_INTERVAL) => {}
+        }
+    }
+}
+
+/// Keeps the summary in `cluster status` up to date until the future is dropped.
+pub(super) async fn keep_status(
+    cluster: &Cluster,
+    config: &LiveConfig,
+    liveness: &Liveness,
+    resolution: watch::Receiver<Option<Resolution>>,
+) {
+    loop {
+        let (config, resolution) = (config.borrow().clone(), resolution.borrow().clone());
+        cluster.set_client_access(summarize(cluster, &config, liveness, resolution));
+        sleep(RENEW_INTERVAL).await;
+    }
+}
+
+fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution: Option<Resolution>) -> ClientAccess {
+    let view = cluster.view();
+    let members: Vec<Member> = cluster.peer_addresses().iter().map(|(id, peer)| member(&view, *id, peer)).collect();
+    // The address may be in the configuration files of only some replicas.
+    let reported = |member: &Member| Some(view.replica_access(member.id)?.virtual_ip.as_ref()?.address);
+    let virtual_ip = config.cluster.client_access.virtual_ip.or_else(|| members.iter().find_map(reported));
+    let mut access = ClientAccess { server_url: config.server_url.as_str().to_owned(), ..ClientAccess::default() };
+    if let Some(address) = virtual_ip {
+        access.virtual_ip = Some(address.to_string());
+        let lease = view
+            .virtual_ip_lease()
+            .filter(|lease| lease.address == address && lease.phase == LeasePhase::Held && !liveness.is_lost(lease));
+        access.virtual_ip_holder = lease.filter(|_| *cluster.quorum().borrow()).map(|lease| lease.holder.replica.0);
+        if cluster.supports(FORMAT) {
+            list_candidates(&view, &members, address, &mut access);
+        } else {
+            let problem = "The virtual IP is inactive until every replica runs release 0.3.0 or later. Upgrade and \
+                           start the remaining replicas.";
+            access.virtual_ip_problems.push(problem.into());
+        }
+    }
+    let deployment = Deployment {
+        server_url: &config.server_url,
+        resolved: resolution.filter(|found| found.name == config.server_url.host()).map(|found| found.addresses),
+        members,
+        virtual_ip,
+        candidates: access.virtual_ip_candidates.clone(),
+        has_problems: !access.virtual_ip_problems.is_empty(),
+    };
+    if let Some(risk) = verdict::assess(&deployment).filter(|_| !config.cluster.client_access.load_balancer) {
+        (access.single_point_of_failure, access.depends_on) = (Some(risk.text), risk.depends_on);
+    }
+    access
+}
+
+fn member(view: &State, id: ReplicaId, peer_address: &str) -> Member {
+    let for_clients = view.replica(id).into_iter().flat_map(|replica| replica.client_addresses.iter().copied());
+    let for_peers = peer_address.parse::<SocketAddr>().ok().map(|address| address.ip());
+    Member {
+        id,
+        addresses: for_clients.chain(for_peers).map(|address| address.to_canonical()).collect(),
+        server_url: view.replica_access(id).and_then(|access| access.server_url.parse().ok()),
+    }
+}
+
+/// Adds each member to the candidates or to the problems, unless it has not reported yet.
+fn list_candidates(view: &State, members: &[Member], address: IpAddr, access: &mut ClientAccess) {
+    for &Member { id, .. } in members {
+        let Some(record) = view.replica_access(id) else { continue };
+        let obstacle = match record.virtual_ip.as_ref().filter(|readiness| readiness.address == address) {
+            Some(readiness) => readiness.obstacle.clone(),
+            None => Some(format!(
+                "its cluster.virtual_ip was not {address} when it last reported. Start it if it is down, or run \
+                 \"quorumscale settings set cluster.virtual_ip {address}\""
+            )),
+        };
+        match obstacle {
+            Some(text) => access.virtual_ip_problems.push(format!("Replica {id} cannot hold the virtual IP: {text}.")),
+            None => access.virtual_ip_candidates.push(id.0),
+        }
+    }
+}
