@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use std::sync::Mutex;
 
 /// What every name of a namespace begins with; the process's number follows, so that what a killed run left is known.
-const PREFIX: &str = "qs-";
+pub(super) const PREFIX: &str = "qs-";
 
 /// The peers' port.
 const PEER_PORT: &str = "7946";
@@ -244,7 +244,7 @@ fn remove_leftovers() {
 }
 
 /// Removes a namespace, and with it all that runs there.
-fn remove(namespace: &str) {
+pub(super) fn remove(namespace: &str) {
     if let Ok(output) = Command::new("ip").args(["netns", "pids", namespace]).output() {
         for pid in String::from_utf8_lossy(&output.stdout).split_whitespace() {
             Command::new("sh").args(["-c", &format!("kill -KILL {pid}")]).stderr(Stdio::null()).status().ok();
@@ -266,13 +266,13 @@ fn free_octets() -> [u8; 2] {
     }
 }
 
-fn ip(arguments: &[&str]) -> Result<(), String> {
+pub(super) fn ip(arguments: &[&str]) -> Result<(), String> {
     let mut command = Command::new("ip");
     command.args(arguments);
     run(command)
 }
 
-fn inside(namespace: &str, words: &[&str]) -> Result<(), String> {
+pub(super) fn inside(namespace: &str, words: &[&str]) -> Result<(), String> {
     let mut command = Command::new("nsenter");
     command.arg(format!("--net=/run/netns/{namespace}")).args(words);
     run(command)

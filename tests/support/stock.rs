@@ -12,6 +12,8 @@ use tempfile::TempDir;
 /// The daemon of a stock client.
 pub struct Tailscaled {
     process: Process,
+    /// The command that started it.
+    launch: Command,
     dir: TempDir,
 }
 
@@ -42,6 +44,12 @@ impl Tailscaled {
         Self::start_by(command, device.unwrap_or(NO_DEVICE)).await
     }
 
+    /// Starts the daemon through a command that runs its arguments, such as `nsenter`.
+    pub async fn start_through(mut runner: Command) -> Tailscaled {
+        runner.arg(program("tailscaled"));
+        Self::start_by(runner, NO_DEVICE).await
+    }
+
     /// In a namespace in which this file is `/etc/resolv.conf`.
     pub async fn start_resolving(network: &Network, host: u64, resolv_conf: &str) -> Tailscaled {
         let mut command = network.command(host);
@@ -66,10 +74,28 @@ impl Tailscaled {
             .arg(format!("--socket={}", dir.path().join("sock").display()))
             .arg(format!("--statedir={}", dir.path().display()));
         let process = Process::start(&mut command, &dir.path().join("log"));
-        let daemon = Tailscaled { process, dir };
-        let socket = daemon.socket();
-        eventually_some("tailscaled's socket", Duration::from_secs(30), || socket.exists().then_some(())).await;
+        let daemon = Tailscaled { process, launch: command, dir };
+        daemon.wait_for_socket().await;
         daemon
+    }
+
+    /// Kills the daemon and starts it with the same state. It forgets the replicas' addresses, but not its login URL.
+    pub async fn restart(&mut self) {
+        self.process.kill();
+        std::fs::remove_file(self.socket()).expect("the old socket can be removed");
+        self.process = Process::start(&mut self.launch, &self.dir.path().join("log"));
+        self.wait_for_socket().await;
+    }
+
+    /// Returns true while the daemon has a map stream. A cached map does not count.
+    pub fn is_connected(&self) -> bool {
+        let status = serde_json::from_slice(&self.tailscale(&["status", "--json", "--peers=false"]).stdout);
+        status.is_ok_and(|status: serde_json::Value| status["Self"]["Online"] == true)
+    }
+
+    async fn wait_for_socket(&self) {
+        let socket = self.socket();
+        eventually_some("tailscaled's socket", Duration::from_secs(30), || socket.exists().then_some(())).await;
     }
 
     fn socket(&self) -> PathBuf {
