@@ -4,11 +4,12 @@
 #
 # Relative paths are relative to this file. QUORUMSCALE_KEY and HEADSCALE_KEY in
 # the environment override a key (upper case, dots as "_", lists separated by
-# spaces). "quorumscale configtest" checks a file.
+# spaces). "quorumscale configtest" checks a file. Tailnet-wide settings can also be stored in
+# the cluster, where they override this file and need no restart: see "quorumscale settings list".
 
-# The URL that clients use (default: what listen_addr says). Real deployments
-# use https and one name for all replicas: with plain http, clients reconnect
-# only to localhost and to loopback and private addresses.
+# The URL in login links. Clients that use plain HTTP reconnect only to private or loopback IP
+# addresses, so use HTTPS with a name. Nodes keep the URL that they logged in with. Default: the
+# address in listen_addr.
 server_url: http://127.0.0.1:8080
 
 # Clients and the API.
@@ -132,8 +133,18 @@ unix_socket_permission: "0770"
 #   previous_secret_path: secret.previous
 #   # Where clients reach this replica (default: from server_url or listen_addr).
 #   client_addresses: [192.0.2.1]
-#   # A follower that hears nothing from the leader for this long, and a random
-#   # time up to the second, asks to be the leader. Longer for slow disks and networks.
+#   # An unused address on the replicas' subnet that one healthy replica holds at a time. Default:
+#   # none.
+#   virtual_ip: 192.0.2.100
+#   # The network interface for the virtual IP. Default: the one on its subnet.
+#   virtual_ip_interface: eth0
+#   # Declares that a load balancer in front of all replicas serves server_url, which silences the
+#   # warning about a single point of failure.
+#   load_balancer: false
+#   # The ID of the replica that leads whenever it is healthy. Default: none.
+#   preferred_leader: 1
+#   # A follower that receives nothing from the leader for a random time between the two election
+#   # timeouts starts an election. Default: derived from the measured round-trip times.
 #   heartbeat_interval: 200ms
 #   election_timeout_min: 300ms
 #   election_timeout_max: 450ms
@@ -144,15 +155,31 @@ unix_socket_permission: "0770"
 #     dead_server_last_contact_threshold: 24h
 #     min_quorum: 3
 #   backup:
-#     # Where this replica saves backups of the whole cluster, encrypted. One replica at a
-#     # time saves them, and another one when that is lost. Default: none.
+#     # The directory for scheduled backups. One replica at a time saves them, and another takes
+#     # over if it is lost. Default: none.
 #     directory: /var/lib/quorumscale/backups
-#     # The key that they are encrypted under ("generate secret"). Keep a copy of it
-#     # elsewhere. Default: none.
+#     # The key that encrypts backups, from "quorumscale generate secret". Keep a copy elsewhere: a
+#     # restore needs it. Default: none.
+#     # key: 64 hex digits
+#     # A file that contains the key, instead of the key itself. Default: none.
 #     key_path: backup.key
-#     # From one backup to the next, and how many stay in the directory.
+#     # The time between two backups.
 #     interval: 24h
+#     # The number of backups to keep.
 #     keep: 7
+#     s3:
+#       # The bucket and prefix for backups in S3-compatible storage, such as s3://backups/tailnet.
+#       # Default: none.
+#       url: s3://backups/tailnet
+#       # The URL of the storage service, such as https://minio.example.com. Default: Amazon's
+#       # endpoint for the region.
+#       endpoint: https://minio.example.com
+#       # The region of the bucket. Default: us-east-1.
+#       region: us-east-1
+#       # The access key ID for the bucket. Default: none.
+#       access_key_id: quorumscale
+#       # The secret access key for the bucket. Default: none.
+#       secret_access_key: a-secret
 #   # A snapshot replaces the log after so many entries; so many before it are
 #   # kept for a replica that was away.
 #   snapshot_every: 50000
@@ -167,29 +194,31 @@ unix_socket_permission: "0770"
 #   # does not care.
 #   slow_sync: 500ms
 
-# Where nodes get their addresses from. Taken when the cluster is made. Where one is
-# set, it is the only one. Default: 100.64.0.0/10 and fd7a:115c:a1e0::/48.
 prefixes:
+  # The range of IPv4 addresses for new nodes. Existing nodes keep their addresses. Default:
+  # 100.64.0.0/10, unless only prefixes.v6 is set.
   v4: 100.64.0.0/10
+  # The range of IPv6 addresses for new nodes. Existing nodes keep their addresses. Default:
+  # fd7a:115c:a1e0::/48, unless only prefixes.v4 is set.
   v6: fd7a:115c:a1e0::/48
-  # sequential or random.
+  # The order in which addresses are assigned.
   allocation: sequential
 
 # How long a node whose connection ended still counts as online.
 offline_grace: 15s
 
 node:
-  # How long a personal node's key is valid, such as 90d. 0: for ever.
+  # How long the key of a personal node is valid after a login, such as 90d. 0 disables expiry.
   expiry: 0
   ephemeral:
-    # How long an ephemeral node may be away before it is deleted.
+    # How long an ephemeral node can be offline before it is deleted.
     inactivity_timeout: 120s
   routes:
     ha:
-      # How often subnet routers that serve the same route are asked for a sign of life. One
-      # that gives none while its connection is open hands its routes to another. 0: never.
+      # How often redundant subnet routers are probed. A router that does not respond loses its
+      # routes to another. 0 disables probing.
       probe_interval: 10s
-      # How long it may take.
+      # How long a subnet router has to respond to a probe.
       probe_timeout: 5s
 
 derp:
@@ -221,32 +250,37 @@ derp:
     # private_key_path: derp_server_private.key
     # Whether clients are told of this relay. Else a file in paths has to tell them.
     automatically_add_embedded_derp_region: true
-  # Other relays: maps in JSON, and in YAML files. What a URL gave last is kept in
-  # data_dir, for a start while it does not answer.
+  # The URLs of additional relay (DERP) maps. The last response is kept for when a URL is
+  # unreachable.
   urls: []
+  # Files with additional relay maps, in YAML.
   paths: []
-  # Read the urls again, this often.
+  # An additional relay map, as YAML text in the format of the files in derp.paths. Default: none.
+  # map: "regions: {1: null}"
+  # Reloads the relay maps periodically.
   auto_update_enabled: false
+  # How often the relay maps are reloaded.
   update_frequency: 3h
 
 dns:
-  # Whether machines reach each other by name.
+  # Lets nodes reach each other by name (MagicDNS).
   magic_dns: true
-  # Where these names end. Not the domain of server_url.
+  # The domain of node names. It must not contain the host of server_url.
   base_domain: tailnet.internal
-  # Whether clients use the servers below for everything. Default: true if global has any.
+  # Makes clients use the global name servers instead of their own. Default: true if there are
+  # global name servers.
   override_local_dns: false
   nameservers:
-    # Name servers for everything: IP addresses, or URLs of DNS over HTTPS.
+    # Name servers for all domains: IP addresses or DNS-over-HTTPS URLs.
     global: []
-    # Servers for one domain each.
+    # Name servers for individual domains, such as {corp.example.com: [10.0.0.53]}.
     split: {}
-    # Which of the servers above clients use even while they use an exit node. The exit node
-    # replaces the others.
+    # The name servers that clients keep using while they use an exit node.
     use_with_exit_node: []
-  # Where short names are looked for, after base_domain.
+  # The domains in which clients look up short names, after the base domain.
   search_domains: []
-  # Records that clients answer by themselves.
+  # Records that clients resolve locally, such as [{name: wiki.example.com, type: A, value:
+  # 100.64.0.3}].
   extra_records: []
   #  - { name: grafana.tailnet.internal, type: A, value: 100.64.0.3 }
   # Instead of these, a JSON file of such records that is watched. Default: none.
@@ -256,25 +290,25 @@ dns:
   #   # Where this replica serves base_domain as an authoritative name server, by UDP and TCP.
   #   # Default: none.
   #   listen_addr: 198.51.100.1:53
-  #   # The names in the NS records of base_domain (default: server_url's host).
+  #   # The names in the NS records of the base domain. Default: the host of server_url.
   #   name_servers: [vpn.example.com]
-  #   # The CAs that may issue certificates for names in base_domain. Empty: all.
+  #   # The CAs that may issue certificates for node names. An empty list allows all.
   #   certificate_authorities: [letsencrypt.org]
   #   # The resolvers with which the delegation of base_domain is checked. Default: the system's.
   #   resolvers: [192.0.2.53]
   # rfc2136:
-  #   # For a domain with other name servers: the primary one, which takes dynamic updates by TCP.
-  #   # Default: none.
+  #   # The primary name server that accepts dynamic updates over TCP, if the domain is hosted
+  #   # elsewhere. Default: none.
   #   server: ns1.example.com:53
-  #   # The zone that contains base_domain (default: base_domain).
+  #   # The zone that contains the base domain. Default: the base domain.
   #   zone: example.com
   #   # The name of the TSIG key. Default: none.
   #   key_name: quorumscale
-  #   # The TSIG key in base64. Default: none.
+  #   # The TSIG key, in base64. Default: none.
   #   secret: c2VjcmV0
-  #   # hmac-sha256, hmac-sha384 or hmac-sha512.
+  #   # The algorithm of the TSIG key.
   #   algorithm: hmac-sha256
-  #   # How long the secondary name servers need to get a change.
+  #   # How long the secondary name servers need to receive a change.
   #   propagation_delay: 5s
   # For a domain with other name servers: a program that sets TXT records there. Its arguments
   # are the name and all values. Default: none.
@@ -287,12 +321,12 @@ policy:
   # path: policy.hujson
 
 devices:
-  # Whether new nodes have no access until an administrator approves them ("nodes approve").
-  # It is in force if any replica has it.
+  # Requires an admin to approve each new node before it has access.
   approval: false
-  # Whether clients show warnings: approval pending, no access, routes not approved, key expires soon.
+  # Shows warnings in clients: approval pending, no access, unapproved routes and key expiry.
   messages: true
-  # Clients that are older than this version say that an update is available. Default: none.
+  # Clients older than this version, such as 1.102.5, report that an update is available. Default:
+  # none.
   # latest_version: 1.102.5
 
 log:
@@ -303,66 +337,74 @@ log:
 
 # Login through an OpenID provider (docs/oidc.md).
 # oidc:
-#   # The provider, as it writes it itself. Default: none, an administrator lets machines in.
+#   # The issuer URL of the OpenID Connect provider. Without a provider, an admin registers each
+#   # node. Default: none.
 #   issuer: https://id.example.com
-#   # What the provider calls this server. Default: none.
+#   # The client ID that the provider assigned to this server. Default: none.
 #   client_id: quorumscale
-#   # One of these; the path may have ${NAME} of the environment. Default: none.
+#   # The client secret that the provider assigned to this server. Default: none.
 #   client_secret: a-secret
+#   # A file that contains the client secret. The path can use ${NAME} from the environment. Default: none.
 #   # client_secret_path: ${CREDENTIALS_DIRECTORY}/oidc_client_secret
 #   # true: do not start without the provider.
 #   only_start_if_oidc_is_available: false
-#   # What is asked of it.
+#   # The scopes to request.
 #   scope: [openid, profile, email]
-#   # More parameters for the provider's login page.
+#   # Additional parameters for the provider's login page, such as {prompt: select_account}.
 #   extra_params: {}
-#   # Who may come in: each list that is not empty must agree.
+#   # The email domains that may log in. A user must match every list that is not empty.
 #   allowed_domains: []
+#   # The email addresses that may log in.
 #   allowed_users: []
+#   # The groups that may log in.
 #   allowed_groups: []
-#   # Whether an address counts only when the provider has verified it.
+#   # Uses an email address only if the provider has verified it.
 #   email_verified_required: true
-#   # Whether a machine's key expires with the login's token.
+#   # Makes a node's key expire with the token of its login.
 #   use_expiry_from_token: false
 #   pkce:
-#     # Whether a login's code is bound to whoever began it.
+#     # Binds each authorization code to the login that requested it (PKCE).
 #     enabled: false
-#     # S256 or plain.
+#     # The PKCE method.
 #     method: S256
-#   # true: the provider assigns user names, so a name like ann@example.com counts as that address
-#   # (Entra ID's UPN). false: it never does. Default: only names that are already stored count.
+#   # Treats a user name like ann@example.com as that address. Turn it on only if the provider
+#   # assigns names, as with Entra ID's UPN. Default: only names that are already stored are
+#   # trusted.
 #   trust_usernames: false
 #   # The claim that lists a user's groups, such as groups_direct or realm_access.roles.
 #   groups_claim: groups
-#   # true: a missing groups claim means no groups (Keycloak). false: a refresh keeps the stored groups.
+#   # Treats a missing groups claim as no groups (Keycloak). Otherwise a refresh keeps the stored
+#   # groups.
 #   omits_empty_groups: false
 #   roles:
-#     # Email addresses and groups whose users may do everything. Write a group with an @ in its
-#     # name as group:NAME.
+#     # The email addresses and groups that may do everything. Write a group with an @ in its name
+#     # as group:NAME.
 #     admin: []
-#     # Those who see everything, and change the policy, DNS, routes and addresses.
+#     # The email addresses and groups that may view everything, and change the policy, DNS, routes
+#     # and addresses.
 #     network_admin: []
-#     # Those who see everything, and change nothing.
+#     # The email addresses and groups that may view everything, but change nothing.
 #     auditor: []
-#   # How often the provider is asked about users with a refresh token; 0s: never.
-#   # Default: 1h if scope has offline_access, else never.
+#   # How often users with a refresh token are checked with the provider. 0 disables the checks.
+#   # Default: 1h if the scope has offline_access, otherwise never.
 #   refresh_interval: 1h
 #   # How long a user has to log in again when their token is refused after an outage, a leader
 #   # change or a restore.
 #   refresh_grace_period: 24h
-#   # More providers: a name, and below it the keys of this section.
+#   # Additional providers: a map from a name to the keys of the oidc section.
 #   providers: {}
 
-# Whether clients may send their logs to Tailscale.
 logtail:
+  # Lets clients send their logs to Tailscale. A client that has stopped sending them must be
+  # restarted.
   enabled: false
 
-# Whether clients may send each other files.
 taildrop:
+  # Lets clients send files to each other (Taildrop).
   enabled: true
 
-# Whether clients update themselves, where nobody has decided that on the machine.
 auto_update:
+  # Turns on automatic updates in clients whose owner has not chosen.
   enabled: false
 
 tuning:

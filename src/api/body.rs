@@ -157,6 +157,8 @@ fn convert(kind: PropertyType, value: &Value) -> Result<Option<Value>, &'static 
             Ok(Some(value.clone()))
         }
         (PropertyType::Objects(_), _) => Err("a list of objects"),
+        (PropertyType::Map, Value::Object(_)) => Ok(Some(value.clone())),
+        (PropertyType::Map, _) => Err("an object"),
     }
 }
 

@@ -120,9 +120,10 @@ fn configured(local: Local) -> Arc<DnsSettings> {
 async fn show(ReadState(view): ReadState, local: Local) -> Json<types::Dns> {
     let file = configured(local);
     let all = file.with_managed(&view);
+    let source = |key| if view.stored_setting(key).is_some() { "settings" } else { "file" };
     let in_file = file.extra_records.iter().map(|record| types::DnsRecord {
         name: record.name.clone(),
-        source: "file".into(),
+        source: source("dns.extra_records").into(),
         kind: if record.value.contains(':') { "AAAA" } else { "A" }.into(),
         value: record.value.clone(),
         ..Default::default()
@@ -134,9 +135,11 @@ async fn show(ReadState(view): ReadState, local: Local) -> Json<types::Dns> {
         source: source.into(),
         use_with_exit_node: file.is_used_with_exit_node(&view, domain, address),
     };
-    let mut nameservers: Vec<_> = file.nameservers.iter().map(|address| server("file", None, address)).collect();
+    let mut nameservers: Vec<_> =
+        file.nameservers.iter().map(|address| server(source("dns.nameservers.global"), None, address)).collect();
     for (domain, addresses) in &file.split {
-        nameservers.extend(addresses.iter().map(|address| server("file", Some(domain), address)));
+        nameservers
+            .extend(addresses.iter().map(|address| server(source("dns.nameservers.split"), Some(domain), address)));
     }
     let managed = view.dns().nameservers.iter();
     nameservers.extend(managed.map(|one| server("cluster", one.domain.as_ref().map(DnsName::as_str), &one.address)));

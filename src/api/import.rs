@@ -174,6 +174,6 @@ fn settings(view: &View, new: &Settings) -> Vec<String> {
     ];
     let changed = pairs.into_iter().filter(|(_, old, new)| old != new);
     changed
-        .map(|(key, old, new)| format!("{key} is {old} in this cluster, and becomes {new}: write that into its files"))
+        .map(|(key, old, new)| format!("{key} is {old} in this cluster, and becomes {new}: remove the key from its files, or give it that value"))
         .collect()
 }

@@ -55,6 +55,7 @@ mod roles;
 mod routes;
 mod schema;
 mod secret;
+pub mod settings;
 pub mod types;
 mod users;
 mod v2;
@@ -95,6 +96,7 @@ pub struct Options {
     pub server_url: Live<String>,
     /// Whether people can sign in to the console through an OpenID provider.
     pub has_provider: Live<bool>,
+    pub settings: crate::settings::TailnetSettings,
     /// What this replica has observed and could not replicate yet.
     pub journal: crate::journal::Journal,
     /// The read-only console sessions that the socket started during an outage.
@@ -163,6 +165,7 @@ fn operations() -> Vec<Operation> {
         group(dns::operations(), ReadTailnet, ManageNetwork),
         group(addresses::operations(), ReadTailnet, ManageNetwork),
         admin(wireguard::operations()),
+        group(settings::operations(), ReadSettings, Administer),
     ];
     groups.into_iter().flatten().collect()
 }

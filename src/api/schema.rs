@@ -39,6 +39,8 @@ pub enum PropertyType {
     AllFormed(&'static TextFormat),
     /// A list of objects with these properties.
     Objects(&'static [Property]),
+    /// An object whose names and values the operation checks.
+    Map,
 }
 
 /// How a text has to look. Operations check it with their own parsers, whose words say more;

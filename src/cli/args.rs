@@ -3,7 +3,7 @@
 
 use super::{
     addresses, apikeys, audit, auth, check, cluster, completion, console, debug, dns, generate, import, join, nodes,
-    oauth_clients, policy, preauthkeys, server, setup, users,
+    oauth_clients, policy, preauthkeys, server, settings, setup, users,
 };
 use crate::sensitive::Sensitive;
 use clap::{Args, Parser, Subcommand};
@@ -93,6 +93,11 @@ pub(super) enum Command {
     Policy(policy::Group),
     /// Manage DNS records, name servers and the tailnet's domain
     Dns(dns::Group),
+    /// Manage the settings that apply to the whole tailnet
+    ///
+    /// They are stored in the cluster, override the configuration files, and apply without a restart.
+    #[command(visible_alias = "setting")]
+    Settings(settings::Group),
     /// Manage reserved addresses
     Addresses(addresses::Group),
     /// Inspect, add and remove replicas
@@ -135,6 +140,7 @@ impl Command {
             Self::Auth(_) => "auth",
             Self::Policy(_) => "policy",
             Self::Dns(_) => "dns",
+            Self::Settings(_) => "settings",
             Self::Addresses(_) => "addresses",
             Self::Cluster(_) => "cluster",
             Self::Import(_) => "import",

@@ -174,7 +174,7 @@ async fn set_domain(context: &mut Context<'_>, domain: &str) -> Result<(), Error
     }
     let answer: Value = client.put("changing the domain", "/api/v1/dns/domain", &json!({ "domain": domain })).await?;
     context.show(
-        format!("Domain changed. Set dns.base_domain to {domain} in each replica's configuration file, too."),
+        "Domain changed. If the replicas' configuration files set dns.base_domain, remove it or change it there, too.",
         &answer,
     )
 }

@@ -45,6 +45,7 @@ mod policy;
 mod preauthkeys;
 mod reference;
 mod server;
+mod settings;
 mod setup;
 mod table;
 mod terminal;
@@ -151,6 +152,7 @@ async fn perform_remotely(command: Command, context: &mut Context<'_>) -> Result
         Command::Auth(group) => auth::run(context, group).await,
         Command::Policy(group) => policy::run(context, group).await,
         Command::Dns(group) => dns::run(context, group).await,
+        Command::Settings(group) => settings::run(context, group).await,
         Command::Addresses(group) => addresses::run(context, group).await,
         Command::Cluster(group) => cluster::run(context, group).await,
         Command::Import(group) => import::run(context, group).await,

@@ -1,6 +1,10 @@
 //! Every key that is known, and what becomes of it.
 
+use super::settings::{Kind, Setting};
+use std::sync::LazyLock;
+
 /// A key of the configuration.
+#[derive(Clone, Copy)]
 pub(super) struct Key {
     /// In lower case, with dots.
     pub(super) path: &'static str,
@@ -8,6 +12,7 @@ pub(super) struct Key {
 }
 
 /// What becomes of a key that is set.
+#[derive(Clone, Copy)]
 pub(super) enum Status {
     /// It works.
     Works,
@@ -44,9 +49,21 @@ const fn key(path: &'static str, status: Status) -> Key {
     Key { path, status }
 }
 
-/// All of them, by section.
-pub(super) const KEYS: &[Key] = &[
-    key("server_url", Works),
+impl Key {
+    /// Returns true if setting the key has an effect.
+    pub(super) fn is_supported(&self) -> bool {
+        matches!(self.status, Works | WorksAsMap | Alias(_) | OtherName(_))
+    }
+}
+
+/// All keys: the tailnet-wide settings, and those below.
+pub(super) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
+    let status = |kind| if matches!(kind, Kind::Structure | Kind::Providers) { WorksAsMap } else { Works };
+    Setting::all().map(|setting| key(setting.key, status(setting.kind))).chain(FILE_KEYS.iter().copied()).collect()
+});
+
+/// The keys that only a file or the environment can set.
+const FILE_KEYS: &[Key] = &[
     key("listen_addr", Works),
     key("metrics_listen_addr", Works),
     key("trusted_proxies", Works),
@@ -69,23 +86,11 @@ pub(super) const KEYS: &[Key] = &[
     key("cluster.secret_path", Works),
     key("cluster.previous_secret_path", Works),
     key("cluster.client_addresses", Works),
-    key("cluster.virtual_ip", Works),
     key("cluster.virtual_ip_interface", Works),
-    key("cluster.load_balancer", Works),
-    key("cluster.preferred_leader", Works),
     key("cluster.autopilot.cleanup_dead_servers", Works),
     key("cluster.autopilot.dead_server_last_contact_threshold", Works),
     key("cluster.autopilot.min_quorum", Works),
-    key("cluster.backup.directory", Works),
     key("cluster.backup.key_path", Works),
-    key("cluster.backup.key", Works),
-    key("cluster.backup.s3.url", Works),
-    key("cluster.backup.s3.endpoint", Works),
-    key("cluster.backup.s3.region", Works),
-    key("cluster.backup.s3.access_key_id", Works),
-    key("cluster.backup.s3.secret_access_key", Works),
-    key("cluster.backup.interval", Works),
-    key("cluster.backup.keep", Works),
     key("cluster.heartbeat_interval", Works),
     key("cluster.snapshot_every", Works),
     key("cluster.keep_log", Works),
@@ -104,9 +109,6 @@ pub(super) const KEYS: &[Key] = &[
     key("limits.peer_handshakes", Works),
     key("limits.pending_logins_per_address", Works),
     key("limits.pending_logins", Works),
-    key("prefixes.v4", Works),
-    key("prefixes.v6", Works),
-    key("prefixes.allocation", Works),
     key("derp.server.enabled", Works),
     key("derp.server.listen_addr", Works),
     key("derp.server.hostname", Works),
@@ -121,50 +123,21 @@ pub(super) const KEYS: &[Key] = &[
     key("derp.server.ipv6", Works),
     key("derp.server.insecure_for_tests", Works),
     key("derp.server.stun.enabled", Harmless("an empty derp.server.stun_listen_addr switches STUN off")),
-    key("derp.urls", Works),
     key("derp.paths", Works),
-    key("derp.auto_update_enabled", Works),
-    key("derp.update_frequency", Works),
-    key("node.expiry", Works),
-    key("node.ephemeral.inactivity_timeout", Works),
     key("ephemeral_node_inactivity_timeout", Alias("node.ephemeral.inactivity_timeout")),
-    key("node.routes.ha.probe_interval", Works),
-    key("node.routes.ha.probe_timeout", Works),
-    key("dns.magic_dns", Works),
-    key("dns.base_domain", Works),
-    key("dns.override_local_dns", Works),
-    key("dns.nameservers.global", Works),
-    key("dns.nameservers.split", WorksAsMap),
-    key("dns.nameservers.use_with_exit_node", Works),
-    key("dns.search_domains", Works),
-    key("dns.extra_records", WorksAsMap),
     key("dns.extra_records_path", Works),
     key("dns.authoritative.listen_addr", Works),
-    key("dns.authoritative.name_servers", Works),
-    key("dns.authoritative.certificate_authorities", Works),
     key("dns.authoritative.resolvers", Works),
-    key("dns.rfc2136.server", Works),
-    key("dns.rfc2136.zone", Works),
-    key("dns.rfc2136.key_name", Works),
-    key("dns.rfc2136.secret", Works),
-    key("dns.rfc2136.algorithm", Works),
-    key("dns.rfc2136.propagation_delay", Works),
     key("dns.challenge_command", Works),
     key("policy.mode", Works),
     key("policy.path", Works),
     key("log.level", Works),
     key("log.format", Works),
-    key("devices.approval", Works),
-    key("devices.messages", Works),
-    key("devices.latest_version", Works),
-    key("logtail.enabled", Works),
-    key("taildrop.enabled", Works),
     key("cli.address", Works),
     key("cli.api_key", Works),
     key("cli.timeout", Works),
     key("cli.insecure", Works),
     key("cli.json_as_of", Works),
-    key("auto_update.enabled", Works),
     key("preauth_keys.revoked_retention", Harmless("a revoked key is kept for a week")),
     key("disable_check_updates", Harmless("nothing here asks for updates")),
     key("database.type", Harmless(NO_DATABASE)),
@@ -219,29 +192,8 @@ pub(super) const KEYS: &[Key] = &[
     key("dns.challenge.resolvers", Harmless(NO_CERTIFICATES)),
     key("tailsql.enabled", Missing { why: NO_TAILSQL, defaults: &["false"] }),
     key("tailsql.state_dir", Harmless(NO_TAILSQL)),
-    key("oidc.issuer", Works),
     key("oidc.only_start_if_oidc_is_available", Works),
-    key("oidc.client_id", Works),
-    key("oidc.client_secret", Works),
     key("oidc.client_secret_path", Works),
-    key("oidc.scope", Works),
-    key("oidc.extra_params", WorksAsMap),
-    key("oidc.allowed_domains", Works),
-    key("oidc.allowed_users", Works),
-    key("oidc.allowed_groups", Works),
-    key("oidc.email_verified_required", Works),
-    key("oidc.use_expiry_from_token", Works),
-    key("oidc.pkce.enabled", Works),
-    key("oidc.pkce.method", Works),
-    key("oidc.roles.admin", Works),
-    key("oidc.roles.network_admin", Works),
-    key("oidc.roles.auditor", Works),
-    key("oidc.trust_usernames", Works),
-    key("oidc.groups_claim", Works),
-    key("oidc.omits_empty_groups", Works),
-    key("oidc.refresh_interval", Works),
-    key("oidc.refresh_grace_period", Works),
-    key("oidc.providers", WorksAsMap),
     key("acl_policy_path", Renamed("policy.path")),
     key("dns_config.magic_dns", Renamed("dns.magic_dns")),
     key("dns_config.base_domain", Renamed("dns.base_domain")),

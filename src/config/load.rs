@@ -1,6 +1,7 @@
 //! Where the configuration is found, and what it takes to load it.
 
 use super::reader::Reader;
+use super::settings::Source;
 use super::{CliConfig, Config, build};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -109,8 +110,9 @@ fn list(origin: &str, problems: &[String]) -> String {
 pub fn load(named: Option<&Path>, surroundings: &Environment) -> Result<LoadedConfig, LoadError> {
     let file = surroundings.find(named);
     let mut reader = Reader::open(file.clone(), surroundings)?;
+    let source = Source::new(&reader, file.as_deref(), surroundings);
     reader.sort_keys();
-    let config = Config { file: file.clone(), ..build::config(&mut reader, surroundings.root) };
+    let config = Config { file: file.clone(), ..build::config(&mut reader, source, surroundings.root) };
     if file.is_none() {
         let directories: Vec<_> = surroundings.directories.iter().map(|dir| dir.display().to_string()).collect();
         reader.info(format!("no configuration file in {}: these defaults apply", directories.join(", ")));
@@ -167,4 +169,21 @@ pub(super) fn read(file: &Path) -> Result<String, LoadError> {
 fn is_root() -> bool {
     use std::os::unix::fs::MetadataExt;
     std::fs::metadata("/proc/self").is_ok_and(|entry| entry.uid() == 0)
+}
+
+#[cfg(test)]
+impl Config {
+    /// Loads a configuration from YAML, without the environment.
+    pub(crate) fn of_text(yaml: &str) -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        let file = directory.path().join("config.yaml");
+        std::fs::write(&file, yaml).expect("a file");
+        Self::of_file(&file)
+    }
+
+    /// Loads a file, without the environment.
+    pub(crate) fn of_file(file: &Path) -> Self {
+        let environment = Environment { env: BTreeMap::new(), directories: Vec::new(), root: true, package: None };
+        load(Some(file), &environment).unwrap_or_else(|error| panic!("{error}")).config
+    }
 }

@@ -8,7 +8,8 @@
 //! A value comes from, in this order: `QUORUMSCALE_KEY` in the environment,
 //! `HEADSCALE_KEY` (the key in upper case, dots as `_`, lists separated by
 //! white space), the file, the default. Relative paths are relative to the
-//! file. Every known key is in the table in `keys.rs`.
+//! file. Tailnet-wide keys are defined in [`settings`], and a value that is stored in the cluster overrides all of
+//! these. The other keys are in `keys.rs`.
 //!
 //! Nothing here does more than read files: no socket, no key, no directory is made.
 
@@ -29,6 +30,7 @@ mod tree;
 
 pub mod duration;
 mod server_url;
+pub mod settings;
 
 #[cfg(test)]
 mod tests;
@@ -43,6 +45,7 @@ pub use new_replica::{NewReplica, shared};
 pub use oidc::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
 pub use reference::reference;
 pub use server_url::{ServerUrl, ServerUrlError};
+pub use settings::is_tailnet_wide;
 
 use crate::client_messages::MessageSettings;
 use crate::dns::authoritative::ZoneSettings;
@@ -63,6 +66,8 @@ pub type LiveConfig = tokio::sync::watch::Receiver<std::sync::Arc<Config>>;
 pub struct Config {
     /// The file that was read; `None`: there is none, and defaults apply.
     pub file: Option<PathBuf>,
+    /// The unparsed values, over which the settings that are stored in the cluster are laid.
+    pub source: settings::Source,
     /// The URL that clients are given.
     pub server_url: ServerUrl,
     /// The main listener: clients and the API.
@@ -219,6 +224,8 @@ pub struct Derp {
     pub urls: Vec<String>,
     /// DERP maps in YAML.
     pub paths: Vec<PathBuf>,
+    /// The text of one more map in YAML.
+    pub map: Option<String>,
     /// How often `urls` are read again; `None`: only at the start.
     pub update_every: Option<Duration>,
 }

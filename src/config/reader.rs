@@ -2,6 +2,7 @@
 
 use super::keys::{self, Status};
 use super::load::{self, Environment, LoadError, Notice};
+use super::settings::Setting;
 use super::tree::Value;
 use super::{duration, package_paths, suggestion};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,7 @@ use std::time::Duration;
 /// Environment variables that are read elsewhere, by name or prefix.
 const OTHER_VARIABLES: [&str; 3] = ["CONFIG", "DEBUG_", "INTEGRATION_"];
 
+#[derive(Clone)]
 pub(super) struct Reader {
     values: BTreeMap<String, SourceOfValue>,
     /// Relative paths start here.
@@ -28,9 +30,12 @@ pub(super) struct Reader {
     /// What each key that was asked for has to be, in words: the reference says so.
     kinds: BTreeMap<String, String>,
     notes: Vec<Notice>,
+    /// The warnings about values that are ignored.
+    ignored: Vec<String>,
     problems: Vec<String>,
 }
 
+#[derive(Clone)]
 struct SourceOfValue {
     value: Value,
     /// The environment's variable, or the other name under which the file has the key.
@@ -57,6 +62,7 @@ impl Reader {
             env,
             kinds: BTreeMap::new(),
             notes: Vec::new(),
+            ignored: Vec::new(),
             problems: Vec::new(),
         };
         if let Some(file) = file {
@@ -86,12 +92,13 @@ impl Reader {
         read: impl FnOnce(&mut Self) -> T,
     ) -> T {
         let (outer, problems, notes) = (std::mem::take(&mut self.values), self.problems.len(), self.notes.len());
+        let ignored = self.ignored.len();
         self.take(section.into(), entries);
         self.sort_keys();
         let result = read(self);
         self.values = outer;
         let notes = self.notes[notes..].iter_mut().map(|(Notice::Info(text) | Notice::Warning(text))| text);
-        for text in self.problems[problems..].iter_mut().chain(notes) {
+        for text in self.problems[problems..].iter_mut().chain(&mut self.ignored[ignored..]).chain(notes) {
             *text = text.replacen(&format!("{section}."), &format!("{path}."), 1);
         }
         result
@@ -127,7 +134,7 @@ impl Reader {
     }
 
     fn lay_over(&mut self, surroundings: &Environment) {
-        for key in keys::KEYS {
+        for key in keys::KEYS.iter() {
             let own = keys::own_name(key.path);
             let name = variable(key.path);
             let names = [format!("QUORUMSCALE_{name}"), format!("HEADSCALE_{name}")];
@@ -171,7 +178,7 @@ impl Reader {
     /// Says what is to be said about each key that is set but does not simply work.
     pub(super) fn sort_keys(&mut self) {
         let mut harmless: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for key in keys::KEYS {
+        for key in keys::KEYS.iter() {
             let Some(given) = self.values.get(key.path) else { continue };
             let (value, name) = (given.value.display(), self.name(key.path));
             match key.status {
@@ -235,6 +242,46 @@ impl Reader {
         self.notes.push(Notice::Warning(text));
     }
 
+    /// Reports a value that is ignored. A file with such a value loads, as in Headscale, but the cluster refuses to store it.
+    pub(super) fn leave_out(&mut self, text: String) {
+        self.ignored.push(text.clone());
+        self.warn(text);
+    }
+
+    pub(super) fn ignored(&self) -> &[String] {
+        &self.ignored
+    }
+
+    /// Returns the value of a key, and whether it comes from the environment.
+    pub(super) fn given(&self, key: &str) -> Option<(&Value, bool)> {
+        let given = self.values.get(key)?;
+        let is_variable = |name: &String| name.starts_with(|first: char| first.is_ascii_uppercase());
+        Some((&given.value, given.written_as.as_ref().is_some_and(is_variable)))
+    }
+
+    pub(super) fn insert(&mut self, key: &str, value: Value) {
+        self.values.insert(key.into(), SourceOfValue { value, written_as: None });
+    }
+
+    pub(super) fn remove(&mut self, key: &str) {
+        self.values.remove(key);
+    }
+
+    /// Returns a boolean setting, or its default.
+    pub(super) fn flag(&mut self, key: &str) -> bool {
+        self.boolean(key).or_else(|| parse_boolean(default_of(key))).unwrap_or_default()
+    }
+
+    /// Returns a duration setting, or its default.
+    pub(super) fn period(&mut self, key: &str) -> Duration {
+        self.duration(key).or_else(|| duration::go(default_of(key)).ok()).unwrap_or_default()
+    }
+
+    /// Returns the text of a setting, or its default if it is missing or empty.
+    pub(super) fn word(&mut self, key: &str) -> String {
+        self.non_empty(key).unwrap_or_else(|| default_of(key).into())
+    }
+
     /// Notes that a key's value cannot be used.
     pub(super) fn problem(&mut self, key: &str, value: &str, why: impl Display) {
         let name = self.name(key);
@@ -294,14 +341,11 @@ impl Reader {
     pub(super) fn boolean(&mut self, key: &str) -> Option<bool> {
         self.note_kind(key, "true or false");
         let text = self.non_empty(key)?;
-        match text.to_ascii_lowercase().as_str() {
-            "true" | "t" | "1" | "yes" | "on" => Some(true),
-            "false" | "f" | "0" | "no" | "off" => Some(false),
-            _ => {
-                self.problem(key, &text, "must be true or false");
-                None
-            }
+        let value = parse_boolean(&text);
+        if value.is_none() {
+            self.problem(key, &text, "must be true or false");
         }
+        value
     }
 
     /// A duration in Go's form.
@@ -397,7 +441,20 @@ impl Reader {
 
     fn unknown(&mut self, path: &str) {
         let hint = keys::nearest(path).map(|near| format!(": did you mean {near}?")).unwrap_or_default();
-        self.warn(format!("unknown key {path} has no effect{hint}"));
+        self.leave_out(format!("unknown key {path} has no effect{hint}"));
+    }
+}
+
+/// Returns the default of a tailnet-wide setting, as the environment would write it.
+pub(super) fn default_of(key: &str) -> &'static str {
+    Setting::find(key).and_then(Setting::default_text).unwrap_or_default()
+}
+
+pub(super) fn parse_boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "t" | "1" | "yes" | "on" => Some(true),
+        "false" | "f" | "0" | "no" | "off" => Some(false),
+        _ => None,
     }
 }
 

@@ -1,13 +1,14 @@
 //! The reference of the configuration: a page in Markdown.
 //!
-//! Which keys there are, and what becomes of each, is in `keys.rs`; what a value has to be is what the
-//! [`Reader`] is asked for; what it means and its default are in `config-example.yaml`.
+//! Tailnet-wide settings come from their catalog. For the other keys, `keys.rs` has the names, the [`Reader`] the types, and
+//! `config-example.yaml` the descriptions and defaults.
 
 use super::build;
 use super::example::{self, ExampleEntry};
 use super::keys::{KEYS, Key, Status};
 use super::load::Environment;
 use super::reader::Reader;
+use super::settings::{DefaultValue, Kind, SECTIONS, Setting, Source, is_tailnet_wide};
 use std::collections::{BTreeMap, BTreeSet};
 
 const HEAD: &str = "\
@@ -23,44 +24,76 @@ same keys as a file.
   in `HEADSCALE_LOG_LEVEL=debug`. Lists are separated by spaces.
 - Paths are relative to the file. Durations are written as `90s`, `15m` or `1h30m`.
 - **Of** says whose key it is: Headscale's, with its meaning there, or this server's own.
-- **Held by** says where a value counts. A *replica* reads its own file at each start. What the *cluster* holds is taken from the
-  file of the replica that makes the cluster, and is the same on all from then on; `cluster status` warns where a file says
-  something else.
+- The cluster can store the tailnet-wide settings, and a stored value overrides the file and the environment: see
+  [settings](../settings.md). Each replica reads the other keys from its own file when it starts.
 ";
 
 /// The whole page.
 pub fn reference() -> String {
     let (entries, kinds) = (example::entries(), kinds());
     let mut sections: Vec<(&str, Vec<&ExampleEntry>)> = Vec::new();
-    for entry in &entries {
+    for entry in entries.iter().filter(|entry| !is_tailnet_wide(&entry.path)) {
         let section = entry.path.split_once('.').map_or("", |(section, _)| section);
         match sections.iter_mut().find(|(known, _)| *known == section) {
             Some((_, entries)) => entries.push(entry),
             None => sections.push((section, vec![entry])),
         }
     }
-    let mut page = HEAD.to_owned();
+    let mut page = format!("{HEAD}{}\n## Keys of each replica\n", tailnet_wide());
     for (section, entries) in sections {
         let title = if section.is_empty() { "Without a section".into() } else { format!("`{section}`") };
-        page +=
-            &format!("\n## {title}\n\n| Key | Value | Default | Of | Held by | Meaning |\n|---|---|---|---|---|---|\n");
+        page += &table_head(&title);
         for ExampleEntry { path, meaning, value, default } in entries {
             let default = default.clone().unwrap_or_else(|| match value.as_str() {
                 "" | "[]" | "{}" => "none".into(),
                 value => format!("`{value}`"),
             });
             let kind = kinds.get(path).map_or("", String::as_str);
-            let of = if is_own(path) { "own" } else { "Headscale" };
-            let held = if is_the_clusters(path) { "cluster" } else { "replica" };
-            page += &format!("| `{path}` | {kind} | {default} | {of} | {held} | {meaning} |\n");
+            page += &row(path, kind, &default, meaning);
         }
     }
     page + &others()
 }
 
+fn table_head(title: &str) -> String {
+    format!("\n### {title}\n\n| Key | Value | Default | Of | Meaning |\n|---|---|---|---|---|\n")
+}
+
+fn row(key: &str, kind: &str, default: &str, meaning: &str) -> String {
+    format!("| `{key}` | {kind} | {default} | {} | {meaning} |\n", if is_own(key) { "own" } else { "Headscale" })
+}
+
+fn tailnet_wide() -> String {
+    let mut text = "\n## Tailnet-wide settings\n".to_owned();
+    for section in SECTIONS {
+        text += &table_head(section.title);
+        for Setting { key, kind, default, description, .. } in section.settings {
+            let kind = match kind {
+                Kind::Boolean => "true or false".into(),
+                Kind::Number => "number".into(),
+                Kind::Duration | Kind::Expiry => "duration".into(),
+                Kind::Choice(choices) => choices.join(" or "),
+                Kind::Text | Kind::RelayMap => "text".into(),
+                Kind::Secret => "secret".into(),
+                Kind::Directory => "path".into(),
+                Kind::List => "list".into(),
+                Kind::Structure | Kind::Providers => "list or map".into(),
+            };
+            let default = match default {
+                DefaultValue::Unset => "none".into(),
+                DefaultValue::Value(value) => format!("`{value}`"),
+                DefaultValue::Derived(text) => (*text).to_owned(),
+            };
+            text += &row(key, &kind, &default, description);
+        }
+    }
+    text
+}
+
 /// Keys that Headscale has not.
 fn is_own(path: &str) -> bool {
-    const OWN: [&str; 12] = [
+    const OWN: [&str; 13] = [
+        "derp.map",
         "data_dir",
         "offline_grace",
         "trusted_hosts",
@@ -84,21 +117,15 @@ fn is_own(path: &str) -> bool {
         || path.starts_with("limits.")
 }
 
-/// What decides about writes has to be the same everywhere.
-fn is_the_clusters(path: &str) -> bool {
-    path.starts_with("prefixes.")
-        || ["noise.private_key_path", "dns.base_domain", "node.expiry", "node.ephemeral.inactivity_timeout"]
-            .contains(&path)
-}
-
 /// What each key that the program reads has to be.
 pub(super) fn kinds() -> BTreeMap<String, String> {
     let nowhere = Environment { env: BTreeMap::new(), directories: Vec::new(), root: false, package: None };
     let Ok(mut reader) = Reader::open(None, &nowhere) else { return BTreeMap::new() };
-    build::config(&mut reader, nowhere.root);
+    let source = Source::new(&reader, None, &nowhere);
+    build::config(&mut reader, source, nowhere.root);
     let mut kinds = reader.kinds().clone();
     // Where neither is set, it is the older name that is asked for.
-    for key in KEYS {
+    for key in KEYS.iter() {
         if let (Status::Alias(new), Some(kind)) = (&key.status, kinds.get(key.path).cloned()) {
             kinds.insert((*new).into(), kind);
         }
@@ -109,7 +136,7 @@ pub(super) fn kinds() -> BTreeMap<String, String> {
 /// Headscale's keys that do not do here what they do there.
 fn others() -> String {
     let mut rows: Vec<(String, BTreeSet<&str>)> = Vec::new();
-    for Key { path, status } in KEYS {
+    for Key { path, status } in KEYS.iter() {
         let fate = match status {
             Status::Works | Status::WorksAsMap => continue,
             Status::Harmless(why) | Status::Missing { why, .. } => format!("no effect: {why}"),

@@ -76,6 +76,61 @@ impl Value {
     }
 }
 
+impl Value {
+    pub(super) fn from_json(value: &serde_json::Value) -> Self {
+        use serde_json::Value as Json;
+        match value {
+            Json::Null => Self::Nothing,
+            Json::String(text) => Self::Text(text.clone()),
+            Json::Bool(_) | Json::Number(_) => Self::Text(value.to_string()),
+            Json::Array(items) => Self::List(items.iter().map(Self::from_json).collect()),
+            Json::Object(entries) => {
+                Self::Map(entries.iter().map(|(key, value)| (key.clone(), Self::from_json(value))).collect())
+            }
+        }
+    }
+
+    /// Converts the value to JSON in which all scalars are strings.
+    pub(super) fn to_json(&self) -> serde_json::Value {
+        serde_json::to_value(self).unwrap_or_default()
+    }
+
+    /// Removes the entries whose dotted path `keep` rejects, and the sections that become empty.
+    pub(super) fn retain(&mut self, keep: &dyn Fn(&str) -> bool) {
+        let Self::Map(entries) = self else { return };
+        entries.retain_mut(|(name, value)| {
+            let (name, was_empty) = (name.to_lowercase(), *value == Self::Map(Vec::new()));
+            value.retain(&|below| keep(&format!("{name}.{below}")));
+            keep(&name) && (was_empty || *value != Self::Map(Vec::new()))
+        });
+    }
+
+    /// Sets the entry at a dotted path.
+    pub(super) fn put(&mut self, path: &str, value: Self) {
+        let Self::Map(entries) = self else {
+            *self = Self::Map(Vec::new());
+            return self.put(path, value);
+        };
+        let (name, below) = path.split_once('.').unwrap_or((path, ""));
+        let place = entries.iter().position(|(known, _)| known.eq_ignore_ascii_case(name)).unwrap_or_else(|| {
+            entries.push((name.into(), Self::Nothing));
+            entries.len() - 1
+        });
+        if below.is_empty() { entries[place].1 = value } else { entries[place].1.put(below, value) }
+    }
+}
+
+impl serde::Serialize for Value {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::Nothing => serializer.serialize_none(),
+            Self::Text(text) => serializer.serialize_str(text),
+            Self::List(items) => serializer.collect_seq(items),
+            Self::Map(entries) => serializer.collect_map(entries.iter().map(|(key, value)| (key, value))),
+        }
+    }
+}
+
 impl<'de> Deserialize<'de> for Value {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(AnyValue)

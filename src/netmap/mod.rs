@@ -112,6 +112,17 @@ pub struct Environment {
     pub offline_grace: Duration,
 }
 
+/// The settings that every client receives with its map.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientSettings {
+    /// The host name of `server_url`.
+    pub domain: String,
+    pub taildrop: bool,
+    pub logtail: bool,
+    pub auto_update: bool,
+    pub messages: MessageSettings,
+}
+
 /// What one client asked for.
 #[derive(Clone, Copy, Debug)]
 pub struct StreamOptions {
@@ -135,6 +146,20 @@ impl Hub {
     /// Returns how nodes get certificates for their names.
     pub fn certificates(&self) -> Certificates {
         self.inner.renderer.certificates()
+    }
+
+    /// Replaces the settings from the [`Environment`], and sends the difference to all clients.
+    pub fn configure(&self, settings: ClientSettings) {
+        let before = self.inner.renderer.configure(settings.clone());
+        if *before == settings {
+            return;
+        }
+        // Only full maps have the domain and the switch for logging.
+        let needs_full_map = (&before.domain, before.logtail) != (&settings.domain, settings.logtail);
+        add_to_all(
+            &self.inner,
+            if needs_full_map { |changes| changes.everything = true } else { |changes| changes.rules = true },
+        );
     }
 
     fn start_with(environment: Environment, keep_alive: Duration) -> Self {
@@ -161,7 +186,9 @@ impl Hub {
         tasks.spawn(supervised(async move { updates.run().await }));
         tasks.spawn(supervised(distribute::follow(inner.clone(), cluster.subscribe())));
         tasks.spawn(supervised(follow(inner.clone(), environment.derp_map, |changes| changes.derp_map = true)));
-        tasks.spawn(supervised(follow(inner.clone(), environment.dns, |changes| changes.dns = true)));
+        tasks.spawn(supervised(follow(inner.clone(), environment.dns, |changes| {
+            (changes.dns, changes.rules) = (true, true)
+        })));
         tasks.spawn(supervised(end_without_quorum(inner.clone())));
         Self { inner, _tasks: Arc::new(tasks) }
     }
@@ -223,12 +250,16 @@ impl Hub {
 /// Adds a change to all mailboxes when something of the environment changed.
 async fn follow<T>(inner: Arc<Inner>, mut environment: watch::Receiver<T>, add: fn(&mut PendingChanges)) {
     while environment.changed().await.is_ok() {
-        let nodes = inner.cluster.view().node_count();
-        for (_, mailbox) in inner.registry.all() {
-            mailbox.add(nodes, add);
-        }
-        inner.updates.request_round();
+        add_to_all(&inner, add);
     }
+}
+
+fn add_to_all(inner: &Inner, add: fn(&mut PendingChanges)) {
+    let nodes = inner.cluster.view().node_count();
+    for (_, mailbox) in inner.registry.all() {
+        mailbox.add(nodes, add);
+    }
+    inner.updates.request_round();
 }
 
 /// Without a quorum this replica does not know the newest state: its clients have to connect to another one.

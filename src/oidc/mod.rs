@@ -18,6 +18,7 @@
 //! | `user_access` | a user's groups and role |
 //! | `refresh`, `refusals` | periodic checks with refresh tokens, and what a refusal means |
 //! | `refresh_health` | warnings and metrics about these checks |
+//! | `role_review` | takes roles away when the settings no longer grant them |
 //! | `stored_names` | applies `trust_usernames` to names from earlier releases |
 
 mod access_rules;
@@ -34,6 +35,7 @@ mod provider;
 mod refresh;
 mod refresh_health;
 mod refusals;
+mod role_review;
 mod seal;
 mod stored_names;
 #[cfg(test)]
@@ -46,6 +48,7 @@ mod user_access;
 pub use access_rules::AccessDenied;
 pub use error::LoginError;
 pub use login::{CallbackOutcome, CallbackParams, Cookie, Cookies, LoginPurpose, LoginRedirect, RegisteredMachine};
+pub use role_review::{are_roles_stored, revoke_unlisted_roles};
 
 use crate::cluster::Cluster;
 use crate::config::{self, ClientSecret, WhenUnavailable};
@@ -66,6 +69,8 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a start waits for a provider without which it may not be.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a change of the settings waits for a new provider.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// How many logins may speak with the provider at one time; the next ones are told to wait.
 const MAX_PROVIDER_REQUESTS: usize = 64;
 
@@ -82,6 +87,7 @@ pub enum StartError {
 }
 
 /// What a login needs of the rest of the server.
+#[derive(Clone)]
 pub struct Environment {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,
@@ -124,6 +130,11 @@ pub fn read_secret(secret: &ClientSecret) -> Result<Sensitive<String>, StartErro
             Ok(Sensitive::new(text.trim().to_owned()))
         }
     }
+}
+
+/// Returns why a provider's configuration cannot be fetched, if it cannot.
+pub async fn discovery_problem(issuer: &str) -> Option<String> {
+    Provider::new(issuer).find_within(CHECK_TIMEOUT).await.err().map(|error| error.to_string())
 }
 
 impl DiscoveredProvider {

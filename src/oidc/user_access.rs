@@ -25,11 +25,7 @@ pub(super) fn at_login(claims: &Claims, rules: &Oidc) -> Result<UserAccess, Acce
 
 /// Returns a user's access after a refresh. Stored values stand in for missing claims.
 pub(super) fn at_refresh(claims: &Claims, rules: &Oidc, user: &User) -> UserAccess {
-    let stored_groups = || {
-        let name = |group: &String| Some(group.strip_prefix("group:")?.rsplit_once('@')?.0.to_owned());
-        user.access.groups.iter().filter_map(name).collect()
-    };
-    let groups = claims.known_groups(rules).cloned().unwrap_or_else(stored_groups);
+    let groups = claims.known_groups(rules).cloned().unwrap_or_else(|| stored_groups(user));
     let is_email_unknown =
         claims.email.is_empty() || (claims.email_verified.is_none() && claims.email.eq_ignore_ascii_case(&user.email));
     let email = if is_email_unknown { Some(user.email.as_str()) } else { claims.trusted_email(rules) };
@@ -44,6 +40,16 @@ pub(super) fn at_refresh(claims: &Claims, rules: &Oidc, user: &User) -> UserAcce
         groups.retain(|group| user.access.groups.contains(group));
     }
     UserAccess { groups, role, disabled: false }
+}
+
+/// Returns the role that the rules give a user, based on what is stored about them.
+pub(super) fn stored_role(rules: &Oidc, user: &User) -> Role {
+    role(&stored_groups(user), Some(&user.email), &user.name, rules)
+}
+
+fn stored_groups(user: &User) -> BTreeSet<String> {
+    let name = |group: &String| Some(group.strip_prefix("group:")?.rsplit_once('@')?.0.to_owned());
+    user.access.groups.iter().filter_map(name).collect()
 }
 
 /// An entry of a role list. An address never matches a group, because users can create groups at many providers.

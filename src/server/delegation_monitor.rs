@@ -1,9 +1,10 @@
 //! Checks the delegation of the tailnet's domain in the background, so that `cluster status` does not wait for the DNS.
 
 use crate::cluster::Cluster;
-use crate::config::Authoritative;
+use crate::config::{Authoritative, LiveConfig};
 use crate::dns::delegation;
-use crate::supervisor::spawn_until;
+use crate::settings::restart_on_change;
+use crate::supervisor::spawn_cancellable;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -13,20 +14,16 @@ const FIRST_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Starts the checks if this replica is a name server. The receiver has the current problem.
-pub fn start(
-    server: Option<Authoritative>,
-    cluster: &Cluster,
-    stop: &CancellationToken,
-) -> watch::Receiver<Option<String>> {
+pub fn start(config: &LiveConfig, cluster: &Cluster, stop: &CancellationToken) -> watch::Receiver<Option<String>> {
     let (sender, receiver) = watch::channel(None);
-    if let Some(server) = server {
-        let checks = stop.clone().run_until_cancelled_owned(check(server, cluster.clone(), sender));
-        spawn_until(stop, async move { _ = checks.await });
-    }
+    let cluster = cluster.clone();
+    let run = move |server| check(server, cluster.clone(), sender.clone());
+    spawn_cancellable(stop, restart_on_change(config.clone(), |config| config.dns.authoritative.clone(), run));
     receiver
 }
 
-async fn check(server: Authoritative, cluster: Cluster, problem: watch::Sender<Option<String>>) {
+async fn check(server: Option<Authoritative>, cluster: Cluster, problem: watch::Sender<Option<String>>) {
+    let Some(server) = server else { return };
     let mut interval = FIRST_INTERVAL;
     loop {
         tokio::time::sleep(interval).await;

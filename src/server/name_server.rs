@@ -2,8 +2,9 @@
 
 use super::{StartError, sockets};
 use crate::cluster::Cluster;
-use crate::config::{Authoritative, Config};
+use crate::config::{Authoritative, Config, LiveConfig};
 use crate::dns::authoritative::{NameServer, ZoneSettings, serve_tcp, serve_udp};
+use crate::live::Live;
 use crate::supervisor::spawn_until;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio_util::sync::CancellationToken;
@@ -26,8 +27,11 @@ impl NameServerSockets {
     }
 
     /// Serves until `stop`.
-    pub fn serve(self, cluster: &Cluster, stop: &CancellationToken) {
+    pub fn serve(self, cluster: &Cluster, config: &LiveConfig, stop: &CancellationToken) {
         let Self { udp, tcp, zone } = self;
+        let zone = Live::derived(config, move |config| {
+            config.dns.authoritative.as_ref().map_or(&zone, |server| &server.zone).clone()
+        });
         let quorum = cluster.quorum();
         let cluster = cluster.clone();
         let server = NameServer::new(zone, move || cluster.view(), quorum);

@@ -1,15 +1,12 @@
-//! Sets up the embedded relay, and the maps of other relays.
+//! Sets up the embedded relay.
 
 use super::{StartError, directory_permissions};
 use crate::cluster::Cluster;
 use crate::config::{Config, RelayConfig, RelayListener};
-use crate::derp::{self, Bootstrap, Certificate, FileError, MapError, MapLoader, MapSources, Relay};
+use crate::derp::{self, Bootstrap, Certificate, FileError, Relay};
 use crate::supervisor::supervised;
-use crate::tailcfg::DerpMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
 /// The name of the relay's own certificate in the data directory.
 pub const CERTIFICATE: &str = "relay-certificate.pem";
@@ -86,52 +83,6 @@ impl RelayParts {
     }
 }
 
-/// Returns the relay maps of `derp.urls` and `derp.paths`, which are updated until `stop`.
-pub async fn maps(
-    config: &Config,
-    has_relay: bool,
-    stop: &CancellationToken,
-) -> Result<watch::Receiver<Arc<DerpMap>>, StartError> {
-    let section = &config.derp;
-    let sources = MapSources { urls: section.urls.clone(), paths: section.paths.clone() };
-    let mut loader = MapLoader::new(sources).remembering(config.data_dir.join("derp-maps.json"));
-    let loaded = loader.load().await;
-    for failed in &loaded.failed {
-        tracing::warn!("{failed}");
-    }
-    if loaded.map.regions.is_empty() && !has_relay {
-        return Err(no_relay(&loaded.failed));
-    }
-    let (sender, receiver) = watch::channel(Arc::new(loaded.map));
-    let (every, is_whole, stop) = (section.update_every, loaded.failed.is_empty(), stop.clone());
-    let keep = async move {
-        tokio::select! {
-            () = derp::keep_current(loader, every, is_whole, sender) => {}
-            () = stop.cancelled() => {}
-        }
-    };
-    tokio::spawn(supervised(keep));
-    Ok(receiver)
-}
-
-/// Returns the error that there is no relay. `failed` has the configured maps that could not be
-/// read.
-pub fn no_relay(failed: &[MapError]) -> StartError {
-    const REMEDY: &str = "leave derp.server.enabled on, or name";
-    let reason = match failed {
-        [] => format!("there is no relay, and clients need one: {REMEDY} maps in derp.urls or derp.paths"),
-        failed => {
-            let failed: Vec<String> = failed.iter().map(|map| format!("{}: {}", map.from, map.reason)).collect();
-            format!(
-                "there is no relay, and clients need one: what derp.urls and derp.paths name could not be read ({}). \
-                 See to it that it can, {REMEDY} a map in a file",
-                failed.join("; ")
-            )
-        }
-    };
-    StartError::new("derp", reason)
-}
-
 /// Returns the answers for a client whose DNS fails, and which asks relays for the login server's
 /// addresses. These are the addresses of the replicas.
 fn bootstrap(config: &Config, cluster: &Cluster) -> Bootstrap {
@@ -143,26 +94,4 @@ fn bootstrap(config: &Config, cluster: &Cluster) -> Bootstrap {
         addresses.dedup();
         addresses
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::config::{Environment, load};
-
-    #[tokio::test]
-    async fn a_map_that_was_never_read_is_named_where_there_is_no_other_relay() {
-        let dir = tempfile::tempdir().unwrap();
-        let url = "http://127.0.0.1:1/map";
-        let env = [
-            ("QUORUMSCALE_DATA_DIR", dir.path().to_str().unwrap()),
-            ("HEADSCALE_DERP_SERVER_ENABLED", "false"),
-            ("HEADSCALE_DERP_URLS", url),
-        ];
-        let env = env.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        let surroundings = Environment { env, directories: Vec::new(), root: false, package: None };
-        let config = load(None, &surroundings).unwrap().config;
-        let said = maps(&config, false, &CancellationToken::new()).await.unwrap_err().to_string();
-        assert!(said.contains(&format!("could not be read ({url}: connecting")), "{said}");
-    }
 }

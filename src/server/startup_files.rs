@@ -119,8 +119,8 @@ impl FileReport {
             return;
         }
         let loaded = MapLoader::new(MapSources { urls: Vec::new(), paths: derp.paths.clone() }).load().await;
-        if loaded.map.regions.is_empty() && derp.urls.is_empty() && derp.server.is_none() {
-            return self.faults.push(relay::no_relay(&loaded.failed));
+        if loaded.map.regions.is_empty() && derp.urls.is_empty() && derp.map.is_none() && derp.server.is_none() {
+            return self.faults.push(super::relay_maps::no_relay(&loaded.failed));
         }
         let left_out = |failed: &crate::derp::MapError| {
             format!("derp.paths {:?}: {}: the file is left out", failed.from.to_string(), failed.reason)

@@ -18,7 +18,7 @@ async fn a_new_device_has_no_access_until_it_is_approved_though_the_leader_dies(
     cluster.reconfigure(3, "approval: false", "approval: true");
     cluster.start_replica(3);
     cluster.healthy().await;
-    let warns = || cluster.cli(1, "cluster status").contains("devices.approval is off");
+    let warns = || cluster.cli(1, "cluster status").contains("devices.approval differs between replicas");
     eventually("the other files are reported", Duration::from_secs(30), warns).await;
 
     let new = fleet.up("new", Up::at(cluster.url(2)).key(&key)).await;

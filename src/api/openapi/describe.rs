@@ -182,6 +182,7 @@ fn value(kind: PropertyType, is_required: bool) -> Value {
             schema["maximum"] = (10_u64.pow(MAX_ID_DIGITS as u32) - 1).into();
             schema
         }
+        PropertyType::Map => json!({"type": "object"}),
         PropertyType::Flag => json!({"type": "boolean"}),
         PropertyType::Time => json!({"type": "string", "format": "date-time"}),
         PropertyType::Formed(form) => formed(form),

@@ -15,6 +15,7 @@ mod oauth;
 mod openapi;
 mod policy;
 mod revocation;
+mod settings;
 mod tailnet_keys;
 mod users;
 mod v2;
@@ -92,6 +93,7 @@ impl World {
             has_tls: false,
             server_url: "http://127.0.0.1:8080".into(),
             has_provider: false.into(),
+            settings: crate::settings::TailnetSettings::new(cluster.clone(), crate::config::Config::of_text("")),
             journal: Default::default(),
             outage_sessions: Default::default(),
         };
@@ -107,6 +109,7 @@ impl World {
             has_tls: true,
             server_url: "https://hs.example.com".into(),
             has_provider: true.into(),
+            settings: self.options.settings.clone(),
             journal: self.options.journal.clone(),
             outage_sessions: self.options.outage_sessions.clone(),
         })

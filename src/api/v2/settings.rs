@@ -1,4 +1,4 @@
-//! What is set for the whole tailnet. These are settings of files here, so they can only be looked at.
+//! The tailnet's settings, by Tailscale's names. They are changed through `/api/v1/settings`.
 
 use super::super::operation::Operation;
 use super::super::problem::ApiError;
@@ -52,6 +52,7 @@ async fn show(
     Ok(Json(Settings {
         acls_externally_managed_on: options.policy_mode == PolicyMode::File,
         devices_approval_on: view.requires_approval(),
+        devices_auto_updates_on: options.settings.value(&view, "auto_update.enabled") == Some(true.into()),
         devices_key_duration_days: expiry.as_secs() / DAY.as_secs(),
         users_role_allowed_to_join_external_tailnets: "none",
         https_enabled: options.has_tls,
@@ -63,6 +64,6 @@ async fn change(Path(tailnet): Path<String>) -> Result<Json<Settings>, ApiError>
     only_ours(&tailnet)?;
     Err(ApiError::new(
         StatusCode::NOT_IMPLEMENTED,
-        "updating tailnet settings is not supported: they are in the replicas' configuration files",
+        "updating tailnet settings is not supported: use PATCH /api/v1/settings",
     ))
 }

@@ -34,8 +34,12 @@ pub(super) fn derp(reader: &mut Reader, around: &RelayDefaults<'_>) -> Derp {
     let urls = urls(reader);
     let paths = reader.list("derp.paths");
     let paths: Vec<_> = paths.iter().map(|path| reader.placed("derp.paths", path)).collect();
+    let map = reader.non_empty("derp.map");
+    if let Some(Err(reason)) = map.as_deref().map(crate::derp::check_map) {
+        reader.problem("derp.map", "", reason);
+    }
     // Clients reach "Running" only with a relay, so there is one unless the file names others.
-    let other_relays = !urls.is_empty() || !paths.is_empty();
+    let other_relays = !urls.is_empty() || !paths.is_empty() || map.is_some();
     let enabled = reader.boolean("derp.server.enabled").unwrap_or(!other_relays);
     if !enabled && !other_relays {
         reader.warn(
@@ -43,14 +47,14 @@ pub(super) fn derp(reader: &mut Reader, around: &RelayDefaults<'_>) -> Derp {
                 .into(),
         );
     }
-    let every = reader.duration("derp.update_frequency").unwrap_or(Duration::from_secs(3 * 3600));
-    let update = reader.boolean("derp.auto_update_enabled").unwrap_or(false) && !every.is_zero();
+    let every = reader.period("derp.update_frequency");
+    let update = reader.flag("derp.auto_update_enabled") && !every.is_zero();
     let server = enabled.then(|| server(reader, around));
-    if server.as_ref().is_some_and(|server| !server.in_map) && paths.is_empty() {
+    if server.as_ref().is_some_and(|server| !server.in_map) && paths.is_empty() && map.is_none() {
         let why = "needs derp.paths with the embedded relay's region in it";
         reader.problem("derp.server.automatically_add_embedded_derp_region", "false", why);
     }
-    Derp { server, urls, paths, update_every: update.then_some(every.max(MIN_UPDATE)) }
+    Derp { server, urls, paths, map, update_every: update.then_some(every.max(MIN_UPDATE)) }
 }
 
 fn urls(reader: &mut Reader) -> Vec<String> {
@@ -60,7 +64,7 @@ fn urls(reader: &mut Reader) -> Vec<String> {
         rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && !rest.contains(' '))
     });
     // Headscale leaves such a URL out and starts, so this does too.
-    bad.iter().for_each(|url| reader.warn(format!("derp.urls {url:?} is not a URL, and is left out")));
+    bad.iter().for_each(|url| reader.leave_out(format!("derp.urls {url:?} is not a URL, and is left out")));
     good
 }
 

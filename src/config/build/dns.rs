@@ -1,7 +1,7 @@
 //! `dns`.
 
 use super::rfc2136;
-use crate::config::reader::Reader;
+use crate::config::reader::{Reader, default_of};
 use crate::config::tree::Value;
 use crate::config::{Authoritative, Dns, ServerUrl};
 use crate::dns::authoritative::ZoneSettings;
@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 pub(super) fn dns(reader: &mut Reader, server_url: &ServerUrl) -> Dns {
-    let magic_dns = reader.boolean("dns.magic_dns").unwrap_or(true);
+    let magic_dns = reader.flag("dns.magic_dns");
     let base_domain = base_domain(reader, server_url, magic_dns);
     let nameservers = servers(reader, "dns.nameservers.global", reader_list);
     let override_local_dns = override_local_dns(reader, &nameservers);
@@ -57,7 +57,7 @@ pub(super) fn dns(reader: &mut Reader, server_url: &ServerUrl) -> Dns {
 
 fn base_domain(reader: &mut Reader, server_url: &ServerUrl, magic_dns: bool) -> String {
     const KEY: &str = "dns.base_domain";
-    let domain = plain_domain(&reader.text(KEY).unwrap_or_else(|| "tailnet.internal".into()));
+    let domain = plain_domain(&reader.text(KEY).unwrap_or_else(|| default_of(KEY).into()));
     if domain.is_empty() {
         if magic_dns {
             reader.problem(KEY, "", "must be set when dns.magic_dns is true, such as tailnet.internal");
@@ -134,8 +134,7 @@ fn authoritative(reader: &mut Reader, server_url: &ServerUrl, base_domain: &str)
     let mut name_servers = domains(reader, SERVERS);
     let mut certificate_authorities = domains(reader, AUTHORITIES);
     if !reader.is_set(AUTHORITIES) {
-        // Tailscale's clients order certificates there.
-        certificate_authorities.push("letsencrypt.org".into());
+        certificate_authorities.push(default_of(AUTHORITIES).into());
     }
     let resolvers = resolvers(reader);
     let listen_addr = listen_addr?;
@@ -197,10 +196,10 @@ fn reader_list(reader: &mut Reader, key: &str) -> Vec<String> {
 fn servers(reader: &mut Reader, key: &str, list: impl Fn(&mut Reader, &str) -> Vec<String>) -> Vec<String> {
     let (good, bad): (Vec<_>, Vec<_>) = list(reader, key).into_iter().partition(|server| is_server(server));
     for server in bad {
-        reader.warn(format!("{key} {server:?} is neither an IP address nor an https:// URL, and is left out"));
+        reader.leave_out(format!("{key} {server:?} is neither an IP address nor an https:// URL, and is left out"));
     }
     for (server, fault) in good.iter().filter_map(|server| Some((server, doh_fault(server)?))) {
-        reader.warn(format!("{key} {server:?}: {fault}"));
+        reader.leave_out(format!("{key} {server:?}: {fault}"));
     }
     good
 }
@@ -266,7 +265,7 @@ fn extra_record(reader: &mut Reader, key: &str, item: &Value) -> Option<ExtraRec
         _ => None,
     };
     let (Some(name), Some(value)) = (get("name"), get("value")) else {
-        reader.warn(format!("{key}: a record is left out: {:?} has no name, or no value", item.display()));
+        reader.leave_out(format!("{key}: a record is left out: {:?} has no name, or no value", item.display()));
         return None;
     };
     let kind = get("type").unwrap_or_default().to_ascii_uppercase();
@@ -276,7 +275,7 @@ fn extra_record(reader: &mut Reader, key: &str, item: &Value) -> Option<ExtraRec
         Ok(()) => Some(record),
         // Clients pass over it, too.
         Err(fault) => {
-            reader.warn(format!("{key}: a record is left out: {fault}"));
+            reader.leave_out(format!("{key}: a record is left out: {fault}"));
             None
         }
     }
@@ -291,7 +290,7 @@ fn suffix(reader: &mut Reader, key: &str, text: &str) -> Option<String> {
     if domain.is_empty() || is_domain(domain.strip_prefix("*.").unwrap_or(domain)) {
         return Some(domain.to_owned());
     }
-    reader.warn(format!("{key} {text:?} is not a domain, such as corp.example, and is left out"));
+    reader.leave_out(format!("{key} {text:?} is not a domain, such as corp.example, and is left out"));
     None
 }
 

@@ -172,10 +172,15 @@ pub(in crate::config) fn prefixes(reader: &mut Reader) -> Prefixes {
             reader.warn(format!("{key} is not within {usual}: stock clients route and filter only addresses of that"));
         }
     }
-    let allocation = match reader.non_empty("prefixes.allocation").as_deref() {
-        None | Some("sequential") => Allocation::Sequential,
-        Some("random") => Allocation::Random,
-        Some(other) => {
+    for (key, net) in [("prefixes.v4", v4.map(IpNet::V4)), ("prefixes.v6", v6.map(IpNet::V6))] {
+        if let Some(net) = net.filter(|net| net.max_prefix_len() - net.prefix_len() < 2) {
+            reader.leave_out(format!("{key} \"{net}\" has no room for nodes: choose a larger range"));
+        }
+    }
+    let allocation = match reader.word("prefixes.allocation").as_str() {
+        "sequential" => Allocation::Sequential,
+        "random" => Allocation::Random,
+        other => {
             let why = "invalid prefix allocation strategy, allowed options: sequential, random";
             reader.problem("prefixes.allocation", other, why);
             Allocation::Sequential
@@ -188,16 +193,14 @@ pub(in crate::config) fn prefixes(reader: &mut Reader) -> Prefixes {
 }
 
 pub(in crate::config) fn node(reader: &mut Reader) -> NodeRules {
-    let expiry = match reader.non_empty("node.expiry") {
-        None => Duration::ZERO,
-        Some(text) => duration::prometheus(&text).unwrap_or_else(|error| {
-            reader.problem("node.expiry", &text, format_args!("{error}: write for example 90d, or 0 for never"));
-            Duration::ZERO
-        }),
-    };
+    let text = reader.word("node.expiry");
+    let expiry = duration::prometheus(&text).unwrap_or_else(|error| {
+        reader.problem("node.expiry", &text, format_args!("{error}: write for example 90d, or 0 for never"));
+        Duration::ZERO
+    });
     const NEW: &str = "node.ephemeral.inactivity_timeout";
     let key = if reader.is_set(NEW) { NEW } else { "ephemeral_node_inactivity_timeout" };
-    let timeout = reader.duration(key).unwrap_or(Duration::from_secs(120));
+    let timeout = if key == NEW { None } else { reader.duration(key) }.unwrap_or_else(|| reader.period(NEW));
     if timeout <= MIN_EPHEMERAL_TIMEOUT {
         let why = format!("must be more than {}", duration::display(MIN_EPHEMERAL_TIMEOUT));
         reader.problem(key, &duration::display(timeout), why);
@@ -209,8 +212,8 @@ pub(in crate::config) fn node(reader: &mut Reader) -> NodeRules {
 pub(super) fn probing(reader: &mut Reader) -> Option<RouterProbing> {
     const INTERVAL: &str = "node.routes.ha.probe_interval";
     const TIMEOUT: &str = "node.routes.ha.probe_timeout";
-    let interval = reader.duration(INTERVAL).unwrap_or(Duration::from_secs(10));
-    let timeout = reader.duration(TIMEOUT).unwrap_or(Duration::from_secs(5));
+    let interval = reader.period(INTERVAL);
+    let timeout = reader.period(TIMEOUT);
     if interval.is_zero() {
         return None;
     }

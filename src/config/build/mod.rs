@@ -21,11 +21,12 @@ pub use derp::own_region;
 pub(super) use general::{cli, data_dir, unix_socket};
 
 use super::reader::Reader;
+use super::settings::Source;
 use super::{Config, PolicySource, RelayListener};
 use crate::client_messages::MessageSettings;
 
 /// Reads everything.
-pub(super) fn config(reader: &mut Reader, root: bool) -> Config {
+pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config {
     let data_dir = general::data_dir(reader, root);
     let listen_addr = general::listen_addr(reader);
     let tls = tls::tls(reader, listen_addr);
@@ -51,6 +52,7 @@ pub(super) fn config(reader: &mut Reader, root: bool) -> Config {
     let mut oidc = oidc::providers(reader);
     let config = Config {
         file: None,
+        source,
         metrics_listen_addr: general::metrics_listen_addr(reader),
         trusted_proxies: general::trusted_proxies(reader),
         trusted_hosts: general::trusted_hosts(reader),
@@ -60,9 +62,9 @@ pub(super) fn config(reader: &mut Reader, root: bool) -> Config {
         noise_private_key_path: reader.path("noise.private_key_path"),
         prefixes: general::prefixes(reader),
         node: general::node(reader),
-        device_approval: reader.boolean("devices.approval").unwrap_or(false),
+        device_approval: reader.flag("devices.approval"),
         messages: MessageSettings {
-            enabled: reader.boolean("devices.messages").unwrap_or(true),
+            enabled: reader.flag("devices.messages"),
             latest_version: reader.parsed("devices.latest_version", "must be a version such as 1.102.5"),
         },
         probing: general::probing(reader),
@@ -71,9 +73,9 @@ pub(super) fn config(reader: &mut Reader, root: bool) -> Config {
         policy: general::policy(reader),
         oidc,
         log: general::log(reader),
-        logtail_enabled: reader.boolean("logtail.enabled").unwrap_or(false),
-        taildrop_enabled: reader.boolean("taildrop.enabled").unwrap_or(true),
-        auto_update_enabled: reader.boolean("auto_update.enabled").unwrap_or(false),
+        logtail_enabled: reader.flag("logtail.enabled"),
+        taildrop_enabled: reader.flag("taildrop.enabled"),
+        auto_update_enabled: reader.flag("auto_update.enabled"),
         cli: general::cli(reader),
         server_url,
         listen_addr,

@@ -1,7 +1,7 @@
 //! `oidc`: login through an OpenID provider.
 
 use crate::config::keys;
-use crate::config::reader::Reader;
+use crate::config::reader::{Reader, default_of};
 use crate::config::tree::Value;
 use crate::config::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
 use crate::policy::is_provider_name;
@@ -10,7 +10,6 @@ use crate::state::Role;
 use std::time::Duration;
 
 const PROVIDERS: &str = "oidc.providers";
-const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
 /// What a login itself sends to the provider: nobody may set it to something else.
 const OWN_PARAMETERS: [&str; 10] = [
@@ -114,14 +113,14 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
     let allowed_domains = allowed_domains(reader);
     let allowed_users = reader.list("oidc.allowed_users");
     let allowed_groups = reader.list("oidc.allowed_groups");
-    let email_verified_required = reader.boolean("oidc.email_verified_required").unwrap_or(true);
-    let use_expiry_from_token = reader.boolean("oidc.use_expiry_from_token").unwrap_or(false);
+    let email_verified_required = reader.flag("oidc.email_verified_required");
+    let use_expiry_from_token = reader.flag("oidc.use_expiry_from_token");
     let pkce = pkce(reader);
     let roles = roles(reader);
     let refresh_interval = refresh_interval(reader, &scope, &extra_params);
-    let refresh_grace_period = reader.duration("oidc.refresh_grace_period").unwrap_or(DEFAULT_GRACE_PERIOD);
-    let groups_claim = reader.non_empty("oidc.groups_claim").unwrap_or_else(|| "groups".into());
-    let omits_empty_groups = reader.boolean("oidc.omits_empty_groups").unwrap_or(false);
+    let refresh_grace_period = reader.period("oidc.refresh_grace_period");
+    let groups_claim = reader.word("oidc.groups_claim");
+    let omits_empty_groups = reader.flag("oidc.omits_empty_groups");
     let usernames = match reader.boolean("oidc.trust_usernames") {
         Some(true) => Usernames::Trusted,
         Some(false) => Usernames::Untrusted,
@@ -218,7 +217,7 @@ fn scope(reader: &mut Reader) -> Vec<String> {
     const KEY: &str = "oidc.scope";
     let mut scope = reader.list(KEY);
     if scope.is_empty() {
-        return ["openid", "profile", "email"].map(String::from).into();
+        return default_of(KEY).split(' ').map(String::from).collect();
     }
     if !scope.iter().any(|name| name == "openid") {
         reader.warn(format!("{KEY} has no \"openid\", without which there is no login: it is asked for, too"));
@@ -263,11 +262,11 @@ fn allowed_domains(reader: &mut Reader) -> Vec<String> {
 
 fn pkce(reader: &mut Reader) -> Option<Pkce> {
     const KEY: &str = "oidc.pkce.method";
-    let enabled = reader.boolean("oidc.pkce.enabled").unwrap_or(false);
-    let method = match reader.non_empty(KEY).as_deref() {
-        None | Some("S256") => Pkce::S256,
-        Some("plain") => Pkce::Plain,
-        Some(other) => {
+    let enabled = reader.flag("oidc.pkce.enabled");
+    let method = match reader.word(KEY).as_str() {
+        "S256" => Pkce::S256,
+        "plain" => Pkce::Plain,
+        other => {
             reader.problem(KEY, other, "must be S256 or plain");
             Pkce::S256
         }

@@ -7,7 +7,6 @@ use crate::state::DnsName;
 use base64::Engine;
 use hickory_proto::rr::rdata::tsig::TsigAlgorithm;
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
 
 pub(super) const SERVER: &str = "dns.rfc2136.server";
 const ZONE: &str = "dns.rfc2136.zone";
@@ -20,7 +19,7 @@ pub(super) fn update_server(reader: &mut Reader, base_domain: &str) -> Option<Up
     let [zone, key_name] = [ZONE, KEY_NAME].map(|key| reader.parsed::<DnsName>(key, "must be a domain name"));
     let secret = Sensitive::new(reader.text(SECRET).unwrap_or_default());
     let algorithm = algorithm(reader);
-    let propagation_delay = reader.duration("dns.rfc2136.propagation_delay").unwrap_or(Duration::from_secs(5));
+    let propagation_delay = reader.period("dns.rfc2136.propagation_delay");
     if server.is_none() && [ZONE, KEY_NAME, SECRET].iter().any(|key| reader.is_set(key)) {
         reader.warn(format!("dns.rfc2136 has no effect: {SERVER} is not set"));
     }
@@ -52,8 +51,8 @@ pub(super) fn with_port(server: String) -> String {
 }
 
 fn algorithm(reader: &mut Reader) -> TsigAlgorithm {
-    match reader.text(ALGORITHM).unwrap_or_default().to_ascii_lowercase().trim_end_matches('.') {
-        "" | "hmac-sha256" => TsigAlgorithm::HmacSha256,
+    match reader.word(ALGORITHM).to_ascii_lowercase().trim_end_matches('.') {
+        "hmac-sha256" => TsigAlgorithm::HmacSha256,
         "hmac-sha384" => TsigAlgorithm::HmacSha384,
         "hmac-sha512" => TsigAlgorithm::HmacSha512,
         other => {

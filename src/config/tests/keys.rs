@@ -138,7 +138,7 @@ fn document(path: &str, value: &str) -> String {
 #[test]
 fn a_file_that_wants_what_is_missing_starts_and_is_warned() {
     let mut count = 0;
-    for key in KEYS {
+    for key in KEYS.iter() {
         let Status::Missing { defaults, why } = key.status else { continue };
         count += 1;
         let warnings_of = |value: &str| warnings(&document(key.path, value));
@@ -152,7 +152,7 @@ fn a_file_that_wants_what_is_missing_starts_and_is_warned() {
 
 #[test]
 fn each_removed_key_stops_the_start_and_says_where_to_go() {
-    for key in KEYS {
+    for key in KEYS.iter() {
         let hint = match key.status {
             Status::Renamed(new) => new,
             Status::Gone(what) => what,

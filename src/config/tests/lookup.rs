@@ -129,7 +129,7 @@ fn lists_and_maps_come_from_the_environment_too() {
 
 #[test]
 fn every_key_can_come_from_the_environment_alone() {
-    for key in crate::config::keys::KEYS {
+    for key in crate::config::keys::KEYS.iter() {
         let variable = format!("HEADSCALE_{}", key.path.to_uppercase().replace('.', "_"));
         let surroundings = with_env([(&variable, "bogus")]);
         let quiet = load(None, &with_env([])).unwrap();

@@ -12,7 +12,7 @@ const UNTOLD: [&str; 1] = ["derp.server.insecure_for_tests"];
 fn every_key_that_is_read_is_explained_and_every_key_that_is_explained_is_read() {
     let (entries, kinds) = (example::entries(), kinds());
     let mut wrong = Vec::new();
-    for key in KEYS {
+    for key in KEYS.iter() {
         let works = matches!(key.status, Status::Works | Status::WorksAsMap);
         let entry = entries.iter().find(|entry| entry.path == key.path);
         match entry {
@@ -30,6 +30,14 @@ fn every_key_that_is_read_is_explained_and_every_key_that_is_explained_is_read()
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn example_has_the_descriptions_of_the_catalog() {
+    for entry in example::entries() {
+        let Some(setting) = crate::config::settings::Setting::find(&entry.path) else { continue };
+        assert_eq!(entry.meaning, setting.description, "the comment on {} in config-example.yaml", entry.path);
+    }
 }
 
 #[test]

@@ -35,6 +35,8 @@ pub struct MapSources {
 pub enum MapSource {
     Url(String),
     Path(PathBuf),
+    /// The text of `derp.map`.
+    Setting(String),
 }
 
 impl fmt::Display for MapSource {
@@ -42,6 +44,7 @@ impl fmt::Display for MapSource {
         match self {
             MapSource::Url(url) => f.write_str(url),
             MapSource::Path(path) => path.display().fmt(f),
+            MapSource::Setting(_) => f.write_str("derp.map"),
         }
     }
 }
@@ -63,11 +66,14 @@ pub struct LoadedMap {
     pub failed: Vec<MapError>,
 }
 
+type Observer = Box<dyn Fn(&LoadedMap) + Send + Sync>;
+
 /// Reads the sources repeatedly, and remembers the last valid map of each.
 pub struct MapLoader {
     sources: Vec<(MapSource, Option<ParsedMap>)>,
     http: HttpClient,
     memory: MapCache,
+    observer: Option<Observer>,
 }
 
 impl MapLoader {
@@ -88,11 +94,22 @@ impl MapLoader {
         self
     }
 
+    /// Adds a map that is given as YAML text. It is merged last.
+    pub fn with_text(mut self, text: Option<String>) -> Self {
+        self.sources.extend(text.map(|text| (MapSource::Setting(text), None)));
+        self
+    }
+
+    /// Calls `observer` with the result of every load.
+    pub fn observed_by(self, observer: impl Fn(&LoadedMap) + Send + Sync + 'static) -> Self {
+        Self { observer: Some(Box::new(observer)), ..self }
+    }
+
     fn with_http(sources: MapSources, http: HttpClient) -> Self {
         let urls = sources.urls.into_iter().map(MapSource::Url);
         let paths = sources.paths.into_iter().map(MapSource::Path);
         let sources = urls.chain(paths).map(|source| (source, None)).collect();
-        Self { sources, http, memory: MapCache::default() }
+        Self { sources, http, memory: MapCache::default(), observer: None }
     }
 
     /// Reads all sources. A region of a later source replaces the one with the same id of an
@@ -125,7 +142,19 @@ impl MapLoader {
         let urls = &self.sources;
         self.memory.save(|url| urls.iter().any(|(source, _)| matches!(source, MapSource::Url(named) if named == url)));
         let regions = map.regions;
-        LoadedMap { map: DerpMap { regions, omit_default_regions: map.omit_default_regions }, failed }
+        let loaded = LoadedMap { map: DerpMap { regions, omit_default_regions: map.omit_default_regions }, failed };
+        if let Some(observer) = &self.observer {
+            observer(&loaded);
+        }
+        loaded
+    }
+}
+
+/// Validates a map in YAML.
+pub fn check_map(text: &str) -> Result<(), String> {
+    match parse::yaml(text)?.regions.is_empty() {
+        true => Err("must be a YAML map with at least one entry under \"regions\"".into()),
+        false => Ok(()),
     }
 }
 
@@ -140,6 +169,7 @@ async fn read(http: &HttpClient, source: &MapSource) -> Result<(ParsedMap, Bytes
             let text = read_file(path).await.map_err(|e| e.to_string())?;
             Ok((parse::yaml(&text)?, text.into()))
         }
+        MapSource::Setting(text) => Ok((parse::yaml(text)?, text.clone().into())),
     }
 }
 

@@ -23,7 +23,7 @@ const MAX_RETRY: Duration = Duration::from_secs(3600);
 /// its network was available, they are read again even without `every`, until all of them can be
 /// read.
 ///
-/// For each source that fails, a warning is logged, and its last valid regions are kept.
+/// A source that fails keeps its last valid regions.
 pub async fn keep_current(
     mut loader: MapLoader,
     every: Option<Duration>,
@@ -51,9 +51,6 @@ pub async fn keep_current(
 /// Loads the map, and publishes it if it has changed. Returns whether all sources could be read.
 pub(super) async fn load_and_publish(loader: &mut MapLoader, map: &watch::Sender<Arc<DerpMap>>) -> bool {
     let loaded = loader.load().await;
-    for error in &loaded.failed {
-        tracing::warn!("{error}; what was last read from there stays in force");
-    }
     map.send_if_modified(|current| {
         let changed = **current != loaded.map;
         if changed {

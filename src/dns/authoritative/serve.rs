@@ -3,6 +3,7 @@
 use super::ZoneSettings;
 use super::answer::{Transport, ZoneData, answer, ask_by_tcp};
 use crate::limits::{ConnectionLimiter, FailureLimiter, SourceNetwork, accept_client};
+use crate::live::Live;
 use crate::state::State;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -27,7 +28,7 @@ const ERROR_PAUSE: Duration = Duration::from_millis(100);
 
 /// The state that all sockets share.
 pub struct NameServer {
-    settings: ZoneSettings,
+    settings: Live<ZoneSettings>,
     view: Box<dyn Fn() -> Arc<State> + Send + Sync>,
     /// Whether this replica is in contact with a quorum.
     quorum: watch::Receiver<bool>,
@@ -39,17 +40,17 @@ pub struct NameServer {
 impl NameServer {
     /// Creates a name server. `view` returns the latest state of this replica.
     pub fn new(
-        settings: ZoneSettings,
+        settings: impl Into<Live<ZoneSettings>>,
         view: impl Fn() -> Arc<State> + Send + Sync + 'static,
         quorum: watch::Receiver<bool>,
     ) -> Arc<Self> {
         let answers = FailureLimiter::new(ANSWERS_PER_MINUTE);
-        Arc::new(Self { settings, view: Box::new(view), quorum, answers, excess: AtomicU64::new(0) })
+        Arc::new(Self { settings: settings.into(), view: Box::new(view), quorum, answers, excess: AtomicU64::new(0) })
     }
 
     fn answer(&self, question: &[u8], transport: Transport) -> Option<Vec<u8>> {
-        let state = (self.view)();
-        let zone_data = ZoneData { state: &state, settings: &self.settings, may_be_behind: !*self.quorum.borrow() };
+        let (state, settings) = ((self.view)(), self.settings.get());
+        let zone_data = ZoneData { state: &state, settings: &settings, may_be_behind: !*self.quorum.borrow() };
         // Anyone can send any bytes. A panic of the decoder must not end the replica.
         let answered = catch_unwind(AssertUnwindSafe(|| answer(&zone_data, question, transport)));
         answered.unwrap_or_else(|_| {

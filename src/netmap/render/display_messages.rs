@@ -15,7 +15,7 @@ impl Renderer {
     pub(super) fn add_display_messages(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
         let now = Time::now();
         sent.messages_due = expiry_warning_start(context.state, context.viewer).filter(|start| *start > now);
-        let messages = self.messages.messages(context.state, &context.policy, context.viewer, now);
+        let messages = self.settings.load().messages.messages(context.state, &context.policy, context.viewer, now);
         let current = if messages == ClientMessages::default() { 0 } else { fingerprint(&messages) };
         if std::mem::replace(&mut sent.messages, current) == current {
             return;

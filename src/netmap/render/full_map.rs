@@ -112,7 +112,7 @@ impl Renderer {
             profiles: sent.users.iter().filter_map(|id| profile(state, UserId(id))).collect(),
             ssh: Some(ssh_json(&sent.ssh)),
             dial_plan,
-            constants: Some(self.constants.clone()),
+            constants: Some(self.constants()),
             ..Message::default()
         };
         self.add_display_messages(&context, &mut sent, &mut message);

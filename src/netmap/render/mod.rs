@@ -23,12 +23,13 @@ pub(super) use frame_cache::MessageDraft;
 pub(super) use sent_state::SentState;
 
 use super::derpmap::DerpMapCache;
-use super::{Environment, StreamOptions, lock};
+use super::{ClientSettings, Environment, StreamOptions, lock};
 use crate::client_messages::MessageSettings;
 use crate::dns::{Certificates, DnsSettings};
 use crate::policy::{Attributes, CompiledPolicies, PacketFilter, PeerVisibility, PolicyView};
 use crate::state::{Node, NodeId, State};
 use crate::tailcfg::DerpMap;
+use arc_swap::ArcSwap;
 use bytes::Bytes;
 use dns::DnsConfigCache;
 use frame_cache::FrameCache;
@@ -53,10 +54,7 @@ pub(super) struct Renderer {
     policies: Arc<CompiledPolicies>,
     derp_maps: DerpMapCache,
     dns: DnsConfigCache,
-    constants: Constants,
-    taildrop: bool,
-    auto_update: bool,
-    messages: MessageSettings,
+    settings: ArcSwap<ClientSettings>,
     /// Locked in this order, where more than one is.
     sparse_blocks: Mutex<SparseBlockCache>,
     peer_lists: Mutex<PeerListCache>,
@@ -79,14 +77,30 @@ struct RenderContext<'a> {
 impl Renderer {
     /// Renders with the settings of the environment.
     pub fn new(environment: &Environment) -> Self {
-        let Environment { policies, derp_map, dns, domain, .. } = environment;
-        Self {
-            constants: Constants { domain: domain.clone(), logtail: environment.logtail },
-            taildrop: environment.taildrop,
-            auto_update: environment.auto_update,
-            messages: environment.messages,
-            ..Self::of(policies.clone(), derp_map.clone(), dns.clone(), domain.clone())
-        }
+        let Environment {
+            ref policies,
+            ref derp_map,
+            ref dns,
+            ref domain,
+            taildrop,
+            logtail,
+            auto_update,
+            messages,
+            ..
+        } = *environment;
+        let renderer = Self::of(policies.clone(), derp_map.clone(), dns.clone(), domain.clone());
+        renderer.configure(ClientSettings { domain: domain.clone(), taildrop, logtail, auto_update, messages });
+        renderer
+    }
+
+    /// Replaces the settings, and returns the previous ones.
+    pub fn configure(&self, settings: ClientSettings) -> Arc<ClientSettings> {
+        self.settings.swap(Arc::new(settings))
+    }
+
+    fn constants(&self) -> Constants {
+        let settings = self.settings.load();
+        Constants { domain: settings.domain.clone(), logtail: settings.logtail }
     }
 
     /// Renders with default settings.
@@ -100,10 +114,13 @@ impl Renderer {
             policies,
             derp_maps: DerpMapCache::new(derp_map),
             dns: DnsConfigCache::new(dns),
-            constants: Constants { domain, logtail: false },
-            taildrop: true,
-            auto_update: false,
-            messages: MessageSettings::default(),
+            settings: ArcSwap::from_pointee(ClientSettings {
+                domain,
+                taildrop: true,
+                logtail: false,
+                auto_update: false,
+                messages: MessageSettings::default(),
+            }),
             peer_lists: Mutex::default(),
             nodes: Mutex::default(),
             blocks: Mutex::default(),
@@ -133,7 +150,7 @@ impl Renderer {
     }
 
     fn features(&self, state: &State) -> Features {
-        let Self { taildrop, auto_update, .. } = *self;
+        let ClientSettings { taildrop, auto_update, .. } = **self.settings.load();
         let certificates = self.certificates() != Certificates::Nowhere;
         Features { taildrop, auto_update, certificates, portal_detection: self.derp_maps.detects_portals(state) }
     }

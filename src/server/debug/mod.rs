@@ -17,7 +17,7 @@ mod vars;
 pub use access::DebugAccess;
 
 use crate::cluster::Cluster;
-use crate::config::{Config, PolicySource};
+use crate::config::{LiveConfig, PolicySource};
 use crate::derp::Relay;
 use crate::metrics::{Handle, Page};
 use crate::netmap::{Hub, PingOutcome, StreamOptions};
@@ -51,7 +51,7 @@ pub struct DebugContext {
     pub policies: Arc<CompiledPolicies>,
     pub hub: Hub,
     pub derp_map: watch::Receiver<Arc<DerpMap>>,
-    pub config: Arc<Config>,
+    pub config: LiveConfig,
     /// This replica's own relay.
     pub relay: Option<Relay>,
     pub metrics: Handle,
@@ -170,7 +170,8 @@ fn overview(inside: &DebugContext, _: &NodeQuery) -> DebugPage {
     let ephemeral = count(&|node| node.ephemeral);
     let users: Map<String, Value> =
         view.users().map(|user| (user.name.clone(), view.nodes_of_user(user.id).count().into())).collect();
-    let (mode, path) = match &inside.config.policy {
+    let config = inside.config.borrow().clone();
+    let (mode, path) = match &config.policy {
         PolicySource::Database => ("database", String::new()),
         PolicySource::File(path) => ("file", path.as_ref().map(|path| path.display().to_string()).unwrap_or_default()),
     };
@@ -201,7 +202,7 @@ fn overview(inside: &DebugContext, _: &NodeQuery) -> DebugPage {
 
 /// Returns the configuration. Secrets have a type that prints itself as redacted.
 fn config(inside: &DebugContext, _: &NodeQuery) -> DebugPage {
-    DebugPage::content(format!("{:#?}\n", inside.config))
+    DebugPage::content(format!("{:#?}\n", **inside.config.borrow()))
 }
 
 fn policy(inside: &DebugContext, _: &NodeQuery) -> DebugPage {

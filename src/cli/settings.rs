@@ -1,0 +1,249 @@
+//! The command group `settings`.
+
+use super::context::Context;
+use super::error::Error;
+use super::go_format;
+use super::table::{Cell, Colour, Table};
+use crate::api::settings::{SettingEntry, SettingList, SettingsImport};
+use crate::config::settings::{Setting, ValueSource};
+use clap::{Args, Subcommand};
+use serde_json::{Map, Value, json};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const PATH: &str = "/api/v1/settings";
+/// A change also waits for a new identity provider to respond.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
+/// The most characters of a value that a table shows.
+const MAX_CELL: usize = 60;
+/// More input than the API accepts.
+const MAX_INPUT: u64 = 2 << 20;
+
+#[derive(Debug, Args)]
+pub(super) struct Group {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// List the settings with their values and sources
+    #[command(visible_alias = "ls")]
+    List {
+        #[arg(value_name = "FILTER")]
+        filter: Option<String>,
+        /// Leave out the settings that have their default
+        #[arg(long)]
+        changed: bool,
+    },
+    /// Print the value of a setting, and describe it
+    Get {
+        #[arg(value_name = "KEY")]
+        key: String,
+    },
+    /// Store settings in the cluster
+    ///
+    /// Give one or more pairs of KEY VALUE, or of KEY=VALUE. All of them are changed, or none. Separate the items of a
+    /// list with commas, and write a map as YAML or JSON.
+    Set {
+        #[arg(value_name = "KEY VALUE")]
+        pairs: Vec<String>,
+        /// Read the value of the last key from a file, or from standard input with "-". Use this for secrets
+        #[arg(short, long, value_name = "string")]
+        file: Option<PathBuf>,
+    },
+    /// Remove settings from the cluster, so that the file's value or the default applies again
+    Unset {
+        #[arg(value_name = "KEY")]
+        keys: Vec<String>,
+    },
+    /// Store the tailnet-wide values of a replica's configuration file in the cluster
+    ///
+    /// The replica that answers reads its own file, and the files that it refers to. Values that the cluster already has
+    /// are kept.
+    Import {
+        /// Show what would be stored, and change nothing
+        #[arg(long)]
+        dry_run: bool,
+    },
+}
+
+pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
+    match group.command {
+        Command::List { filter, changed } => list(context, &filter.unwrap_or_default().to_lowercase(), changed).await,
+        Command::Get { key } => get(context, &key).await,
+        Command::Set { mut pairs, file } => {
+            pairs.extend(file.map(|file| read_value(context, &file)).transpose()?);
+            change(context, parse_pairs(pairs)?).await
+        }
+        Command::Unset { keys } => {
+            let values = keys.iter().map(|key| Ok((canonical_key(key)?, Value::Null)));
+            change(context, values.collect::<Result<_, Error>>()?).await
+        }
+        Command::Import { dry_run } => import(context, dry_run).await,
+    }
+}
+
+async fn list(context: &mut Context<'_>, filter: &str, changed: bool) -> Result<(), Error> {
+    let mut list: SettingList = context.client()?.get("listing settings", PATH).await?;
+    list.settings.retain(|entry| entry.key.contains(filter) || entry.section.to_lowercase().contains(filter));
+    if list.settings.is_empty() {
+        return Err(Error::said(format!(
+            "no setting matches {filter:?}: run \"{} settings list\"",
+            context.invocation()
+        )));
+    }
+    let is_default = |entry: &SettingEntry| entry.source == ValueSource::Default || entry.display == entry.default;
+    list.settings.retain(|entry| !changed || !is_default(entry));
+    context.show(table(&list.settings).render(context.terminal.colour).trim_end(), &list.settings)?;
+    warn(context, &list.warnings);
+    Ok(())
+}
+
+/// Prints only the value to standard output, so that scripts can use it.
+async fn get(context: &mut Context<'_>, key: &str) -> Result<(), Error> {
+    let key = canonical_key(key)?;
+    let list: SettingList = context.client()?.get("reading the setting", PATH).await?;
+    let entry = list.settings.iter().find(|entry| entry.key == key);
+    let entry = entry.ok_or_else(|| Error::said(format!("the server does not have {key}: upgrade it")))?;
+    let text = match &entry.value {
+        Value::String(text) if entry.kind == "yaml" => text.replace(|c: char| c.is_control() && c != '\n', " "),
+        _ => entry.display.clone(),
+    };
+    context.show(text, entry)?;
+    if context.terminal.is_attended {
+        let default = if entry.default.is_empty() { "none" } else { &entry.default };
+        context.say(&format!("\n{}\nSource: {}. Default: {default}.", entry.description, source(entry)));
+    }
+    Ok(())
+}
+
+async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result<(), Error> {
+    if values.is_empty() {
+        return Err(Error::said(format!("missing parameters: a KEY from \"{} settings list\"", context.invocation())));
+    }
+    if values.contains_key("dns.base_domain")
+        && !context.confirm("Names in the current domain stop working at once. Move all nodes and records?")
+    {
+        return Err(Error::said("nothing was changed: confirm the new domain, or use --force"));
+    }
+    let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
+    let mut list: SettingList = client.patch("changing settings", PATH, &json!({ "values": values })).await?;
+    list.settings.retain(|entry| values.contains_key(&entry.key));
+    context.show(table(&list.settings).render(context.terminal.colour).trim_end(), &list.settings)?;
+    warn(context, &list.warnings);
+    Ok(())
+}
+
+async fn import(context: &mut Context<'_>, dry_run: bool) -> Result<(), Error> {
+    let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
+    let result: SettingsImport =
+        client.post("importing settings", &format!("{PATH}/import"), &json!({ "dryRun": dry_run })).await?;
+    let lines = |keys: &[String]| keys.iter().map(|key| format!("\n  {key}")).collect::<String>();
+    let replica = result.replica;
+    let mut text = match (result.imported.is_empty(), dry_run) {
+        (true, _) => format!("The file of replica {replica} has no settings that the cluster lacks."),
+        (false, true) => format!("Would store these settings from replica {replica}:{}", lines(&result.imported)),
+        (false, false) => format!("Stored these settings from replica {replica}:{}", lines(&result.imported)),
+    };
+    if !dry_run && !result.redundant.is_empty() {
+        text += &format!("\nYou can delete these keys from the file of every replica:{}", lines(&result.redundant));
+    }
+    context.show(text, &result)?;
+    warn(context, &result.warnings);
+    Ok(())
+}
+
+fn canonical_key(key: &str) -> Result<String, Error> {
+    Ok(Setting::named(key).map_err(|error| Error::said(error.to_string()))?.key.into())
+}
+
+fn parse_pairs(words: Vec<String>) -> Result<Map<String, Value>, Error> {
+    let (mut values, mut words) = (Map::new(), words.into_iter());
+    while let Some(word) = words.next() {
+        let (key, value) =
+            word.split_once('=').map_or((word.as_str(), None), |(key, value)| (key, Some(value.to_owned())));
+        // After a secret with a space in it, the next word is not a key but the rest of the secret.
+        let follows_secret = values.keys().any(|key| Setting::find(key).is_some_and(Setting::has_secrets));
+        let key = canonical_key(key).map_err(|error| match (values.is_empty(), follows_secret) {
+            (true, _) => error,
+            (false, true) => {
+                Error::said("expected a KEY after a value: quote a value that contains spaces, or use --file")
+            }
+            (false, false) => Error::said(format!("{error}. If it is part of a list, separate the items with commas")),
+        })?;
+        let value = value.or_else(|| words.next());
+        let value = value.ok_or_else(|| Error::said(format!("missing parameters: a VALUE for {key}, or --file")))?;
+        if values.insert(key.clone(), value.into()).is_some() {
+            return Err(Error::said(format!("{key} is given twice: remove one")));
+        }
+    }
+    Ok(values)
+}
+
+fn read_value(context: &mut Context<'_>, file: &Path) -> Result<String, Error> {
+    let mut bytes = Vec::new();
+    let read = match file == Path::new("-") {
+        true => context.terminal.input.by_ref().take(MAX_INPUT).read_to_end(&mut bytes),
+        false => std::fs::File::open(file).and_then(|file| file.take(MAX_INPUT).read_to_end(&mut bytes)),
+    };
+    read.and_then(|_| crate::text_file::decode(bytes)).map_err(|error| Error::said(go_format::open_error(file, &error)))
+}
+
+fn table(entries: &[SettingEntry]) -> Table {
+    let mut table = Table::new(&["KEY", "VALUE", "SOURCE"]);
+    for entry in entries {
+        let source = match entry.source {
+            ValueSource::Cluster => Cell::coloured(source(entry), Colour::Green),
+            ValueSource::File | ValueSource::Environment => Cell::coloured(source(entry), Colour::Yellow),
+            ValueSource::Default => source(entry).into(),
+        };
+        table.row(vec![entry.key.as_str().into(), shorten(&entry.display).into(), source]);
+    }
+    table
+}
+
+fn source(entry: &SettingEntry) -> String {
+    match (entry.source, &entry.overridden) {
+        (ValueSource::Cluster, Some(value)) => format!("cluster (overrides {} in the file)", shorten(value)),
+        (ValueSource::Cluster, None) => "cluster".into(),
+        (ValueSource::Environment, _) => "environment".into(),
+        (ValueSource::File, _) => "file".into(),
+        (ValueSource::Default, _) => "default".into(),
+    }
+}
+
+fn shorten(value: &str) -> String {
+    match value.char_indices().nth(MAX_CELL) {
+        _ if value.is_empty() => "-".into(),
+        Some((end, _)) => format!("{}…", &value[..end]),
+        None => value.into(),
+    }
+}
+
+fn warn(context: &mut Context<'_>, warnings: &[String]) {
+    warnings.iter().for_each(|warning| context.say(&format!("Warning: {warning}")));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(words: &[&str]) -> Result<Value, String> {
+        parse_pairs(words.iter().map(ToString::to_string).collect()).map(Value::Object).map_err(|e| e.to_string())
+    }
+
+    #[test]
+    fn pairs_can_use_an_equals_sign() {
+        let parsed = parse(&["Node.Expiry=90d", "oidc.client_secret", "a=b"]);
+        assert_eq!(parsed, Ok(json!({"node.expiry": "90d", "oidc.client_secret": "a=b"})));
+    }
+
+    #[test]
+    fn stray_words_are_explained_without_secrets() {
+        assert!(parse(&["node.expiry"]).unwrap_err().contains("a VALUE for node.expiry"));
+        assert!(parse(&["dns.nameservers.global", "1.1.1.1", "9.9.9.9"]).unwrap_err().contains("with commas"));
+        assert!(!parse(&["oidc.client_secret", "open", "sesame"]).unwrap_err().contains("sesame"));
+    }
+}

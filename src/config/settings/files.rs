@@ -1,0 +1,180 @@
+//! Reads the tailnet-wide values of a file, and the files that it refers to, to import or compare them.
+
+use super::{Kind, Setting, SettingValues};
+use crate::config::{ClientSecret, Config, Oidc, PolicySource};
+use crate::text_file;
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+
+/// A file that is larger is not a valid source of any setting.
+const MAX_FILE: u64 = 4 << 20;
+/// The longest value that a comparison shows.
+const MAX_SHOWN: usize = 48;
+
+/// The values that `settings import` stores.
+#[derive(Debug, Default)]
+pub struct Importable {
+    pub values: SettingValues,
+    /// What is left out or behaves differently afterwards.
+    pub notes: Vec<String>,
+}
+
+/// A value that should be the same on all replicas.
+#[derive(Debug)]
+pub struct ComparedValue {
+    pub key: &'static str,
+    /// The setting that overrides it.
+    pub setting: Option<&'static str>,
+    /// A description for people, which never contains a secret.
+    pub label: String,
+    /// The content, if the label does not identify it.
+    pub content: Option<String>,
+    /// Whether it is normal that only some replicas have the value.
+    pub optional: bool,
+}
+
+/// Returns true if a key names files whose content is the value of a setting.
+pub(super) fn is_path(key: &str) -> bool {
+    key.ends_with("_path") || key == "derp.paths"
+}
+
+impl Config {
+    /// Returns the tailnet-wide values of this file. The content of a file that it refers to replaces the path.
+    pub fn importable_settings(&self) -> Importable {
+        let mut found = Importable::default();
+        for setting in Setting::all() {
+            let value = self.portable_value(setting, &mut found.notes);
+            match value
+                .and_then(|value| value.map(|value| setting.parse(&value).map_err(|e| e.to_string())).transpose())
+            {
+                Ok(value) => found.values.extend(value.map(|value| (setting.key, value))),
+                Err(reason) => found.notes.push(format!("Skipped {reason}")),
+            }
+        }
+        found
+    }
+
+    fn portable_value(&self, setting: &Setting, notes: &mut Vec<String>) -> Result<Option<Value>, String> {
+        let given = self
+            .source
+            .value(setting)
+            .map(|(value, _)| value)
+            .filter(|value| setting.kind == Kind::Text || value != "");
+        match (&self.referenced_files(setting)[..], setting.replaces) {
+            ([path], Some(key)) => {
+                let content = read(path).map_err(|reason| format!("{key} {}: {reason}", path.display()))?;
+                notes.push(format!(
+                    "{} gets the current content of {}, and will not follow that file",
+                    setting.key,
+                    path.display()
+                ));
+                return Ok(Some(content.into()));
+            }
+            ([_, _, ..], Some(key)) => {
+                return Err(format!(
+                    "{key}: it names several files. Merge them, and run \"settings set {} --file FILE\"",
+                    setting.key
+                ));
+            }
+            _ => {}
+        }
+        match (setting.kind, given) {
+            (Kind::Directory, Some(Value::String(path))) => {
+                Ok(self.source.reader().absolute(&path).to_str().map(Value::from))
+            }
+            (Kind::Providers, Some(providers)) => self.with_client_secrets(providers).map(Some),
+            (_, given) => Ok(given),
+        }
+    }
+
+    fn with_client_secrets(&self, mut providers: Value) -> Result<Value, String> {
+        for (name, section) in providers.as_object_mut().into_iter().flatten() {
+            let Some((path, section)) = self.client_secret_file(name).zip(section.as_object_mut()) else { continue };
+            let secret = read(&path).map_err(|reason| format!("oidc.providers: {}: {reason}", path.display()))?;
+            section.retain(|key, _| !key.to_ascii_lowercase().starts_with("client_secret"));
+            section.insert("client_secret".into(), secret.trim().into());
+        }
+        Ok(providers)
+    }
+
+    fn client_secret_file(&self, provider: &str) -> Option<PathBuf> {
+        match &self.oidc.iter().find(|rules| rules.name.eq_ignore_ascii_case(provider))?.client_secret {
+            ClientSecret::File(path) => Some(path.clone()),
+            ClientSecret::Text(_) => None,
+        }
+    }
+
+    /// Returns the files that provide the value of a setting.
+    pub fn referenced_files(&self, setting: &Setting) -> Vec<PathBuf> {
+        match setting.replaces {
+            Some("dns.extra_records_path") => self.dns.extra_records_path.iter().cloned().collect(),
+            Some("oidc.client_secret_path") => self.client_secret_file(Oidc::DEFAULT_NAME).into_iter().collect(),
+            Some("derp.paths") => self.derp.paths.clone(),
+            Some(key) if is_path(key) => self.source.reader().clone().path(key).into_iter().collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns the values of this file that differ from the defaults and that all replicas should agree on.
+    pub fn compared_values(&self) -> Vec<ComparedValue> {
+        // Each replica can have its own URL and its own directory for backups.
+        let shared =
+            Setting::all().filter(|setting| !["server_url", "cluster.backup.directory"].contains(&setting.key));
+        let mut values: Vec<_> = shared.flat_map(|setting| self.compared(setting)).collect();
+        if let PolicySource::File(path) = &self.policy {
+            let mode = ComparedValue {
+                key: "policy.mode",
+                setting: None,
+                label: "file".into(),
+                content: None,
+                optional: false,
+            };
+            values.push(mode);
+            values.extend(path.iter().map(|path| of_files("policy.path", None, std::slice::from_ref(path))));
+        }
+        values.extend(self.dns.challenge_command.iter().map(|program| ComparedValue {
+            key: "dns.challenge_command",
+            setting: None,
+            label: if program.is_file() { "set" } else { "missing" }.into(),
+            content: None,
+            optional: false,
+        }));
+        values
+    }
+
+    fn compared(&self, setting: &'static Setting) -> Option<ComparedValue> {
+        // A cluster can save backups on only some of its replicas.
+        let optional = setting.key.starts_with("cluster.backup.");
+        let files = self.referenced_files(setting);
+        if let Some(key) = setting.replaces.filter(|_| !files.is_empty()) {
+            return Some(ComparedValue { optional, ..of_files(key, Some(setting.key), &files) });
+        }
+        let (mut value, _) = self.source.value(setting)?;
+        let is_empty = value == "" || value == Value::Array(Vec::new()) || value == Value::Object(Default::default());
+        if setting.default_value().map_or(is_empty, |default| default == value) {
+            return None;
+        }
+        if setting.kind == Kind::Providers {
+            value = self.with_client_secrets(value).unwrap_or_else(|_| "unreadable".into());
+        }
+        let shown = Some(setting.display(&value)).filter(|text| !setting.has_secrets() && text.len() <= MAX_SHOWN);
+        let content = shown.is_none().then(|| value.to_string());
+        let label = shown.unwrap_or_else(|| "value".into());
+        Some(ComparedValue { key: setting.key, setting: Some(setting.key), label, content, optional })
+    }
+}
+
+fn of_files(key: &'static str, setting: Option<&'static str>, paths: &[PathBuf]) -> ComparedValue {
+    let lines = |text: String| text.trim().lines().collect::<Vec<_>>().join("\n");
+    let content = paths.iter().map(|path| read(path).map(lines)).collect::<Result<Vec<_>, _>>().ok();
+    let label = if content.is_some() { "content" } else { "the file is missing or unreadable" };
+    ComparedValue { key, setting, label: label.into(), content: content.map(|texts| texts.join("\n")), optional: false }
+}
+
+fn read(path: &Path) -> Result<String, String> {
+    let metadata = std::fs::metadata(path).map_err(|error| error.to_string())?;
+    if !metadata.is_file() || metadata.len() > MAX_FILE {
+        return Err(format!("must be a regular file of at most {} MiB", MAX_FILE >> 20));
+    }
+    text_file::read(path).map_err(|error| error.to_string())
+}

@@ -1,0 +1,226 @@
+//! Checks a value against the kind of its setting, and converts it to a canonical form.
+
+use super::{Kind, Setting};
+use crate::config::duration;
+use crate::config::tree::Value as Tree;
+use serde_json::Value;
+use std::time::Duration;
+
+/// What is shown in place of a secret. Sending it back keeps the secret.
+pub const REDACTED: &str = "(redacted)";
+/// The size limit of a value. Every replica keeps it in memory, and clients receive some values with every full map.
+const MAX_BYTES: usize = 256 << 10;
+/// The most characters of a value that an error repeats.
+const MAX_SHOWN: usize = 80;
+
+/// A value that does not fit its setting.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{key} {shown:?}: {reason}")]
+pub struct InvalidValue {
+    key: &'static str,
+    shown: String,
+    reason: String,
+}
+
+impl Setting {
+    /// Validates a value from the CLI or the API. Text is accepted for every kind.
+    pub fn parse(&self, value: &Value) -> Result<Value, InvalidValue> {
+        self.convert(value).map_err(|reason| {
+            let shown = if self.has_secrets() { REDACTED.into() } else { one_line(value) };
+            InvalidValue { key: self.key, shown: shown.chars().take(MAX_SHOWN).collect(), reason }
+        })
+    }
+
+    fn convert(&self, value: &Value) -> Result<Value, String> {
+        if value.to_string().len() > MAX_BYTES {
+            return Err(format!("must not be larger than {} KiB", MAX_BYTES >> 10));
+        }
+        let converted = match self.kind {
+            Kind::Boolean => boolean(&scalar(value)?)?.into(),
+            Kind::Number => number(&scalar(value)?)?.into(),
+            Kind::Duration => compact(period(&scalar(value)?)?).into(),
+            Kind::Expiry => expiry(period(&scalar(value)?)?).into(),
+            Kind::Choice(choices) => choice(choices, &scalar(value)?)?.into(),
+            Kind::Text => scalar(value)?.into(),
+            Kind::Secret => secret(scalar(value)?)?.into(),
+            Kind::Directory => directory(scalar(value)?)?.into(),
+            Kind::List => list(value)?,
+            Kind::Structure => structure(value)?,
+            Kind::Providers => providers(value)?,
+            Kind::RelayMap => return Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned).into()),
+        };
+        if has_control_characters(&converted) {
+            return Err("must not contain control characters".into());
+        }
+        Ok(converted)
+    }
+
+    /// Returns the default in canonical form, if it is a fixed value.
+    pub fn default_value(&self) -> Option<Value> {
+        Some(self.value_from_file(&Tree::Text(self.default_text()?.into())))
+    }
+
+    /// Converts a value from a file or the environment, where spaces separate the items of a list.
+    pub(super) fn value_from_file(&self, value: &Tree) -> Value {
+        let json = match (self.kind, value) {
+            (Kind::List, Tree::Text(text)) => text.split_whitespace().collect(),
+            (_, value) => value.to_json(),
+        };
+        self.convert(&json).unwrap_or(json)
+    }
+
+    /// Returns the value without its secrets.
+    pub fn redact(&self, value: &Value) -> Value {
+        let mut value = value.clone();
+        match self.kind {
+            Kind::Secret if value != "" => value = REDACTED.into(),
+            Kind::Providers => client_secrets(&mut value).for_each(|(_, secret)| *secret = REDACTED.into()),
+            _ => {}
+        }
+        value
+    }
+
+    /// Puts the current secrets back into a value that was read, edited and sent back.
+    pub fn unredact(&self, mut value: Value, current: Option<&Value>) -> Result<Value, InvalidValue> {
+        let missing = || InvalidValue {
+            key: self.key,
+            shown: REDACTED.into(),
+            reason: "stands for the current secret, but none is stored: enter the secret itself".into(),
+        };
+        match self.kind {
+            Kind::Secret if value == REDACTED => value = current.cloned().ok_or_else(missing)?,
+            Kind::Providers => {
+                for (name, secret) in client_secrets(&mut value).filter(|(_, secret)| **secret == REDACTED) {
+                    *secret =
+                        current.and_then(|all| all.get(name)?.get("client_secret")).cloned().ok_or_else(missing)?;
+                }
+            }
+            _ => {}
+        }
+        Ok(value)
+    }
+
+    /// Formats a value on one line, without its secrets.
+    pub fn display(&self, value: &Value) -> String {
+        match self.redact(value) {
+            Value::Array(items) if self.kind == Kind::List => items.iter().map(one_line).collect::<Vec<_>>().join(", "),
+            other => one_line(&other),
+        }
+    }
+}
+
+fn one_line(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), |text| text.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+fn scalar(value: &Value) -> Result<String, String> {
+    match value {
+        Value::String(text) => Ok(text.trim_start_matches('\u{feff}').trim().to_owned()),
+        Value::Bool(_) | Value::Number(_) => Ok(value.to_string()),
+        Value::Null | Value::Array(_) | Value::Object(_) => Err("must be a single value, not a list or a map".into()),
+    }
+}
+
+fn boolean(text: &str) -> Result<bool, String> {
+    crate::config::reader::parse_boolean(text).ok_or_else(|| "must be true or false".into())
+}
+
+fn number(text: &str) -> Result<u32, String> {
+    text.parse().ok().filter(|number| *number > 0).ok_or_else(|| "must be a whole number, at least 1".into())
+}
+
+fn period(text: &str) -> Result<Duration, String> {
+    let parsed = duration::go(text).or_else(|_| duration::prometheus(text));
+    parsed.map_err(|_| "must be a duration with a unit, such as 30s, 15m, 12h or 90d".into())
+}
+
+/// Formats a duration without trailing zero units: `24h` instead of `24h0m0s`.
+fn compact(period: Duration) -> String {
+    let text = duration::display(period);
+    let text = text.strip_suffix("m0s").map_or(text.clone(), |minutes| format!("{minutes}m"));
+    text.strip_suffix("h0m").map_or(text.clone(), |hours| format!("{hours}h"))
+}
+
+fn expiry(period: Duration) -> String {
+    if period.is_zero() { "0".into() } else { duration::display_prometheus(period) }
+}
+
+fn choice(choices: &[&'static str], text: &str) -> Result<&'static str, String> {
+    let found = choices.iter().copied().find(|choice| choice.eq_ignore_ascii_case(text));
+    found.ok_or_else(|| format!("must be one of {}", choices.join(", ")))
+}
+
+/// Callers of the API must not be able to make a replica read one of its files and send the content elsewhere.
+const NO_FILES: &str = "must be the secret itself: a setting in the cluster cannot refer to a file";
+
+fn secret(text: String) -> Result<String, String> {
+    if text.starts_with("file:") { Err(NO_FILES.into()) } else { Ok(text) }
+}
+
+fn directory(text: String) -> Result<String, String> {
+    let is_valid = text.is_empty() || text.starts_with('/');
+    if is_valid { Ok(text) } else { Err("must be an absolute path, such as /var/lib/quorumscale/backups".into()) }
+}
+
+/// Splits text at line breaks if it has any, and otherwise at commas. Group names can contain spaces.
+fn list(value: &Value) -> Result<Value, String> {
+    let items = match value.as_str().map(str::trim) {
+        Some(text) if text.starts_with('[') || text.starts_with("- ") => structure(value)?,
+        Some(text) => text.split(if text.contains('\n') { '\n' } else { ',' }).collect(),
+        None => value.clone(),
+    };
+    let not_a_list = || "must be a list, such as \"one,two\" or [\"one\", \"two\"]".to_owned();
+    let items = items.as_array().ok_or_else(not_a_list)?.iter().map(scalar).collect::<Result<Vec<_>, _>>();
+    Ok(items.map_err(|_| not_a_list())?.into_iter().filter(|item| !item.is_empty()).collect())
+}
+
+fn structure(value: &Value) -> Result<Value, String> {
+    let tree = match value {
+        Value::String(text) if text.trim().is_empty() => return Err("is empty: use [] or {}, or unset it".into()),
+        Value::String(text) => Tree::parse(text).map_err(|error| format!("must be YAML or JSON: {error}"))?,
+        other => Tree::from_json(other),
+    };
+    match tree {
+        Tree::List(_) | Tree::Map(_) => Ok(tree.to_json()),
+        Tree::Nothing | Tree::Text(_) => Err("must be a list or a map, in YAML or JSON".into()),
+    }
+}
+
+fn providers(value: &Value) -> Result<Value, String> {
+    // A parser's message can quote the text, which has secrets.
+    let invalid = || "must be a YAML or JSON map from names to sections with the keys of oidc".to_owned();
+    let Ok(Value::Object(mut all)) = structure(value) else { return Err(invalid()) };
+    for (name, section) in &mut all {
+        let entries = std::mem::take(section.as_object_mut().ok_or_else(invalid)?);
+        *section = entries.into_iter().map(|(key, value)| (key.to_lowercase(), value)).collect();
+        if !section["client_secret_path"].is_null() || one_line(&section["client_secret"]).starts_with("file:") {
+            return Err(format!("the client secret of {name:?} {NO_FILES}"));
+        }
+        if !section["only_start_if_oidc_is_available"].is_null() {
+            return Err(format!(
+                "remove only_start_if_oidc_is_available from {name:?}: no replica could start to change it again"
+            ));
+        }
+    }
+    Ok(all.into())
+}
+
+/// Returns the name and the client secret of each provider that has one.
+pub(super) fn client_secrets(providers: &mut Value) -> impl Iterator<Item = (&String, &mut Value)> {
+    providers.as_object_mut().into_iter().flatten().filter_map(|(name, section)| {
+        let (_, secret) =
+            section.as_object_mut()?.iter_mut().find(|(key, _)| key.eq_ignore_ascii_case("client_secret"))?;
+        Some((name, secret))
+    })
+}
+
+fn has_control_characters(value: &Value) -> bool {
+    match value {
+        Value::String(text) => text.contains(char::is_control),
+        Value::Array(items) => items.iter().any(has_control_characters),
+        Value::Object(entries) => {
+            entries.iter().any(|(key, value)| key.contains(char::is_control) || has_control_characters(value))
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}

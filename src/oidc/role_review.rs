@@ -1,0 +1,42 @@
+//! Takes roles away as soon as the settings no longer grant them. Higher roles are only granted by a login or a refresh,
+//! which have current claims.
+
+use super::identity::is_from;
+use super::user_access::stored_role;
+use crate::cluster::{Cluster, WriteError};
+use crate::config::Oidc;
+use crate::state::{Command, Origin, Role, State, User, UserAccess, UserId};
+
+/// Returns true if the cluster stores settings that decide roles. Otherwise the replicas' files may disagree.
+pub fn are_roles_stored(state: &State) -> bool {
+    state
+        .stored_settings()
+        .any(|(key, _)| key.starts_with("oidc.roles.") || key == "oidc.providers" || key == "oidc.issuer")
+}
+
+/// Lowers the role of every user of an identity provider to the one that `providers` grant.
+pub async fn revoke_unlisted_roles(cluster: &Cluster, providers: &[Oidc]) -> Result<(), WriteError> {
+    let view = cluster.linearizable().await?;
+    let affected: Vec<UserId> =
+        view.users().filter(|user| lower_role(user, providers).is_some()).map(|user| user.id).collect();
+    for id in affected {
+        let view = cluster.view();
+        let Some((user, role)) = view.user(id).and_then(|user| Some((user, lower_role(user, providers)?))) else {
+            continue;
+        };
+        let access = UserAccess { role, ..user.access.clone() };
+        // Naming the token makes the write fail if a refresh has changed the user in the meantime.
+        let used_token = view.refresh_token(id).map(|token| token.sealed.clone());
+        let command = Command::SetUserAccess { user: id, access, token: None, used_token };
+        cluster.write_once(Origin::new("settings", "oidc.roles").into(), command).await?;
+    }
+    Ok(())
+}
+
+fn lower_role(user: &User, providers: &[Oidc]) -> Option<Role> {
+    if user.provider_id.is_empty() || user.access.role == Role::Member {
+        return None;
+    }
+    let rules = providers.iter().find(|rules| is_from(&user.provider_id, &rules.issuer));
+    Some(rules.map_or(Role::Member, |rules| stored_role(rules, user))).filter(|role| *role < user.access.role)
+}

@@ -1,0 +1,61 @@
+//! Passes changed settings on to the parts that serve clients.
+
+use super::router_prober;
+use crate::cluster::Cluster;
+use crate::config::{Config, Dns, LiveConfig};
+use crate::dns::{DnsSettings, watch_extra_records};
+use crate::netmap::{ClientSettings, Hub};
+use crate::settings::restart_on_change;
+use crate::supervisor::spawn_cancellable;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+pub(super) fn of(config: &Config) -> ClientSettings {
+    ClientSettings {
+        domain: config.server_url.host().to_owned(),
+        taildrop: config.taildrop_enabled,
+        logtail: config.logtail_enabled,
+        auto_update: config.auto_update_enabled,
+        messages: config.messages,
+    }
+}
+
+/// Keeps the hub's settings and the probing of subnet routers current until `stop`.
+pub(super) fn follow(config: &LiveConfig, cluster: &Cluster, hub: &Hub, stop: &CancellationToken) {
+    let configured = hub.clone();
+    let configure = move |settings| {
+        configured.configure(settings);
+        std::future::ready(())
+    };
+    spawn_cancellable(stop, restart_on_change(config.clone(), of, configure));
+
+    let (cluster, hub, stopped) = (cluster.clone(), hub.clone(), stop.clone());
+    let probe = move |probing: Option<_>| {
+        let prober = probing.map(|probing| router_prober::run(cluster.clone(), hub.clone(), probing, stopped.clone()));
+        async move { _ = futures::future::OptionFuture::from(prober).await }
+    };
+    spawn_cancellable(stop, restart_on_change(config.clone(), |config| config.probing, probe));
+}
+
+/// Returns the DNS settings, with the records from `dns.extra_records_path`. They are kept current until `stop`.
+pub(super) fn dns(config: &LiveConfig, stop: &CancellationToken) -> watch::Receiver<Arc<DnsSettings>> {
+    let (sender, receiver) = watch::channel(Arc::new(config.borrow().dns.settings()));
+    let mut watched = None;
+    let publish = move |section: Dns| {
+        let mut settings = section.settings();
+        let path = section.extra_records_path;
+        // The records of a file must not disappear until it has been read again.
+        if path.is_some() && watched == path {
+            settings.extra_records.clone_from(&sender.borrow().extra_records);
+        }
+        watched.clone_from(&path);
+        if **sender.borrow() != settings {
+            sender.send_replace(Arc::new(settings));
+        }
+        let watch = path.map(|path| watch_extra_records(path, sender.clone()));
+        async move { _ = futures::future::OptionFuture::from(watch).await }
+    };
+    spawn_cancellable(stop, restart_on_change(config.clone(), |config| config.dns.clone(), publish));
+    receiver
+}

@@ -1,0 +1,81 @@
+//! Starts the identity providers, and replaces them when their settings change.
+
+use super::StartError;
+use crate::cluster::Cluster;
+use crate::config::{self, LiveConfig, WhenUnavailable};
+use crate::live::Live;
+use crate::oidc::{self, DiscoveredProvider, Environment, Oidc};
+use crate::settings::restart_on_change;
+use crate::supervisor::spawn_cancellable;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+/// The topic of the note in `cluster status`.
+const NOTE: &str = "identity providers";
+const RETRY: Duration = Duration::from_millis(500);
+
+/// Returns the current providers, if there are any.
+pub(super) async fn start(
+    config: &LiveConfig,
+    environment: Environment,
+    stop: &CancellationToken,
+) -> Result<Live<Option<Arc<Oidc>>>, StartError> {
+    let (mut changes, cluster) = (config.clone(), environment.cluster.clone());
+    let mut rules = changes.borrow_and_update().oidc.clone();
+    let mut running = stop.child_token();
+    let first = launch(&rules, &environment, &running).await;
+    let (sender, receiver) =
+        watch::channel(first.map_err(|error| StartError::new("login with OpenID Connect", error))?);
+    spawn_cancellable(stop, review_roles(cluster.clone(), config.clone()));
+    let parent = stop.clone();
+    spawn_cancellable(stop, async move {
+        while changes.wait_for(|config| config.oidc != rules).await.is_ok() {
+            rules = changes.borrow().oidc.clone();
+            std::mem::replace(&mut running, parent.child_token()).cancel();
+            cluster.set_note("oidc refresh", None);
+            // Only a start waits for a provider.
+            let lenient = |rules| config::Oidc { when_unavailable: WhenUnavailable::Serve, ..rules };
+            let lenient: Vec<_> = rules.iter().cloned().map(lenient).collect();
+            let next = launch(&lenient, &environment, &running).await;
+            let note = |error| format!("logins are unavailable: {error}. Correct it, and restart the replica");
+            cluster.set_note(NOTE, next.as_ref().err().map(note));
+            // The previous rules may allow more than the new ones, so they are dropped even after a failure.
+            sender.send_replace(next.unwrap_or_default());
+        }
+        std::future::pending().await
+    });
+    Ok(Live::derived(&receiver, Clone::clone))
+}
+
+async fn launch(
+    rules: &[config::Oidc],
+    environment: &Environment,
+    stop: &CancellationToken,
+) -> Result<Option<Arc<Oidc>>, oidc::StartError> {
+    let providers = futures::future::try_join_all(rules.iter().map(DiscoveredProvider::look)).await?;
+    Ok((!providers.is_empty()).then(|| Oidc::start(providers, environment.clone(), stop)))
+}
+
+/// Applies changed role lists to existing users. Each new leader does so again, in case its predecessor did not finish.
+async fn review_roles(cluster: Cluster, config: LiveConfig) {
+    let mut were_stored = false;
+    let review = move |providers: Vec<config::Oidc>| {
+        let (cluster, are_stored) = (cluster.clone(), oidc::are_roles_stored(&cluster.view()));
+        let is_due = std::mem::replace(&mut were_stored, are_stored) || are_stored;
+        async move {
+            let mut leadership = cluster.leadership();
+            while is_due && leadership.wait_for(|leads| *leads).await.is_ok() {
+                match oidc::revoke_unlisted_roles(&cluster, &providers).await {
+                    Ok(()) => _ = leadership.changed().await,
+                    Err(error) => {
+                        tracing::debug!(%error, "failed to review the roles of users");
+                        tokio::time::sleep(RETRY).await;
+                    }
+                }
+            }
+        }
+    };
+    restart_on_change(config, |config| config.oidc.clone(), review).await;
+}

@@ -1,0 +1,114 @@
+//! Loads the maps of other relays, and loads them again when their settings change.
+
+use super::StartError;
+use crate::cluster::Cluster;
+use crate::config::{Config, Derp, LiveConfig};
+use crate::derp::{self, LoadedMap, MapError, MapLoader, MapSources};
+use crate::settings::restart_on_change;
+use crate::supervisor::spawn_cancellable;
+use crate::tailcfg::DerpMap;
+use std::path::Path;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+/// Returns the merged map of `derp.urls`, `derp.paths` and `derp.map`, which is kept current until `stop`.
+pub async fn start(
+    config: &LiveConfig,
+    cluster: &Cluster,
+    stop: &CancellationToken,
+) -> Result<watch::Receiver<Arc<DerpMap>>, StartError> {
+    let first: Arc<Config> = config.borrow().clone();
+    let (cluster, data_dir, has_relay) = (cluster.clone(), first.data_dir.clone(), first.derp.server.is_some());
+    let mut first_loader = loader(&first.derp, &data_dir, cluster.clone());
+    let loaded = first_loader.load().await;
+    // A replica has to run before it can receive the cluster's settings, and before an admin can correct them.
+    let view = cluster.view();
+    let may_be_stored = view.settings().is_none() || view.stored_settings().any(|(key, _)| key.starts_with("derp."));
+    if loaded.map.regions.is_empty() && !has_relay && !may_be_stored {
+        return Err(no_relay(&loaded.failed));
+    }
+    let (sender, receiver) = watch::channel(Arc::new(loaded.map));
+    let mut preloaded = Some((first.derp.clone(), first_loader, loaded.failed.is_empty()));
+    let run = move |section: Derp| {
+        let preloaded = preloaded.take().filter(|(loaded, ..)| *loaded == section);
+        let (sender, cluster, data_dir) = (sender.clone(), cluster.clone(), data_dir.clone());
+        async move {
+            let (loader, is_complete) = match preloaded {
+                Some((_, loader, is_complete)) => (loader, is_complete),
+                None => switch(loader(&section, &data_dir, cluster), &sender).await,
+            };
+            derp::keep_current(loader, section.update_every, is_complete, sender).await;
+        }
+    };
+    spawn_cancellable(stop, restart_on_change(config.clone(), |config| config.derp.clone(), run));
+    Ok(receiver)
+}
+
+/// Publishes the map of new sources. Returns their loader, and whether all of them could be read.
+async fn switch(mut loader: MapLoader, map: &watch::Sender<Arc<DerpMap>>) -> (MapLoader, bool) {
+    let loaded = loader.load().await;
+    // A mistyped URL must not take all relays away from clients.
+    if loaded.failed.is_empty() || !loaded.map.regions.is_empty() {
+        map.send_replace(Arc::new(loaded.map));
+    }
+    (loader, loaded.failed.is_empty())
+}
+
+fn loader(section: &Derp, data_dir: &Path, cluster: Cluster) -> MapLoader {
+    let report = move |loaded: &LoadedMap| {
+        loaded.failed.iter().for_each(|error| tracing::warn!("{error}"));
+        let note = |error: &MapError| {
+            format!(
+                "cannot load the relay map {}: {}. Correct it, or remove it from the settings",
+                error.from, error.reason
+            )
+        };
+        cluster.set_note("relay maps", loaded.failed.first().map(note));
+    };
+    MapLoader::new(MapSources { urls: section.urls.clone(), paths: section.paths.clone() })
+        .with_text(section.map.clone())
+        .remembering(data_dir.join("derp-maps.json"))
+        .observed_by(report)
+}
+
+/// Returns the error that there is no relay. `failed` has the configured maps that could not be
+/// read.
+pub fn no_relay(failed: &[MapError]) -> StartError {
+    const REMEDY: &str = "leave derp.server.enabled on, or name";
+    let reason = match failed {
+        [] => format!("there is no relay, and clients need one: {REMEDY} maps in derp.urls or derp.paths"),
+        failed => {
+            let failed: Vec<String> = failed.iter().map(|map| format!("{}: {}", map.from, map.reason)).collect();
+            format!(
+                "there is no relay, and clients need one: what derp.urls and derp.paths name could not be read ({}). \
+                 See to it that it can, {REMEDY} a map in a file",
+                failed.join("; ")
+            )
+        }
+    };
+    StartError::new("derp", reason)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::{Environment, load};
+
+    #[tokio::test]
+    async fn start_without_any_relay_names_the_unreadable_map() {
+        let dir = tempfile::tempdir().unwrap();
+        let url = "http://127.0.0.1:1/map";
+        let env = [
+            ("QUORUMSCALE_DATA_DIR", dir.path().to_str().unwrap()),
+            ("HEADSCALE_DERP_SERVER_ENABLED", "false"),
+            ("HEADSCALE_DERP_URLS", url),
+        ];
+        let env = env.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let surroundings = Environment { env, directories: Vec::new(), root: false, package: None };
+        let config = load(None, &surroundings).unwrap().config;
+        let cluster = Cluster::in_memory(crate::settings::core_settings(&config));
+        let error = start(&watch::channel(Arc::new(config)).1, &cluster, &CancellationToken::new()).await.unwrap_err();
+        assert!(error.to_string().contains(&format!("could not be read ({url}: connecting")), "{error}");
+    }
+}

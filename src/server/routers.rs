@@ -1,0 +1,127 @@
+//! Builds the router of each listener.
+
+use super::{acme, debug, relay};
+use crate::cluster::Cluster;
+use crate::config::{Config, LiveConfig, PolicySource};
+use crate::journal::Journal;
+use crate::live::Live;
+use crate::netmap::Hub;
+use crate::oidc::Oidc;
+use crate::policy::CompiledPolicies;
+use crate::settings::TailnetSettings;
+use crate::{api, console, control, derp, metrics, web};
+use axum::Extension;
+use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
+
+/// What each listener serves.
+pub(super) struct Routers {
+    pub public: axum::Router,
+    pub socket: axum::Router,
+    pub metrics: axum::Router,
+    /// `None`: no CA asks over HTTP.
+    pub acme: Option<axum::Router>,
+}
+
+/// What the edges are made of.
+pub(super) struct Edges<'a> {
+    pub journal: Journal,
+    /// This replica's file, for what only changes with a restart.
+    pub config: &'a Config,
+    pub cluster: &'a Cluster,
+    pub hub: &'a Hub,
+    pub policies: &'a Arc<CompiledPolicies>,
+    pub relay: Option<&'a relay::RelayParts>,
+    pub local: api::types::LocalSettings,
+    pub oidc: Live<Option<Arc<Oidc>>>,
+    pub settings: &'a TailnetSettings,
+    pub live: &'a LiveConfig,
+    pub acme: Option<&'a acme::Acme>,
+    pub stop: &'a CancellationToken,
+}
+
+impl Edges<'_> {
+    pub fn routers(self, recorder: metrics::Handle) -> Routers {
+        let Self { journal, config, cluster, hub, policies, relay, local, oidc, settings, live, acme, stop } = self;
+        let (server_url, providers) = (server_url(live), oidc.clone());
+        let has_provider = Live::new(move || providers.get().is_some());
+        let api = api::Options {
+            cluster: cluster.clone(),
+            policies: policies.clone(),
+            policy_mode: match config.policy {
+                PolicySource::Database => api::PolicyMode::Database,
+                PolicySource::File(_) => api::PolicyMode::File,
+            },
+            has_tls: config.tls.is_some(),
+            server_url: server_url.clone(),
+            has_provider: has_provider.clone(),
+            settings: settings.clone(),
+            journal,
+            outage_sessions: api::OutageSessions::new(config.listen_addr),
+        };
+        let hosts =
+            hosts(config, cluster).with_server_host(Live::derived(live, |config| config.server_url.host().into()));
+        let pages = web::Options {
+            cluster: cluster.clone(),
+            server_url: server_url.clone(),
+            hosts: hosts.clone(),
+            limits: config.limits,
+            has_console: config.console.enabled,
+            oidc,
+        };
+        let mut public = web::router(pages)
+            .merge(control::router(control::Options {
+                cluster: cluster.clone(),
+                hub: hub.clone(),
+                policies: policies.clone(),
+                server_url: server_url.clone(),
+                limits: config.limits,
+                by_provider: has_provider,
+                stop: stop.clone(),
+            }))
+            .merge(derp::verify_router(derp::verify_against(cluster)))
+            .merge(web::no_foreign_origin(
+                api::limited(api::authenticated(api.clone()), cluster.clone(), config.limits)
+                    .layer(Extension(local.clone())),
+                hosts.clone(),
+            ));
+        if config.console.enabled {
+            public = public.merge(web::inside(console::router().layer(Extension(cluster.clone())), hosts.clone()));
+        }
+        if let Some(parts) = relay.filter(|parts| parts.listener.is_none()) {
+            public = public.merge(parts.router());
+        }
+        let inside = debug::DebugContext {
+            cluster: cluster.clone(),
+            policies: policies.clone(),
+            hub: hub.clone(),
+            derp_map: local.derp_map.clone(),
+            config: live.clone(),
+            relay: relay.map(|parts| parts.relay.clone()),
+            metrics: recorder.clone(),
+        };
+        let pages = debug::pages(&inside);
+        let prefixes = [config.prefixes.v4.map(Into::into), config.prefixes.v6.map(Into::into)];
+        let access = debug::DebugAccess::of_this_process(prefixes.into_iter().flatten().collect());
+        Routers {
+            public: web::common(public, web::TrustedProxies::new(config.trusted_proxies.clone()))
+                .layer(Extension(web::PublicOrigin::new(server_url, config.tls.is_some()))),
+            socket: api::router(api).layer(Extension(local)),
+            acme: acme.map(|acme| acme.router(config.server_url.as_str())),
+            metrics: web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts),
+        }
+    }
+}
+
+/// Under which names browsers find this replica. (Those of others are in the state.)
+fn hosts(config: &Config, cluster: &Cluster) -> web::KnownHosts {
+    let system = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let relay = config.derp.server.as_ref().map(|relay| relay.host_name.clone());
+    let own = [config.server_url.host().to_owned(), system].into_iter().chain(relay);
+    web::KnownHosts::new(cluster.clone(), own.chain(config.trusted_hosts.iter().cloned()))
+}
+
+/// Returns the URL for login links.
+pub(super) fn server_url(config: &LiveConfig) -> Live<String> {
+    Live::derived(config, |config| config.server_url.as_str().to_owned())
+}

@@ -1,0 +1,204 @@
+//! Validates and writes changes.
+
+use super::{TailnetSettings, core_record};
+use crate::cluster::{RequestContext, Unavailable, WriteError};
+use crate::config::settings::{Importable, Resolved, Setting, SettingValues};
+use crate::config::{Config, LoadError};
+use crate::state::{Command, CoreChange, Refused, SettingsEdit, State};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// How often a change is validated again because another one was applied first.
+const MAX_ATTEMPTS: usize = 5;
+
+/// New values by key, each of the right kind. `None` unsets a value.
+#[derive(Debug, Default)]
+pub struct Changes(BTreeMap<&'static str, (&'static Setting, Option<Value>)>);
+
+/// Why nothing was changed.
+#[derive(Debug, thiserror::Error)]
+pub enum ChangeError {
+    #[error("{}", .0.join("; "))]
+    Invalid(Vec<String>),
+    #[error(transparent)]
+    File(#[from] LoadError),
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+impl From<Unavailable> for ChangeError {
+    fn from(unavailable: Unavailable) -> Self {
+        Self::Write(unavailable.into())
+    }
+}
+
+/// The result of an import.
+#[derive(Debug, Default)]
+pub struct Imported {
+    /// The settings that were stored.
+    pub keys: Vec<&'static str>,
+    /// The keys that no longer have an effect in the file.
+    pub redundant: Vec<&'static str>,
+    pub notes: Vec<String>,
+}
+
+/// A validated change.
+struct Plan {
+    /// `None` if the cluster already has these values.
+    edit: Option<SettingsEdit>,
+    before: Resolved,
+    after: Resolved,
+}
+
+impl Changes {
+    /// Parses keys and values from a caller. `null` unsets a value.
+    pub fn parse(values: impl IntoIterator<Item = (String, Value)>) -> Result<Self, ChangeError> {
+        /// A request with more problems is unlikely to be corrected one by one.
+        const MAX_PROBLEMS: usize = 10;
+        let (mut changes, mut problems) = (Self::default(), Vec::new());
+        for (key, value) in values {
+            problems.extend(changes.add(&key, &value).err());
+            if problems.len() == MAX_PROBLEMS {
+                break;
+            }
+        }
+        if problems.is_empty() { Ok(changes) } else { Err(ChangeError::Invalid(problems)) }
+    }
+
+    fn add(&mut self, key: &str, value: &Value) -> Result<(), String> {
+        let setting = Setting::named(key).map_err(|error| error.to_string())?;
+        let value = (!value.is_null()).then(|| setting.parse(value)).transpose().map_err(|error| error.to_string())?;
+        match self.0.insert(setting.key, (setting, value)) {
+            Some(_) => Err(format!("{} is given twice: remove one", setting.key)),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the settings that are changed.
+    pub fn settings(&self) -> impl Iterator<Item = &'static Setting> {
+        self.0.values().map(|(setting, _)| *setting)
+    }
+}
+
+impl TailnetSettings {
+    /// Applies all changes or none. Returns warnings about the new values.
+    pub async fn change(&self, context: &RequestContext, changes: &Changes) -> Result<Vec<String>, ChangeError> {
+        for _ in 0..MAX_ATTEMPTS {
+            let Plan { edit, before, after } = self.plan(&*self.cluster.linearizable().await?, changes)?;
+            if let Some(edit) = edit {
+                match self.cluster.write_once(context.clone(), Command::EditSettings { edit }).await {
+                    Err(WriteError::Refused(Refused::Stale)) => continue,
+                    written => written?,
+                };
+            }
+            let mut warnings = new_items(&before.warnings, &after.warnings);
+            warnings.extend(check_new_providers(&before.config, &after.config).await);
+            return Ok(warnings);
+        }
+        Err(ChangeError::Invalid(vec!["the settings keep changing: try again".into()]))
+    }
+
+    fn plan(&self, view: &State, changes: &Changes) -> Result<Plan, ChangeError> {
+        let current = self.stored(view);
+        let file_core = core_record::values(&core_record::of_config(&self.file));
+        let (mut next, mut values) = (current.clone(), BTreeMap::new());
+        for (&key, (setting, value)) in &changes.0 {
+            let known = current.get(key).cloned().or_else(|| self.importable_value(setting));
+            let value = value.clone().map(|value| setting.unredact(value, known.as_ref())).transpose();
+            let value = value.map_err(|error| ChangeError::Invalid(vec![error.to_string()]))?;
+            // The record always has a value, so unsetting one of its fields goes back to this replica's file.
+            match value.as_ref().or(file_core.get(key)) {
+                Some(value) => next.insert(key, value.clone()),
+                None => next.remove(key),
+            };
+            if next.get(key) != current.get(key) || value.is_some() != view.stored_setting(key).is_some() {
+                let encoded =
+                    value.map(|value| self.encode(setting, &value).ok_or(Unavailable::NoQuorum)).transpose()?;
+                values.insert(key.to_owned(), encoded);
+            }
+        }
+        let (before, after) = (self.resolve(&current), self.resolve(&next));
+        let problems = new_problems(&before, &after);
+        if !problems.is_empty() {
+            return Err(ChangeError::Invalid(problems));
+        }
+        let core = view.settings().filter(|_| file_core.keys().any(|key| next.get(key) != current.get(key)));
+        let core =
+            core.map(|record| CoreChange { before: (**record).clone(), after: core_record::of_config(&after.config) });
+        let edit = SettingsEdit { version: view.settings_version(), values, core: core.map(Box::new) };
+        Ok(Plan { edit: Some(edit).filter(|edit| !edit.values.is_empty()), before, after })
+    }
+
+    /// Returns the file's value of a setting with secrets, which a caller may have seen redacted.
+    fn importable_value(&self, setting: &Setting) -> Option<Value> {
+        setting.has_secrets().then(|| self.file.importable_settings().values.remove(setting.key)).flatten()
+    }
+
+    /// Stores the tailnet-wide values of this replica's file, as it is now. Values that the cluster already has are kept.
+    pub async fn import(&self, context: &RequestContext, dry_run: bool) -> Result<Imported, ChangeError> {
+        let file = self.file.source.reload()?;
+        let view = self.cluster.linearizable().await?;
+        let mut stored = self.stored(&view);
+        let Importable { values, mut notes } = file.importable_settings();
+        let changes = select_imports(values, &view, &stored, &mut notes);
+        notes.retain(|note| note.starts_with("Skipped") || changes.settings().any(|it| note.starts_with(it.key)));
+        match dry_run {
+            true => drop(self.plan(&view, &changes)?),
+            false => notes.extend(self.change(context, &changes).await?),
+        }
+        let keys = changes.0.keys().copied().collect();
+        stored.extend(changes.0.into_iter().filter_map(|(key, (_, value))| Some((key, value?))));
+        Ok(Imported { keys, redundant: file.source.redundant_keys(&stored).into_iter().collect(), notes })
+    }
+}
+
+fn select_imports(values: SettingValues, view: &State, stored: &SettingValues, notes: &mut Vec<String>) -> Changes {
+    let mut changes = Changes::default();
+    for (setting, value) in values.into_iter().filter_map(|(key, value)| Some((Setting::find(key)?, value))) {
+        match stored.get(setting.key) {
+            // Replicas can have their own URLs, and sharing one replica's address would make it a single point of failure.
+            _ if setting.key == "server_url" => {}
+            Some(current) if *current != value => notes.push(format!(
+                "Skipped {0}: the cluster has another value. Run \"quorumscale settings set {0} VALUE\" to change it",
+                setting.key
+            )),
+            Some(_) if view.stored_setting(setting.key).is_some() => {}
+            Some(_) | None => drop(changes.0.insert(setting.key, (setting, Some(value)))),
+        }
+    }
+    changes
+}
+
+/// Returns what is wrong with a change. A problem that existed before must not block unrelated changes.
+fn new_problems(before: &Resolved, after: &Resolved) -> Vec<String> {
+    let mut problems = new_items(&before.problems, &after.problems);
+    let reword = |text: &String| text.replace(", and is left out", "").replace("a record is left out: ", "");
+    problems.extend(new_items(&before.ignored, &after.ignored).iter().map(reword));
+    let has_relay = |config: &Config| {
+        let derp = &config.derp;
+        derp.server.is_some() || !derp.urls.is_empty() || !derp.paths.is_empty() || derp.map.is_some()
+    };
+    if has_relay(&before.config) && !has_relay(&after.config) {
+        problems.push("clients need a relay, and this replica has none of its own: keep derp.urls or derp.map".into());
+    }
+    problems
+}
+
+fn new_items(before: &[String], after: &[String]) -> Vec<String> {
+    after.iter().filter(|item| !before.contains(item)).cloned().collect()
+}
+
+/// Warns about new identity providers that do not respond. They may just be down, so the change is not refused.
+async fn check_new_providers(before: &Config, after: &Config) -> Vec<String> {
+    /// Each check is a request to an address that the caller chose.
+    const MAX_CHECKS: usize = 8;
+    let new = after.oidc.iter().filter(|rules| before.oidc.iter().all(|known| known.issuer != rules.issuer));
+    let checks = new.take(MAX_CHECKS).map(async |rules| {
+        let error = crate::oidc::discovery_problem(&rules.issuer).await?;
+        Some(format!(
+            "identity provider {}: {error}. Logins fail until it responds: check the issuer URL",
+            rules.issuer
+        ))
+    });
+    futures::future::join_all(checks.collect::<Vec<_>>()).await.into_iter().flatten().collect()
+}

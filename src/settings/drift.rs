@@ -1,0 +1,61 @@
+//! Reports the tailnet-wide values in this replica's file, so that `cluster status` can compare the replicas.
+
+use super::{FORMAT, TailnetSettings, core_record};
+use crate::config::settings::{ComparedValue, Setting};
+use crate::state::{Command, FileSetting, FileSettings, State};
+use std::time::Duration;
+
+/// How often the files that the configuration refers to are read.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+impl TailnetSettings {
+    /// Keeps this replica's report current. Never returns.
+    pub async fn report_file(self) {
+        let replica = self.cluster.id();
+        loop {
+            tokio::time::sleep(INTERVAL).await;
+            let view = self.cluster.view();
+            if view.replica(replica).is_none() || !self.cluster.supports(FORMAT) || !*self.cluster.quorum().borrow() {
+                continue;
+            }
+            let settings = self.clone();
+            let Ok(values) = tokio::task::spawn_blocking(move || settings.summarize_file()).await else { continue };
+            if view.file_settings(replica) != Some(&values)
+                && let Err(error) = self.cluster.write(Command::ReportFileSettings { replica, values }).await
+            {
+                tracing::debug!(%error, "failed to report the settings in this replica's file");
+            }
+        }
+    }
+
+    pub(super) fn summarize_file(&self) -> FileSettings {
+        // These are compared with the cluster's record instead.
+        let core = core_record::values(&core_record::of_config(&self.file));
+        let summarize = |ComparedValue { key, setting, label, content, optional }| {
+            // The fingerprint is keyed, so that a short secret cannot be guessed from it.
+            let fingerprint =
+                content.map(|content| hex::encode(&self.cluster.derive("setting", content.as_bytes())[..4]));
+            let summary = fingerprint.map_or(label.clone(), |fingerprint| format!("{label} {fingerprint}"));
+            (key.to_owned(), FileSetting { summary, replaced_by: setting.map(str::to_owned), optional })
+        };
+        self.file.compared_values().into_iter().filter(|value| !core.contains_key(value.key)).map(summarize).collect()
+    }
+
+    /// Returns a warning for each value in this file that the cluster's record overrides, unless an admin has set it.
+    pub fn ignored_file_values(&self, view: &State) -> Vec<String> {
+        let Some(record) = view.settings() else { return Vec::new() };
+        let own = core_record::values(&core_record::of_config(&self.file));
+        let ignored = |(key, in_cluster)| {
+            let (setting, here) = (Setting::find(key)?, own.get(key).filter(|here| **here != in_cluster)?);
+            self.file.source.value(setting).filter(|_| view.stored_setting(key).is_none())?;
+            let shown = |value| Some(setting.display(value)).filter(|text| !text.is_empty()).unwrap_or("none".into());
+            Some(format!(
+                "{key}: here {}, cluster {}. The cluster's value applies: remove the key from the file, or change the \
+                 value with \"quorumscale settings set\"",
+                shown(here),
+                shown(&in_cluster)
+            ))
+        };
+        core_record::values(record).into_iter().filter_map(ignored).collect()
+    }
+}

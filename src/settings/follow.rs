@@ -1,0 +1,80 @@
+//! Publishes this replica's configuration whenever the stored settings change.
+
+use super::TailnetSettings;
+use crate::config::settings::SettingValues;
+use crate::config::{Config, LiveConfig};
+use crate::state::State;
+use std::sync::Arc;
+use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::watch;
+
+/// The topic of the note in `cluster status`.
+const NOTE: &str = "settings";
+
+impl TailnetSettings {
+    /// Returns the current configuration, and a task that keeps it current and never returns.
+    pub fn follow(&self) -> (LiveConfig, impl Future<Output = ()> + Send + use<>) {
+        let (settings, mut batches) = (self.clone(), self.cluster.subscribe());
+        let (sender, receiver) = watch::channel(self.file.clone());
+        let identity = |view: &State| (view.settings_version(), view.settings().cloned());
+        let view = self.cluster.view();
+        let mut published = identity(&view);
+        self.publish(&view, &sender);
+        let task = async move {
+            while !matches!(batches.recv().await, Err(RecvError::Closed)) {
+                let view = settings.cluster.view();
+                if identity(&view) != published {
+                    published = identity(&view);
+                    settings.publish(&view, &sender);
+                }
+            }
+            std::future::pending().await
+        };
+        (receiver, task)
+    }
+
+    fn publish(&self, view: &State, sender: &watch::Sender<Arc<Config>>) {
+        let stored = self.stored(view);
+        let mut resolved = self.resolve(&stored);
+        // The record from the first replica's file applies whether or not this file agrees with it.
+        let record: SettingValues =
+            view.settings().map(|record| super::core_record::values(record)).unwrap_or_default();
+        let tolerated = self.resolve(&record).problems;
+        resolved.problems.retain(|problem| !tolerated.contains(problem));
+        if !resolved.problems.is_empty() {
+            let note = format!(
+                "the cluster's settings conflict with this replica's file, so it does not apply the latest ones ({}). \
+                 Correct the setting, or correct the file and restart the replica",
+                resolved.problems.join("; ")
+            );
+            tracing::error!("{note}");
+            return self.cluster.set_note(NOTE, Some(note));
+        }
+        self.cluster.set_note(NOTE, None);
+        if **sender.borrow() != resolved.config {
+            tracing::info!(version = view.settings_version(), "applying the cluster's settings");
+            sender.send_replace(Arc::new(resolved.config));
+        }
+    }
+}
+
+/// Runs `task` with a part of the configuration, and restarts it whenever that part changes. Never returns.
+pub async fn restart_on_change<T: Clone + PartialEq, F: Future<Output = ()>>(
+    mut config: LiveConfig,
+    part: impl Fn(&Config) -> T,
+    mut task: impl FnMut(T) -> F,
+) {
+    loop {
+        let current = part(&config.borrow_and_update());
+        let running = task(current.clone());
+        let changed = async {
+            if config.wait_for(|config| part(config) != current).await.is_err() {
+                std::future::pending().await
+            }
+        };
+        tokio::select! {
+            () = changed => {}
+            () = async { running.await; std::future::pending().await } => {}
+        }
+    }
+}

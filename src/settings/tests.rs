@@ -1,0 +1,274 @@
+use super::*;
+use crate::cluster::RequestContext;
+use crate::state::testing::replica;
+use crate::state::{Command, ReplicaId};
+use serde_json::json;
+
+/// A replica with its own file, in a cluster in memory.
+struct World {
+    directory: tempfile::TempDir,
+    settings: TailnetSettings,
+}
+
+impl World {
+    fn new(yaml: &str) -> Self {
+        Self::with_files(yaml, &[], None)
+    }
+
+    fn with_files(yaml: &str, files: &[(&str, &str)], cluster: Option<&Cluster>) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let yaml = format!("data_dir: .\n{yaml}");
+        for (name, text) in files.iter().chain(&[("config.yaml", yaml.as_str())]) {
+            std::fs::write(directory.path().join(name), text).unwrap();
+        }
+        let file = Config::of_file(&directory.path().join("config.yaml"));
+        let cluster = cluster.cloned().unwrap_or_else(|| Cluster::in_memory(core_settings(&file)));
+        Self { directory, settings: TailnetSettings::new(cluster, file) }
+    }
+
+    fn view(&self) -> Arc<State> {
+        self.settings.cluster.view()
+    }
+
+    fn config(&self) -> Config {
+        self.settings.resolve(&self.settings.stored(&self.view())).config
+    }
+
+    async fn set(&self, values: Value) -> Result<Vec<String>, String> {
+        let changes = Changes::parse(values.as_object().unwrap().clone()).map_err(|error| error.to_string())?;
+        self.settings.change(&RequestContext::default(), &changes).await.map_err(|error| error.to_string())
+    }
+
+    async fn import(&self) -> Imported {
+        self.settings.import(&RequestContext::default(), false).await.unwrap()
+    }
+
+    fn current(&self, key: &str) -> (Option<Value>, ValueSource) {
+        let (_, current) =
+            self.settings.list(&self.view()).into_iter().find(|(setting, _)| setting.key == key).unwrap();
+        (current.value, current.source)
+    }
+
+    fn report_as(&self, id: u64) {
+        let cluster = &self.settings.cluster;
+        cluster.write_now(Command::ReplicaUp(replica(id, 1))).unwrap();
+        let report = Command::ReportFileSettings { replica: ReplicaId(id), values: self.settings.summarize_file() };
+        cluster.write_now(report).unwrap();
+    }
+}
+
+const PROVIDER: &str = "oidc: {issuer: 'http://127.0.0.1:1', client_id: id, client_secret: hunter2}\n";
+const RECORDS: &str = r#"[{"name": "wiki.tailnet.internal", "type": "A", "value": "100.64.0.7"}]"#;
+const RELAYS: &str =
+    "regions:\n  7: {regionid: 7, regioncode: x, nodes: [{name: 7a, regionid: 7, hostname: relay.test}]}\n";
+
+#[tokio::test]
+async fn cluster_overrides_file_and_default() {
+    let world = World::new("taildrop: {enabled: false}\n");
+    assert_eq!(world.current("taildrop.enabled"), (Some(json!(false)), ValueSource::File));
+    assert_eq!(world.current("devices.messages"), (Some(json!(true)), ValueSource::Default));
+    world.set(json!({"taildrop.enabled": "yes", "devices.messages": false})).await.unwrap();
+    assert_eq!(world.current("taildrop.enabled"), (Some(json!(true)), ValueSource::Cluster));
+    assert!(world.config().taildrop_enabled && !world.config().messages.enabled);
+    world.set(json!({"taildrop.enabled": null, "devices.messages": null})).await.unwrap();
+    assert_eq!(world.config(), *world.settings.file);
+}
+
+#[tokio::test]
+async fn storing_the_defaults_changes_nothing() {
+    let world = World::new(PROVIDER);
+    let defaults: Value = Setting::all().filter_map(|setting| Some((setting.key, setting.default_value()?))).collect();
+    world.set(defaults).await.unwrap();
+    assert_eq!(world.config(), *world.settings.file);
+}
+
+#[tokio::test]
+async fn invalid_values_change_nothing() {
+    let world = World::new("server_url: https://vpn.example.com\n");
+    for (key, value, expected) in [
+        ("devices.aproval", json!(true), "did you mean devices.approval?"),
+        ("listen_addr", json!(":80"), "specific to each replica"),
+        ("dns.extra_records_path", json!("/etc/hosts"), "use dns.extra_records"),
+        ("devices.approval", json!("maybe"), "\"maybe\": must be true or false"),
+        ("node.expiry", json!("90"), "such as 30s"),
+        ("node.ephemeral.inactivity_timeout", json!("5s"), "must be more than"),
+        ("dns.nameservers.global", json!("1.1.1.1,one"), "\"one\" is neither an IP address"),
+        ("dns.search_domains", json!(["a b"]), "is not a domain"),
+        ("dns.extra_records", json!([{"name": "a.b", "value": "c"}]), "IP address"),
+        ("dns.base_domain", json!("example.com"), "lies within it"),
+        ("prefixes.v4", json!("100.64.0.1/32"), "no room for nodes"),
+        ("prefixes.allocation", json!("any"), "one of sequential, random"),
+        ("derp.urls", json!("ftp://x"), "is not a URL"),
+        ("derp.map", json!("nonsense: 1"), "regions"),
+        ("oidc.issuer", json!("https://id.example.com"), "oidc.client_id: is missing"),
+        ("oidc.client_secret", json!("file:/etc/shadow"), "cannot refer to a file"),
+        ("oidc.providers", json!({"a": {"Client_Secret_Path": "/etc/shadow"}}), "cannot refer to a file"),
+        (
+            "oidc.providers",
+            json!("a: {issuer: 'https://a.test', client_id: a, client_secret: b, alowed_users: [c]}"),
+            "unknown key",
+        ),
+        ("oidc.client_id", json!("a\u{1b}[2J"), "control characters"),
+        ("oidc.allowed_users", json!("a".repeat(300_000)), "256 KiB"),
+        ("cluster.backup.directory", json!("backups"), "absolute path"),
+    ] {
+        let error = world.set(json!({key: value, "taildrop.enabled": false})).await.unwrap_err();
+        assert!(error.contains(expected), "{key}: {error}");
+        assert_eq!(world.view().settings_version(), 0, "{key}");
+    }
+}
+
+#[test]
+fn common_spellings_are_accepted() {
+    let parsed = |key: &str, value: &str| Setting::find(key).unwrap().parse(&value.into()).unwrap();
+    for list in ["a, b c", "a,b c,", "[a, 'b c']", "a\r\nb c\r\n", "- a\n- b c", r#"["a", "b c"]"#] {
+        assert_eq!(parsed("oidc.roles.admin", list), json!(["a", "b c"]), "{list:?}");
+    }
+    assert_eq!(parsed("dns.search_domains", ""), json!([]));
+    assert_eq!(parsed("cluster.backup.interval", "7d"), "168h");
+    assert_eq!(parsed("cluster.backup.interval", "90m"), "1h30m");
+    assert_eq!(parsed("node.expiry", "48h"), "2d");
+    assert_eq!(parsed("oidc.client_secret", "\u{feff}secret\r\n"), "secret");
+}
+
+#[tokio::test]
+async fn secrets_are_encrypted_and_survive_an_edit() {
+    let world = World::new("");
+    let provider = json!({"issuer": "http://127.0.0.1:1", "client_id": "id", "client_secret": "hunter2"});
+    let warnings = world.set(json!({"oidc.providers": {"corp": provider}})).await.unwrap();
+    assert!(warnings.iter().any(|warning| warning.contains("check the issuer URL")), "{warnings:?}");
+    assert!(!format!("{:?}", world.view().stored_settings().collect::<Vec<_>>()).contains("hunter2"));
+
+    let mut shown = Setting::find("oidc.providers").unwrap().redact(&world.current("oidc.providers").0.unwrap());
+    assert!(!shown.to_string().contains("hunter2"));
+    shown["corp"]["client_id"] = "other".into();
+    world.set(json!({"oidc.providers": shown})).await.unwrap();
+    let rules = &world.config().oidc[0];
+    assert_eq!(rules.client_id, "other");
+    assert_eq!(*crate::oidc::read_secret(&rules.client_secret).unwrap(), "hunter2");
+}
+
+#[tokio::test]
+async fn stored_roles_replace_the_older_keys() {
+    let world = World::new(&format!("{PROVIDER}console: {{admins: [ann@example.com]}}\n"));
+    assert_eq!(world.current("oidc.roles.admin"), (Some(json!(["ann@example.com"])), ValueSource::File));
+    world.set(json!({"oidc.roles.admin": "bob@example.com"})).await.unwrap();
+    assert_eq!(world.config().oidc[0].roles, [(crate::state::Role::Admin, "bob@example.com".to_owned())]);
+}
+
+#[tokio::test]
+async fn core_record_follows_the_settings() {
+    let world = World::new("node: {expiry: 30d}\n");
+    let values = json!({"node.expiry": "90d", "prefixes.v4": "100.80.0.0/16", "prefixes.v6": "", "dns.base_domain": "Corp.Test."});
+    world.set(values).await.unwrap();
+    let record = world.view().settings().cloned().unwrap();
+    assert_eq!((record.prefix_v4, record.prefix_v6), ("100.80.0.0/16".parse().ok(), None));
+    assert_eq!((record.node_expiry.as_secs() / 86_400, record.base_domain.as_str()), (90, "corp.test"));
+    assert_eq!(world.settings.ignored_file_values(&world.view()), [""; 0]);
+    assert!(world.set(json!({"prefixes.v4": ""})).await.unwrap_err().contains("minimum one prefix"));
+
+    world.set(json!({"node.expiry": null})).await.unwrap();
+    assert_eq!(world.current("node.expiry").0, Some(json!("30d")));
+    let other = World::with_files("node: {expiry: 1d}\n", &[], Some(&world.settings.cluster));
+    assert!(other.settings.ignored_file_values(&world.view())[0].starts_with("node.expiry: here 1d, cluster 30d"));
+}
+
+#[tokio::test]
+async fn import_makes_the_file_unnecessary() {
+    let yaml = "dns: {search_domains: [corp.test], extra_records_path: records.json}\nderp: {paths: [relays.yaml]}\n\
+                oidc: {issuer: 'http://127.0.0.1:1', client_id: id, client_secret_path: secret.txt}\nlog: {level: debug}\n";
+    let world = World::with_files(
+        yaml,
+        &[("records.json", RECORDS), ("secret.txt", "hunter2\n"), ("relays.yaml", RELAYS)],
+        None,
+    );
+    world.settings.import(&RequestContext::default(), true).await.unwrap();
+    assert_eq!(world.view().settings_version(), 0);
+    let imported = world.import().await;
+    assert_eq!(imported.keys.len(), 6, "{imported:?}");
+    assert!(imported.redundant.contains(&"oidc.client_secret_path"), "{imported:?}");
+    assert!(world.import().await.keys.is_empty());
+
+    let shared = world.settings.for_joining_replica();
+    assert_eq!(*shared, r#"{"log":{"level":"debug"},"derp":{"server":{"enabled":"false"}}}"#);
+    let joined = World::with_files("derp: {server: {enabled: false}}\n", &[], Some(&world.settings.cluster)).config();
+    assert_eq!(
+        (&joined.dns, &joined.oidc, &joined.derp),
+        (&world.config().dns, &world.config().oidc, &world.config().derp)
+    );
+    assert_eq!(joined.dns.extra_records[0].value, "100.64.0.7");
+}
+
+#[tokio::test]
+async fn import_keeps_the_clusters_values() {
+    let world = World::new("server_url: http://10.0.0.1:8080\ntaildrop: {enabled: false}\n");
+    world.set(json!({"taildrop.enabled": true})).await.unwrap();
+    let imported = world.import().await;
+    assert!(imported.keys.is_empty() && imported.notes[0].starts_with("Skipped taildrop.enabled"), "{imported:?}");
+    assert!(world.config().taildrop_enabled);
+}
+
+#[tokio::test]
+async fn joiner_keeps_keys_that_its_file_needs() {
+    let yaml = "server_url: https://vpn.example.com\ndns: {base_domain: net.example.com, authoritative: {listen_addr: '127.0.0.1:53'}}\n\
+                node: {expiry: 1d}\ntaildrop: {enabled: false}\n";
+    let shared = World::new(yaml).settings.for_joining_replica();
+    assert!(shared.contains("base_domain") && shared.contains("taildrop") && !shared.contains("expiry"), "{}", *shared);
+}
+
+#[tokio::test]
+async fn differences_between_files_are_reported() {
+    let yaml = "dns: {extra_records_path: records.json}\ndevices: {messages: true}\n";
+    let first = World::with_files(&format!("{yaml}{PROVIDER}"), &[("records.json", RECORDS)], None);
+    let cluster = Some(&first.settings.cluster);
+    let other_secret = PROVIDER.replace("hunter2", "hunter3");
+    let second = World::with_files(
+        &format!("dns: {{extra_records_path: r.json}}\ntaildrop: {{enabled: no}}\n{other_secret}"),
+        &[],
+        cluster,
+    );
+    first.report_as(1);
+    second.report_as(2);
+    let warnings = first.view().settings_warnings();
+    let keys: Vec<_> = warnings.iter().filter_map(|warning| warning.split(' ').next()).collect();
+    assert_eq!(keys, ["dns.extra_records_path", "oidc.client_secret", "taildrop.enabled"]);
+    assert!(warnings[0].contains("replica 2: the file is missing") && !warnings[1].contains("hunter"), "{warnings:?}");
+    assert!(warnings[2].contains("(replica 1: default; replica 2: false)"), "{warnings:?}");
+
+    std::fs::write(second.directory.path().join("r.json"), format!("{RECORDS}\r\n")).unwrap();
+    second.report_as(2);
+    assert_eq!(first.view().settings_warnings().len(), 2);
+    first.import().await;
+    first.set(json!({"taildrop.enabled": true})).await.unwrap();
+    assert_eq!(first.view().settings_warnings(), [""; 0]);
+}
+
+#[tokio::test]
+async fn changes_are_published() {
+    let world = World::new("");
+    let (mut config, task) = world.settings.follow();
+    tokio::spawn(task);
+    world.set(json!({"dns.search_domains": "corp.test"})).await.unwrap();
+    config.wait_for(|config| config.dns.search_domains == ["corp.test"]).await.unwrap();
+}
+
+#[tokio::test]
+async fn initial_settings_are_stored_once() {
+    let world = World::new("");
+    let path = world.directory.path().join(INITIAL_SETTINGS);
+    std::fs::write(&path, r#"{"devices.approval": true, "server_url": null}"#).unwrap();
+    world.settings.clone().store_initial().await;
+    assert!(world.view().requires_approval() && !path.exists());
+}
+
+#[tokio::test]
+async fn concurrent_changes_are_all_applied() {
+    let world = World::new("");
+    let (a, b) =
+        tokio::join!(world.set(json!({"node.expiry": "1d"})), world.set(json!({"prefixes.allocation": "random"})));
+    assert_eq!((a, b), (Ok(Vec::new()), Ok(Vec::new())));
+    assert_eq!(
+        (world.current("node.expiry").0, world.current("prefixes.allocation").0),
+        (Some(json!("1d")), Some(json!("random")))
+    );
+}
