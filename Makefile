@@ -4,7 +4,7 @@
 # make test   passes the tests
 # make check-all runs the suites that are too slow for CI: a rolling upgrade, Keycloak, and the policy limits
 # make chaos  attacks three replicas for SECONDS=60 and looks for what was lost;
-#             also REPLICAS=5 and SEED=n
+#             also REPLICAS=5, SEED=n and DISTANCE=milliseconds between replicas
 # make abuse  floods a replica in every way that strangers have, while a client joins
 # make fuzz   gives every parser bad input for SECONDS=60, and says what it broke
 # make audit  checks the licences, sources and known faults of what is built in;
@@ -50,7 +50,7 @@ check-all:
 
 chaos:
 	@tools/check build
-	@CHAOS_SECONDS=$(SECONDS) CHAOS_REPLICAS=$(REPLICAS) CHAOS_SEED=$(SEED) tools/chaos
+	@CHAOS_SECONDS=$(SECONDS) CHAOS_REPLICAS=$(REPLICAS) CHAOS_SEED=$(SEED) CHAOS_DISTANCE=$(DISTANCE) tools/chaos
 
 abuse:
 	@tools/check build

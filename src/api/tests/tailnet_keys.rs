@@ -121,7 +121,7 @@ async fn settings_can_be_looked_at_and_not_changed() {
     assert_eq!((&settings["httpsEnabled"], &settings["aclsExternallyManagedOn"]), (&json!(true), &json!(false)));
     assert_eq!(settings["usersRoleAllowedToJoinExternalTailnets"], "none");
     let (status, text) = client.error("PATCH", path, r#"{"devicesApprovalOn": true}"#).await;
-    assert!(status == 501 && text.contains("configuration files"), "{status} {text}");
+    assert!(status == 501 && text.contains("/api/v1/settings"), "{status} {text}");
     assert_eq!(client.error("PATCH", "/tailnet/example.com/settings", "{}").await.0, 404);
     assert_eq!(client.ok("GET", path, Value::Null).await, settings);
 }
