@@ -195,11 +195,11 @@ unix_socket_permission: "0770"
 #   slow_sync: 500ms
 
 prefixes:
-  # The range of IPv4 addresses for new nodes. Existing nodes keep their addresses. Default:
-  # 100.64.0.0/10, unless only prefixes.v6 is set.
+  # The range of IPv4 addresses for new nodes. Existing nodes keep their addresses. A file that sets
+  # only one range turns off the other. Default: 100.64.0.0/10.
   v4: 100.64.0.0/10
   # The range of IPv6 addresses for new nodes. Existing nodes keep their addresses. Default:
-  # fd7a:115c:a1e0::/48, unless only prefixes.v4 is set.
+  # fd7a:115c:a1e0::/48.
   v6: fd7a:115c:a1e0::/48
   # The order in which addresses are assigned.
   allocation: sequential

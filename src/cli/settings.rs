@@ -188,7 +188,13 @@ fn read_value(context: &mut Context<'_>, file: &Path) -> Result<String, Error> {
         true => context.terminal.input.by_ref().take(MAX_INPUT).read_to_end(&mut bytes),
         false => std::fs::File::open(file).and_then(|file| file.take(MAX_INPUT).read_to_end(&mut bytes)),
     };
-    read.and_then(|_| crate::text_file::decode(bytes)).map_err(|error| Error::said(go_format::open_error(file, &error)))
+    let text = read.and_then(|_| crate::text_file::decode(bytes));
+    let text = text.map_err(|error| Error::said(go_format::open_error(file, &error)))?;
+    // A failed export must not clear a list such as oidc.allowed_users, which would let everyone in.
+    if text.trim().is_empty() {
+        return Err(Error::said(format!("{} is empty: to clear a setting, give '' as its value", file.display())));
+    }
+    Ok(text)
 }
 
 fn table(entries: &[SettingEntry]) -> Table {

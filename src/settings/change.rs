@@ -174,6 +174,10 @@ fn new_problems(before: &Resolved, after: &Resolved) -> Vec<String> {
     let mut problems = new_items(&before.problems, &after.problems);
     let reword = |text: &String| text.replace(", and is left out", "").replace("a record is left out: ", "");
     problems.extend(new_items(&before.ignored, &after.ignored).iter().map(reword));
+    if after.config.dns.base_domain.is_empty() && !before.config.dns.base_domain.is_empty() {
+        problems
+            .push("dns.base_domain cannot be removed: to turn off MagicDNS, set only dns.magic_dns to false".into());
+    }
     let has_relay = |config: &Config| {
         let derp = &config.derp;
         derp.server.is_some() || !derp.urls.is_empty() || !derp.paths.is_empty() || derp.map.is_some()

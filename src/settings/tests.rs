@@ -96,6 +96,7 @@ async fn invalid_values_change_nothing() {
         ("dns.search_domains", json!(["a b"]), "is not a domain"),
         ("dns.extra_records", json!([{"name": "a.b", "value": "c"}]), "IP address"),
         ("dns.base_domain", json!("example.com"), "lies within it"),
+        ("dns.base_domain", json!(""), "cannot be removed"),
         ("prefixes.v4", json!("100.64.0.1/32"), "no room for nodes"),
         ("prefixes.allocation", json!("any"), "one of sequential, random"),
         ("derp.urls", json!("ftp://x"), "is not a URL"),
@@ -121,7 +122,7 @@ async fn invalid_values_change_nothing() {
 #[test]
 fn common_spellings_are_accepted() {
     let parsed = |key: &str, value: &str| Setting::find(key).unwrap().parse(&value.into()).unwrap();
-    for list in ["a, b c", "a,b c,", "[a, 'b c']", "a\r\nb c\r\n", "- a\n- b c", r#"["a", "b c"]"#] {
+    for list in ["a, b c", "a,b c,", "[a, 'b c']", "a\r\nb c\r\n", "a\rb c", "- a\n- b c", r#"["a", "b c"]"#] {
         assert_eq!(parsed("oidc.roles.admin", list), json!(["a", "b c"]), "{list:?}");
     }
     assert_eq!(parsed("dns.search_domains", ""), json!([]));

@@ -30,6 +30,7 @@ async fn clients_follow_settings_across_a_failover() {
     old.prints(&["dns", "query", "wiki.tailnet.internal"], "192.0.2.1").await;
     old.prints(NETMAP, "corp.example.com").await;
     cluster.refuses(3, "settings set taildrop.enabled false dns.nameservers.global nine", "\"nine\"");
+    cluster.refuses(3, &format!("settings set dns.search_domains --file {}", cluster.file("empty", "")), "is empty");
     assert_eq!(cluster.cli(1, "settings get taildrop.enabled"), "true");
 
     let killed = cluster.leader(1).await;
@@ -113,7 +114,7 @@ async fn import_resolves_drift_and_outlasts_the_quorum() {
     (1..=3).for_each(|id| cluster.kill(id));
     cluster.start_replica(3);
     cluster.listens(3).await;
-    cluster.refuses(3, "settings unset dns.extra_records", "quorum");
+    cluster.refuses(3, "settings unset dns.extra_records", "majority");
     cluster.start_replica(1);
     eventually("the cluster is back", WITHIN, || cluster.run(3, &["dns", "records", "list"]).status.success()).await;
     assert!(cluster.cli(3, "dns records list").contains("wiki"));

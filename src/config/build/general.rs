@@ -1,6 +1,6 @@
 //! The keys without a section of their own, and the small sections.
 
-use crate::config::reader::Reader;
+use crate::config::reader::{Reader, default_of};
 use crate::config::{
     CliConfig, Config, LogConfig, LogLevel, NodeRules, PolicySource, Prefixes, RouterProbing, ServerUrl, duration,
     package_paths,
@@ -152,8 +152,8 @@ pub(super) fn check_proxies(reader: &mut Reader, config: &Config) {
 }
 
 pub(in crate::config) fn prefixes(reader: &mut Reader) -> Prefixes {
-    let usual_v4: Ipv4Net = "100.64.0.0/10".parse().expect("a prefix");
-    let usual_v6: Ipv6Net = "fd7a:115c:a1e0::/48".parse().expect("a prefix");
+    let usual_v4: Ipv4Net = default_of("prefixes.v4").parse().expect("a prefix");
+    let usual_v6: Ipv6Net = default_of("prefixes.v6").parse().expect("a prefix");
     let defaults = !reader.is_set("prefixes.v4") && !reader.is_set("prefixes.v6");
     let v4 = reader.parsed::<Ipv4Net>("prefixes.v4", "must be an IPv4 network, such as 100.64.0.0/10");
     let v6 = reader.parsed::<Ipv6Net>("prefixes.v6", "must be an IPv6 network, such as fd7a:115c:a1e0::/48");

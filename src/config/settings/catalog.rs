@@ -63,9 +63,10 @@ pub const SECTIONS: &[Section] = &[
             "Lets clients send files to each other (Taildrop)."),
     ] },
     Section { title: "Addresses and routes", access: Access::Network, settings: &[
-        Setting::new("prefixes.v4", Text, Derived("100.64.0.0/10, unless only prefixes.v6 is set"),
-            "The range of IPv4 addresses for new nodes. Existing nodes keep their addresses."),
-        Setting::new("prefixes.v6", Text, Derived("fd7a:115c:a1e0::/48, unless only prefixes.v4 is set"),
+        Setting::new("prefixes.v4", Text, Value("100.64.0.0/10"),
+            "The range of IPv4 addresses for new nodes. Existing nodes keep their addresses. A file that sets only one \
+             range turns off the other."),
+        Setting::new("prefixes.v6", Text, Value("fd7a:115c:a1e0::/48"),
             "The range of IPv6 addresses for new nodes. Existing nodes keep their addresses."),
         Setting::new("prefixes.allocation", Choice(&["sequential", "random"]), Value("sequential"),
             "The order in which addresses are assigned."),

@@ -166,7 +166,8 @@ fn directory(text: String) -> Result<String, String> {
 fn list(value: &Value) -> Result<Value, String> {
     let items = match value.as_str().map(str::trim) {
         Some(text) if text.starts_with('[') || text.starts_with("- ") => structure(value)?,
-        Some(text) => text.split(if text.contains('\n') { '\n' } else { ',' }).collect(),
+        Some(text) if text.contains(['\n', '\r']) => text.split(['\n', '\r']).collect(),
+        Some(text) => text.split(',').collect(),
         None => value.clone(),
     };
     let not_a_list = || "must be a list, such as \"one,two\" or [\"one\", \"two\"]".to_owned();

@@ -55,7 +55,11 @@ pub(super) fn describe(before: &State, edit: &SettingsEdit) -> Option<AuditEvent
     let action = if edit.values.values().all(Option::is_none) { "settings.unset" } else { "settings.set" };
     let changes: Vec<_> = edit.values.iter().map(|(key, value)| (key.as_str(), shown(value.as_ref()))).collect();
     match &changes[..] {
-        [(key, now)] => event(action, *key, format!("now {now}; before {}", shown(before.stored_setting(key)))),
+        [(key, now)] => {
+            // The previous value may have come from a file, which the state does not have.
+            let before = before.stored_setting(key).map(|value| format!("; before {}", shown(Some(value))));
+            event(action, *key, format!("now {now}{}", before.unwrap_or_default()))
+        }
         _ => {
             let (keys, values): (Vec<_>, Vec<_>) = changes.into_iter().unzip();
             event(action, keys.join(", "), format!("now {}", values.join(", ")))
