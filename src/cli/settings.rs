@@ -70,7 +70,15 @@ enum Command {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
-    match group.command {
+    // Only Headscale's commands need its prefix "unexpected response status".
+    perform(context, group.command).await.map_err(|error| match error {
+        Error::Api(text) => Error::said(text),
+        other => other,
+    })
+}
+
+async fn perform(context: &mut Context<'_>, command: Command) -> Result<(), Error> {
+    match command {
         Command::List { filter, changed } => list(context, &filter.unwrap_or_default().to_lowercase(), changed).await,
         Command::Get { key } => get(context, &key).await,
         Command::Set { mut pairs, file } => {

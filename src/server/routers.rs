@@ -101,7 +101,8 @@ impl Edges<'_> {
             metrics: recorder.clone(),
         };
         let pages = debug::pages(&inside);
-        let prefixes = [config.prefixes.v4.map(Into::into), config.prefixes.v6.map(Into::into)];
+        let prefixes = live.borrow().prefixes.clone();
+        let prefixes = [prefixes.v4.map(Into::into), prefixes.v6.map(Into::into)];
         let access = debug::DebugAccess::of_this_process(prefixes.into_iter().flatten().collect());
         Routers {
             public: web::common(public, web::TrustedProxies::new(config.trusted_proxies.clone()))
