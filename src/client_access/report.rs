@@ -6,7 +6,9 @@ use super::verdict::{self, Deployment, Member};
 use super::{FORMAT, IDLE_INTERVAL, RENEW_INTERVAL};
 use crate::cluster::{ClientAccess, Cluster};
 use crate::config::{Config, LiveConfig};
-use crate::state::{ClientAccessEdit, Command, LeasePhase, ReplicaAccess, ReplicaId, State, VirtualIpReadiness};
+use crate::state::{
+    ClientAccessEdit, Command, LeasePhase, ReplicaAccess, ReplicaId, Standing, State, VirtualIpReadiness,
+};
 use std::net::{IpAddr, SocketAddr};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -55,7 +57,10 @@ fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution
     let view = cluster.view();
     let members: Vec<Member> = cluster.peer_addresses().iter().map(|(id, peer)| member(&view, *id, peer)).collect();
     // The address may be in the configuration files of only some replicas.
-    let reported = |member: &Member| Some(view.replica_access(member.id)?.virtual_ip.as_ref()?.address);
+    let reported = |member: &Member| {
+        let replica = view.replica(member.id).filter(|replica| replica.standing == Standing::Serving)?;
+        Some(view.replica_access(replica.id)?.virtual_ip.as_ref()?.address)
+    };
     let virtual_ip = config.cluster.client_access.virtual_ip.or_else(|| members.iter().find_map(reported));
     let mut access = ClientAccess { server_url: config.server_url.as_str().to_owned(), ..ClientAccess::default() };
     if let Some(address) = virtual_ip {
@@ -89,10 +94,12 @@ fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution
 fn member(view: &State, id: ReplicaId, peer_address: &str) -> Member {
     let for_clients = view.replica(id).into_iter().flat_map(|replica| replica.client_addresses.iter().copied());
     let for_peers = peer_address.parse::<SocketAddr>().ok().map(|address| address.ip());
+    // A stored URL applies to every replica, whatever a replica that is down reported last.
+    let record = view.replica_access(id).filter(|_| view.stored_setting("server_url").is_none());
     Member {
         id,
         addresses: for_clients.chain(for_peers).map(|address| address.to_canonical()).collect(),
-        server_url: view.replica_access(id).and_then(|access| access.server_url.parse().ok()),
+        server_url: record.and_then(|access| access.server_url.parse().ok()),
     }
 }
 

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 const GUIDE: &str = "see docs/client-access.md";
 const SILENCE: &str = "If a load balancer serves all replicas at this URL, set cluster.load_balancer to true.";
 
-/// What is known about how clients reach the cluster.
+/// The facts that the verdict is based on.
 pub(super) struct Deployment<'a> {
     pub(super) server_url: &'a ServerUrl,
     /// The addresses of the name in `server_url`, if a lookup has succeeded.
@@ -27,7 +27,7 @@ pub(super) struct Deployment<'a> {
 pub(super) struct Member {
     pub(super) id: ReplicaId,
     pub(super) addresses: BTreeSet<IpAddr>,
-    /// `None` if it has not reported.
+    /// `None` if it has not reported, or if the cluster's setting overrides it.
     pub(super) server_url: Option<ServerUrl>,
 }
 
