@@ -174,3 +174,34 @@ tests:
             exp_annotations:
               summary: "Identity provider oidc has not confirmed 2 users for a long time."
               action: "Find them with \"users roles\", and disable anyone who has left. The leader's log has the reason."
+
+  - name: clients depend on one replica once there are several
+    interval: 5m
+    input_series:
+      - { series: 'quorumscale_single_point_of_failure{job="quorumscale", instance="a:9090"}', values: "1x20" }
+      - { series: 'quorumscale_cluster_members{job="quorumscale", instance="a:9090"}', values: "1x9 3x10" }
+    alert_rule_test:
+      - { eval_time: 40m, alertname: QuorumscaleSinglePointOfFailure, exp_alerts: [] }
+      - eval_time: 70m
+        alertname: QuorumscaleSinglePointOfFailure
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "Clients that restart depend on a single replica or address."
+              action: "\"cluster status\" shows the cause and the remedy. See docs/client-access.md."
+
+  - name: the virtual IP moves, and is then lost
+    interval: 1m
+    input_series:
+      - { series: 'quorumscale_virtual_ip_configured{job="quorumscale", instance="a:9090"}', values: "1x20" }
+      - { series: 'quorumscale_virtual_ip_held{job="quorumscale", instance="a:9090"}', values: "1x4 0x15" }
+      - { series: 'quorumscale_virtual_ip_held{job="quorumscale", instance="b:9090"}', values: "0x4 1x4 0x10" }
+    alert_rule_test:
+      - { eval_time: 8m, alertname: QuorumscaleVirtualIpNotHeld, exp_alerts: [] }
+      - eval_time: 13m
+        alertname: QuorumscaleVirtualIpNotHeld
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: "No replica holds the virtual IP, so clients that restart cannot reconnect."
+              action: "\"cluster status\" shows why. See docs/client-access.md."

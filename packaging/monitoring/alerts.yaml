@@ -118,6 +118,27 @@ groups:
           summary: "The last good backup of the cluster is older than two intervals."
           action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/operations.md."
 
+      - alert: QuorumscaleSinglePointOfFailure
+        # A single replica is a single point of failure by choice.
+        expr: >-
+          max(quorumscale_single_point_of_failure{job="quorumscale"}) == 1
+          and max(quorumscale_cluster_members{job="quorumscale"}) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Clients that restart depend on a single replica or address."
+          action: "\"cluster status\" shows the cause and the remedy. See docs/client-access.md."
+
+      - alert: QuorumscaleVirtualIpNotHeld
+        expr: >-
+          max(quorumscale_virtual_ip_held{job="quorumscale"}) == 0
+          and max(quorumscale_virtual_ip_configured{job="quorumscale"}) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No replica holds the virtual IP, so clients that restart cannot reconnect."
+          action: "\"cluster status\" shows why. See docs/client-access.md."
+
       - alert: QuorumscaleIdentityProviderRefusesUsers
         expr: max by (provider) (quorumscale_oidc_mass_refusal{job="quorumscale"}) == 1
         for: 5m
