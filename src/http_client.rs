@@ -5,6 +5,7 @@ use bytes::Bytes;
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use rustls::RootCertStore;
@@ -17,6 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
+use tokio_util::task::AbortOnDropHandle;
 
 /// The file with the system's CA certificates, on Debian and distributions derived from it.
 const SYSTEM_ROOTS: &str = "/etc/ssl/certs/ca-certificates.crt";
@@ -58,6 +60,19 @@ pub struct HttpResponse {
     pub body: Bytes,
 }
 
+/// A response whose body is read in parts. Dropping it closes the connection.
+pub struct StreamingResponse {
+    response: Response<Incoming>,
+    /// The timeout for each part.
+    idle: Duration,
+    _connection: AbortOnDropHandle<hyper::Result<()>>,
+}
+
+/// A streamed request or response failed. The text never includes the URL, which may be signed.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct TransferError(String);
+
 impl HttpClient {
     /// Returns a client that trusts Mozilla's list of CAs and those of this machine
     /// (`SSL_CERT_FILE`, or the system's file), because many servers are in-house.
@@ -98,7 +113,33 @@ impl HttpClient {
             .map_err(|reason| HttpError::at(&url, reason))
     }
 
+    /// Sends a request whose body may be large, and returns as soon as the response's headers
+    /// arrive. The caller handles redirections and limits the size of the response.
+    pub async fn stream<B>(&self, request: Request<B>, within: Duration) -> Result<StreamingResponse, TransferError>
+    where
+        B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
+    {
+        let opened = timeout(within, self.open(request)).await;
+        opened.unwrap_or_else(|_| Err(format!("no response in {} s", within.as_secs()))).map_err(TransferError)
+    }
+
     async fn send_without_timeout(&self, request: Request<Bytes>) -> Result<Response<Bytes>, String> {
+        let StreamingResponse { response, _connection, .. } = self.open(request.map(Full::new)).await?;
+        let (status, limit) = (response.status(), self.limits.body);
+        if status.is_redirection() {
+            let to = response.headers().get(header::LOCATION).and_then(|v| v.to_str().ok()).unwrap_or("nowhere");
+            return Err(format!("the server answers {status} and points to {to:?}: use that URL"));
+        }
+        let (head, body) = response.into_parts();
+        let body = Limited::new(body, limit).collect().await;
+        let body = body.map_err(|e| format!("reading the answer (at most {limit} bytes): {e}"))?.to_bytes();
+        Ok(Response::from_parts(head, body))
+    }
+
+    async fn open<B>(&self, request: Request<B>) -> Result<StreamingResponse, String>
+    where
+        B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
+    {
         let url = request.uri();
         let https = match url.scheme_str() {
             Some("https") => true,
@@ -110,12 +151,27 @@ impl HttpClient {
         let port = authority.port_u16().unwrap_or(if https { 443 } else { 80 });
         let stream = TcpStream::connect((host.as_str(), port)).await.map_err(|e| format!("connecting: {e}"))?;
         if !https {
-            return exchange(stream, request, self.limits.body).await;
+            return exchange(stream, request, self.limits.time).await;
         }
         let name = ServerName::try_from(host.clone()).map_err(|e| format!("{host:?} is no host name: {e}"))?;
         let connector = TlsConnector::from(self.tls.clone());
         let stream = connector.connect(name, stream).await.map_err(|e| format!("TLS: {e}"))?;
-        exchange(stream, request, self.limits.body).await
+        exchange(stream, request, self.limits.time).await
+    }
+}
+
+impl StreamingResponse {
+    pub fn status(&self) -> StatusCode {
+        self.response.status()
+    }
+
+    /// Returns the next part of the body, or `None` at its end.
+    pub async fn next_part(&mut self) -> Result<Option<Bytes>, TransferError> {
+        let frame = timeout(self.idle, self.response.body_mut().frame()).await;
+        let frame = frame.map_err(|_| TransferError(format!("no data for {} s", self.idle.as_secs())))?;
+        let frame = frame.transpose().map_err(|e| TransferError(format!("reading the response: {e}")))?;
+        // Trailers end the body.
+        Ok(frame.and_then(|frame| frame.into_data().ok()))
     }
 }
 
@@ -156,29 +212,22 @@ pub fn mozilla_roots() -> RootCertStore {
     RootCertStore::from_iter(webpki_roots::TLS_SERVER_ROOTS.iter().cloned())
 }
 
-async fn exchange<S>(stream: S, request: Request<Bytes>, limit: usize) -> Result<Response<Bytes>, String>
+async fn exchange<S, B>(stream: S, request: Request<B>, idle: Duration) -> Result<StreamingResponse, String>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
 {
     let http = |e: hyper::Error| format!("HTTP: {e}");
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(http)?;
-    // Ends the connection's task when this function returns or is cancelled.
-    let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
+    // Ends the connection's task when the response is dropped or this function is cancelled.
+    let connection = AbortOnDropHandle::new(tokio::spawn(connection));
     let response = sender.send_request(to_origin(request)?).await.map_err(http)?;
-    let status = response.status();
-    if status.is_redirection() {
-        let to = response.headers().get(header::LOCATION).and_then(|v| v.to_str().ok()).unwrap_or("nowhere");
-        return Err(format!("the server answers {status} and points to {to:?}: use that URL"));
-    }
-    let (head, body) = response.into_parts();
-    let body = Limited::new(body, limit).collect().await;
-    let body = body.map_err(|e| format!("reading the answer (at most {limit} bytes): {e}"))?.to_bytes();
-    Ok(Response::from_parts(head, body))
+    Ok(StreamingResponse { response, idle, _connection: connection })
 }
 
 /// Converts a request to the form that the server itself expects: only a path in the request line,
 /// and the host in a header.
-fn to_origin(request: Request<Bytes>) -> Result<Request<Full<Bytes>>, String> {
+fn to_origin<B>(request: Request<B>) -> Result<Request<B>, String> {
     let (mut head, body) = request.into_parts();
     let authority = head.uri.authority().map(|a| a.as_str()).unwrap_or_default();
     let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
@@ -188,7 +237,7 @@ fn to_origin(request: Request<Bytes>) -> Result<Request<Full<Bytes>>, String> {
     head.headers.insert(header::USER_AGENT, agent);
     let path = head.uri.path_and_query().cloned().unwrap_or_else(|| PathAndQuery::from_static("/"));
     head.uri = path.into();
-    Ok(Request::from_parts(head, Full::new(body)))
+    Ok(Request::from_parts(head, body))
 }
 
 fn request(ask: &HttpRequest<'_>) -> Result<Request<Bytes>, String> {

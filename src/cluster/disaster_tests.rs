@@ -113,9 +113,10 @@ async fn scheduled_backups_survive_the_replica_that_saved_them_and_the_loss_of_a
     let start = async |id: u64| {
         let schedule = BackupSchedule {
             interval: Duration::from_secs(20),
-            directory: replicas.dir.path().join(format!("backups{id}")),
+            directory: Some(replicas.dir.path().join(format!("backups{id}"))),
+            s3: None,
             keep: 2,
-            key_path: key_path.clone(),
+            key: super::backup::KeySource::File(key_path.clone()),
         };
         replicas.try_start(Options { backup: Some(schedule), ..replicas.options(id) }).await.unwrap()
     };

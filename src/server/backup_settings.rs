@@ -3,6 +3,13 @@
 use crate::cluster::Cluster;
 use crate::config::LiveConfig;
 
-pub(super) async fn follow(_cluster: Cluster, _config: LiveConfig) {
-    std::future::pending().await
+/// Passes the current schedule to the cluster until the task is dropped.
+pub(super) async fn follow(cluster: Cluster, mut config: LiveConfig) {
+    loop {
+        let schedule = config.borrow_and_update().cluster.backup.clone();
+        cluster.set_backup_schedule(schedule);
+        if config.changed().await.is_err() {
+            return std::future::pending().await;
+        }
+    }
 }

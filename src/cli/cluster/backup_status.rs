@@ -11,5 +11,8 @@ pub(super) fn last_backup(backup: &BackupStatus) -> String {
     // For longer times, minutes are precise enough.
     let unit = if last.age_seconds < 3600 { 1 } else { 60 };
     let age = display_prometheus(Duration::from_secs(last.age_seconds / unit * unit));
-    format!("Last backup: {age} ago, at replica {} in {}", last.replica, last.path)
+    match last.path.starts_with("s3://") {
+        true => format!("Last backup: {age} ago, in {}", last.path),
+        false => format!("Last backup: {age} ago, at replica {} in {}", last.replica, last.path),
+    }
 }

@@ -1,7 +1,8 @@
 //! The directory of scheduled backups: finds the newest one, and deletes old ones.
 
 use super::file::inspect;
-use super::{BackupError, EncryptionKey};
+use super::names::BackupNames;
+use super::{BackupError, Contents, EncryptionKey};
 use crate::state::Time;
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,20 +10,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-const PREFIX: &str = "quorumscale-";
-const SUFFIX: &str = ".snapshot";
-/// How many digits of the cluster's id are in a file name. They distinguish the clusters that share
-/// a directory.
-const CLUSTER_DIGITS: usize = 8;
-/// The format of the time in a file name. The order of the names is the order of the times.
-const TIME: &str = "%Y%m%dT%H%M%SZ";
-
 /// The longest time that saving a backup can take.
 const MAX_SAVE: Duration = Duration::from_secs(24 * 3600);
 
 /// A backup that was read completely and is valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SavedBackup {
+    /// The file, or the `s3://` URL of the object.
     pub path: PathBuf,
     pub time: Time,
     /// The log index of the last command in the backup.
@@ -31,12 +25,20 @@ pub struct SavedBackup {
     pub size: u64,
 }
 
+impl SavedBackup {
+    pub fn new(path: PathBuf, contents: &Contents) -> Result<Self, BackupError> {
+        match contents.time.parse() {
+            Ok(time) => Ok(Self { path, time: Time::from_jiff(time), index: contents.index, size: contents.size }),
+            Err(_) => Err(BackupError::Damaged { path, reason: format!("its time is {:?}", contents.time) }),
+        }
+    }
+}
+
 /// The scheduled backups of one cluster in a directory. The directory may contain other files, and
 /// several replicas may share it.
 pub struct BackupDirectory {
     path: PathBuf,
-    /// The prefix of the names of this cluster's files.
-    prefix: String,
+    names: BackupNames,
     /// The result of reading each file, by name; `None` if the file is not usable.
     read: BTreeMap<String, Option<SavedBackup>>,
     /// The key with which they were read.
@@ -44,18 +46,8 @@ pub struct BackupDirectory {
 }
 
 impl BackupDirectory {
-    pub fn new(path: PathBuf, cluster_id: &str) -> Self {
-        let digits: String = cluster_id.chars().take(CLUSTER_DIGITS).collect();
-        Self { path, prefix: format!("{PREFIX}{digits}-"), read: BTreeMap::new(), key: None }
-    }
-
-    pub fn path(&self) -> &Path {
-        &self.path
-    }
-
-    /// Returns the path for a backup that is made at this time.
-    pub fn file(&self, time: Time) -> PathBuf {
-        self.path.join(format!("{}{}{SUFFIX}", self.prefix, time.to_jiff().strftime(TIME)))
+    pub fn new(path: PathBuf, names: BackupNames) -> Self {
+        Self { path, names, read: BTreeMap::new(), key: None }
     }
 
     /// Returns the newest backup that is valid and can be decrypted with `key`. Each file is read
@@ -94,7 +86,7 @@ impl BackupDirectory {
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            let is_temporary = name.strip_prefix('.').is_some_and(|name| name.starts_with(&self.prefix));
+            let is_temporary = name.strip_prefix('.').is_some_and(|name| name.starts_with(self.names.prefix()));
             let age = entry.metadata().and_then(|found| found.modified()).ok().and_then(|at| at.elapsed().ok());
             if is_temporary && name.ends_with(".tmp") && age.is_some_and(|age| age > MAX_SAVE) {
                 fs::remove_file(entry.path())?;
@@ -123,26 +115,13 @@ impl BackupDirectory {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,
         };
-        let mut names = Vec::new();
-        for entry in entries {
-            let name = entry?.file_name().to_string_lossy().into_owned();
-            let time = name.strip_prefix(&self.prefix).and_then(|rest| rest.strip_suffix(SUFFIX));
-            if time.is_some_and(|time| time.bytes().all(|byte| byte.is_ascii_alphanumeric())) {
-                names.push(name);
-            }
-        }
-        names.sort_unstable();
-        Ok(names)
+        let names = entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+        Ok(self.names.select(names.collect::<io::Result<_>>()?))
     }
 }
 
 fn read(path: &Path, key: &EncryptionKey) -> Result<SavedBackup, BackupError> {
-    let contents = inspect(path, key)?;
-    let time = contents.time.parse().map_err(|_| BackupError::Damaged {
-        path: path.to_owned(),
-        reason: format!("its time is {:?}", contents.time),
-    })?;
-    Ok(SavedBackup { path: path.to_owned(), time: Time::from_jiff(time), index: contents.index, size: contents.size })
+    SavedBackup::new(path.to_owned(), &inspect(path, key)?)
 }
 
 #[cfg(test)]
@@ -152,6 +131,12 @@ mod tests {
 
     const START: Time = Time(1_798_000_000_000);
 
+    impl BackupDirectory {
+        fn file(&self, time: Time) -> PathBuf {
+            self.path.join(self.names.at(time))
+        }
+    }
+
     fn later(hours: u64) -> Time {
         START + Duration::from_secs(3600 * hours)
     }
@@ -159,11 +144,11 @@ mod tests {
     #[tokio::test]
     async fn the_newest_that_is_whole_counts_and_only_this_clusters_scheduled_backups_are_deleted() {
         let dir = tempfile::tempdir().unwrap();
-        let mut own = BackupDirectory::new(dir.path().join("backups"), "0123456789abcdef");
+        let mut own = BackupDirectory::new(dir.path().join("backups"), BackupNames::new("0123456789abcdef"));
         assert_eq!(own.newest(&key(1)).unwrap(), None, "there is no directory yet");
-        fs::create_dir(own.path()).unwrap();
-        let other = BackupDirectory::new(own.path().to_owned(), "fedcba9876543210");
-        let by_hand = own.path().join("before-the-upgrade.snapshot");
+        fs::create_dir(&own.path).unwrap();
+        let other = BackupDirectory::new(own.path.clone(), BackupNames::new("fedcba9876543210"));
+        let by_hand = own.path.join("before-the-upgrade.snapshot");
         for path in [own.file(later(1)), own.file(later(2)), own.file(later(3)), other.file(later(0)), by_hand.clone()]
         {
             save(&path, key(1), 1).await;
@@ -186,7 +171,7 @@ mod tests {
 
         let unfinished = |age: Duration| {
             let name = own.file(later(6)).file_name().unwrap().to_string_lossy().into_owned();
-            let path = own.path().join(format!(".{name}.{:08x}.tmp", age.as_secs()));
+            let path = own.path.join(format!(".{name}.{:08x}.tmp", age.as_secs()));
             fs::File::create(&path).unwrap().set_modified(std::time::SystemTime::now() - age).unwrap();
             path
         };

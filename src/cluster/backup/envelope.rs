@@ -49,11 +49,15 @@ impl EncryptionKey {
     pub fn from_file(path: &Path) -> Result<Self, BackupError> {
         let text = std::fs::read_to_string(path).map(Sensitive::new);
         let text = text.map_err(|source| BackupError::Io { path: path.to_owned(), source })?;
+        Self::from_hex(&text)
+            .ok_or_else(|| BackupError::NotAKey { path: path.to_owned(), characters: text.trim().chars().count() })
+    }
+
+    /// Parses a key of 64 hexadecimal digits.
+    pub fn from_hex(text: &str) -> Option<Self> {
         let mut key = Sensitive::new([0; 32]);
-        let digits = text.trim();
-        hex::decode_to_slice(digits, &mut *key)
-            .map_err(|_| BackupError::NotAKey { path: path.to_owned(), characters: digits.chars().count() })?;
-        Ok(Self::Key(key))
+        hex::decode_to_slice(text.trim(), &mut *key).ok()?;
+        Some(Self::Key(key))
     }
 }
 

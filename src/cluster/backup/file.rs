@@ -92,33 +92,45 @@ fn refuse_to_replace(path: &Path) -> Result<(), BackupError> {
 
 /// Reads and checks a whole backup, and returns its summary.
 pub fn inspect(path: &Path, lock: &EncryptionKey) -> Result<Contents, BackupError> {
-    let (manifest, totals, size) = read(path, lock, |_, _| {})?;
-    Ok(contents(&manifest, totals, size))
+    Ok(read(path, lock, |_, _| {})?.contents)
 }
 
-/// Reads and checks a whole backup, and calls `each` with every record.
-pub fn read(
+/// The description of a backup that was read completely and is valid.
+pub struct Decoded {
+    pub manifest: Manifest,
+    pub contents: Contents,
+}
+
+/// Reads and checks a whole file, and calls `each` with every record.
+pub fn read(path: &Path, lock: &EncryptionKey, each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<Decoded, BackupError> {
+    let file = File::open(path).map_err(|source| BackupError::Io { path: path.to_owned(), source })?;
+    decode(file, path, lock, each)
+}
+
+/// Reads and checks a whole backup, and calls `each` with every record. `path` is only used in
+/// errors.
+pub fn decode(
+    input: impl Read,
     path: &Path,
     lock: &EncryptionKey,
     each: impl FnMut(Vec<u8>, Vec<u8>),
-) -> Result<(Manifest, Totals, u64), BackupError> {
-    let io = |source| BackupError::Io { path: path.to_owned(), source };
+) -> Result<Decoded, BackupError> {
     let damaged = |reason: String| BackupError::Damaged { path: path.to_owned(), reason };
-    let file = File::open(path).map_err(io)?;
-    let size = file.metadata().map_err(io)?.len();
-    let opener = DecryptingReader::new(file, path, lock)?;
-    match archive::read(opener, each) {
-        Ok((manifest, totals)) => Ok((manifest, totals, size)),
+    // The remaining limit counts the bytes that were read.
+    let mut input = input.take(u64::MAX);
+    let (manifest, totals) = match archive::read(DecryptingReader::new(&mut input, path, lock)?, each) {
+        Ok(read) => read,
         Err(ArchiveError::TooNew(found)) => {
-            Err(BackupError::TooNew { path: path.to_owned(), found, known: Manifest::FORMAT })
+            return Err(BackupError::TooNew { path: path.to_owned(), found, known: Manifest::FORMAT });
         }
-        Err(ArchiveError::Damaged(reason)) => Err(damaged(reason)),
+        Err(ArchiveError::Damaged(reason)) => return Err(damaged(reason)),
         // The decoder returns the text of the decryption error.
-        Err(ArchiveError::Io(error)) => Err(damaged(error.to_string())),
-    }
+        Err(ArchiveError::Io(error)) => return Err(damaged(error.to_string())),
+    };
+    Ok(Decoded { contents: contents(&manifest, totals, u64::MAX - input.limit()), manifest })
 }
 
-pub fn contents(manifest: &Manifest, totals: Totals, size: u64) -> Contents {
+fn contents(manifest: &Manifest, totals: Totals, size: u64) -> Contents {
     Contents {
         release: manifest.release.clone(),
         cluster_id: manifest.cluster_id.clone(),

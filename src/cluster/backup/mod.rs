@@ -2,17 +2,25 @@
 //!
 //! A replica streams an `archive` of its view to authorised callers (`serve`). The caller encrypts
 //! it (`envelope`) into a temporary file, reads that again to check it, and renames it (`file`).
-//! `restore` creates the data directory of a new cluster from a backup. Scheduled backups are saved
-//! by the replica that the leader chooses (`schedule`, `save`), each in its own directory
-//! (`directory`). A backup contains the data key, so its own passphrase or key file is enough to
-//! use it, even if the cluster's secret is lost.
+//! `restore` creates the data directory of a new cluster from a backup, which `remote` can download.
+//! Scheduled backups are saved by the replica that the leader chooses (`schedule`, `save`, `keeper`),
+//! to its own `directory`, to a `bucket` in S3-compatible storage (`s3`), or to both. A backup
+//! contains the data key, so its own passphrase or key is enough to use it, even if the cluster's
+//! secret is lost.
 
 mod archive;
+mod bucket;
 mod directory;
 mod envelope;
 mod file;
+mod keeper;
+mod names;
+mod remote;
 mod report;
 mod restore;
+mod s3;
+#[cfg(test)]
+mod s3_tests;
 mod save;
 mod schedule;
 mod serve;
@@ -21,11 +29,13 @@ mod tests;
 
 pub use envelope::EncryptionKey;
 pub use file::{BackupWriter, inspect};
+pub use remote::RemoteBackup;
 pub use report::{BackupFailure, BackupStatus, LastBackup};
-pub use restore::{Restore, RestoreTarget};
+pub use restore::{Backup, Restore, RestoreTarget};
+pub use s3::{InvalidS3Location, S3Credentials, S3Endpoint, S3Error, S3Location, S3Region, S3Url};
 pub(super) use save::ScheduledBackups;
-pub use schedule::BackupSchedule;
 pub(super) use schedule::status;
+pub use schedule::{BackupSchedule, KeySource};
 
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -67,6 +77,19 @@ pub enum BackupError {
     /// The data directory is in use, or contains a replica's data.
     #[error("{path} has a replica's data already: a restore needs an empty data_dir; move {path} away, or set another")]
     NotEmpty { path: PathBuf },
+    #[error("cannot delete old backups from {path}: {source}; check the directory's permissions")]
+    Rotation { path: PathBuf, source: std::io::Error },
+    #[error("there is no backup at {0}: check the prefix or the name of the object")]
+    NoneFound(S3Url),
+    /// The storage returned other bytes than were uploaded.
+    #[error("a backup that was uploaded to {0} was damaged when it was read back: check the storage and any proxy")]
+    Altered(S3Url),
+    #[error("this replica cannot decrypt the cluster's keys yet: check \"cluster status\"")]
+    NotReady,
+    #[error(transparent)]
+    S3(#[from] S3Error),
+    #[error(transparent)]
+    Unavailable(#[from] super::Unavailable),
     #[error(transparent)]
     Secret(#[from] super::SecretError),
     #[error(transparent)]

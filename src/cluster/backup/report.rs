@@ -8,7 +8,7 @@ pub struct BackupStatus {
     pub interval_seconds: u64,
     /// The newest one that is whole, of those that the replicas that answer have.
     pub last: Option<LastBackup>,
-    /// The replicas whose last attempt to save a backup failed.
+    /// The replicas whose last attempt to save a backup failed, or that cannot read the destination.
     #[serde(default)]
     pub failures: Vec<BackupFailure>,
 }
@@ -25,7 +25,7 @@ pub struct BackupFailure {
 #[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct LastBackup {
-    /// The replica that has it.
+    /// The replica that has it, or that verified it in S3-compatible storage.
     pub replica: u64,
     /// When it was saved (RFC 3339).
     pub time: String,
@@ -34,6 +34,6 @@ pub struct LastBackup {
     pub index: u64,
     /// Bytes of the file.
     pub size: u64,
-    /// The file, on that replica's machine.
+    /// The file on that replica's machine, or the `s3://` URL of the object.
     pub path: String,
 }

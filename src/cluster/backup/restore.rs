@@ -1,7 +1,7 @@
 //! Creates the data directory of a new cluster from a backup.
 
 use super::archive::Manifest;
-use super::file::{contents, read};
+use super::file::{self, Decoded};
 use super::{BackupError, Contents, EncryptionKey};
 use crate::cluster::keys::Keyring;
 use crate::cluster::new_identity::{NewIdentityError, renew};
@@ -28,28 +28,30 @@ pub struct RestoreTarget {
     pub secret_path: PathBuf,
 }
 
-/// A backup that was read and is valid, and an empty data directory for it.
-pub struct Restore {
+/// A valid backup in memory.
+pub struct Backup {
+    /// The file or URL that it was read from.
     path: PathBuf,
-    target: RestoreTarget,
     manifest: Manifest,
     contents: Contents,
     state: State,
 }
 
-impl Restore {
-    /// Reads the backup. Writes nothing yet.
-    pub fn read(path: &Path, lock: &EncryptionKey, target: RestoreTarget) -> Result<Self, BackupError> {
-        refuse_data(&target.data_dir)?;
+impl Backup {
+    /// Reads and verifies a file.
+    pub fn read(path: &Path, key: &EncryptionKey) -> Result<Self, BackupError> {
         let mut rows = Vec::new();
-        let (manifest, totals, size) = read(path, lock, |key, value| rows.push((key, value)))?;
-        let unreadable = |error: &dyn std::fmt::Display| BackupError::Unreadable {
-            path: path.to_owned(),
+        let decoded = file::read(path, key, |key, value| rows.push((key, value)))?;
+        Self::load(path.to_owned(), decoded, rows)
+    }
+
+    pub(super) fn load(path: PathBuf, decoded: Decoded, rows: Vec<(Vec<u8>, Vec<u8>)>) -> Result<Self, BackupError> {
+        let Decoded { manifest, contents } = decoded;
+        let state = State::load(rows).map_err(|error| BackupError::Unreadable {
+            path: path.clone(),
             reason: format!("{error}; it was saved by release {}", manifest.release),
-        };
-        let state = State::load(rows).map_err(|e| unreadable(&e))?;
-        let contents = contents(&manifest, totals, size);
-        Ok(Self { path: path.to_owned(), target, manifest, contents, state })
+        })?;
+        Ok(Self { path, manifest, contents, state })
     }
 
     /// Returns the summary of the backup.
@@ -57,13 +59,54 @@ impl Restore {
         &self.contents
     }
 
+    /// Returns the state of the cluster at the time of the backup.
+    pub fn state(&self) -> &State {
+        &self.state
+    }
+
+    fn renewed(&self, secrets: &Secrets) -> Result<State, BackupError> {
+        let unreadable = |reason: String| BackupError::Unreadable { path: self.path.clone(), reason };
+        let keys = self.state.server_keys().ok_or_else(|| unreadable("it has no server keys".into()))?;
+        let keyring = Keyring::with_data_key(&self.manifest.data_key.0, keys)?;
+        renew(&self.state, &keyring, secrets.current(), Vec::new()).map_err(|error| match error {
+            NewIdentityError::Keys(keys) => keys.into(),
+            NewIdentityError::Unreadable(reason) => unreadable(reason),
+        })
+    }
+}
+
+/// A valid backup, and an empty data directory for it.
+pub struct Restore {
+    backup: Backup,
+    target: RestoreTarget,
+}
+
+impl Restore {
+    /// Reads the backup. Writes nothing yet.
+    pub fn read(path: &Path, lock: &EncryptionKey, target: RestoreTarget) -> Result<Self, BackupError> {
+        // Reading may take a while, so the directory is checked first.
+        refuse_data(&target.data_dir)?;
+        Self::new(Backup::read(path, lock)?, target)
+    }
+
+    /// Checks that the data directory is empty. Writes nothing yet.
+    pub fn new(backup: Backup, target: RestoreTarget) -> Result<Self, BackupError> {
+        refuse_data(&target.data_dir)?;
+        Ok(Self { backup, target })
+    }
+
+    /// Returns the summary of the backup.
+    pub fn contents(&self) -> &Contents {
+        self.backup.contents()
+    }
+
     /// Creates the data directory, completely or not at all, and returns the new cluster's id.
     pub async fn run(self) -> Result<String, BackupError> {
         let RestoreTarget { id, data_dir, address, secret_path } = &self.target;
         let secrets = Secrets::load(secret_path, None)?;
-        let state = self.renewed(&secrets)?;
+        let state = self.backup.renewed(&secrets)?;
         let cluster_id = state.server_keys().map(|keys| keys.cluster_id.clone()).unwrap_or_default();
-        let (index, term) = (self.manifest.index + 1, self.manifest.term + 1);
+        let (index, term) = (self.backup.manifest.index + 1, self.backup.manifest.term + 1);
         let seed = InitialContents { state, index, term, address: address.clone(), removed: BTreeSet::new() };
 
         let io = |source| BackupError::Io { path: data_dir.clone(), source };
@@ -77,16 +120,6 @@ impl Restore {
             tracing::warn!("cannot remove {}: {error}", unfinished.display());
         }
         made.map(|()| cluster_id)
-    }
-
-    fn renewed(&self, secrets: &Secrets) -> Result<State, BackupError> {
-        let unreadable = |reason: String| BackupError::Unreadable { path: self.path.clone(), reason };
-        let keys = self.state.server_keys().ok_or_else(|| unreadable("it has no server keys".into()))?;
-        let keyring = Keyring::with_data_key(&self.manifest.data_key.0, keys)?;
-        renew(&self.state, &keyring, secrets.current(), Vec::new()).map_err(|error| match error {
-            NewIdentityError::Keys(keys) => keys.into(),
-            NewIdentityError::Unreadable(reason) => unreadable(reason),
-        })
     }
 }
 

@@ -1,10 +1,11 @@
 //! Schedules backups: the leader chooses the replica that saves the next one.
 //!
 //! The schedule is not part of the state. Each replica that is configured for backups reports in
-//! its status which files its directory has. So backups on a machine that was lost do not count,
-//! and another replica saves a new one.
+//! its status the newest backup that it can read. So backups on a machine that was lost do not
+//! count, and another replica saves a new one.
 
 use super::directory::SavedBackup;
+use super::{BackupError, EncryptionKey, S3Location};
 use crate::cluster::peer::ConnectionPurpose;
 use crate::cluster::peer_monitor::PeerAnswers;
 use crate::cluster::replica::Replica;
@@ -23,22 +24,40 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(5);
 /// which a replica whose backup failed is not asked again.
 const MAX_GRACE: Duration = Duration::from_secs(600);
 
-/// The configuration section `cluster.backup`.
+/// The configuration section `cluster.backup`. At least one of `directory` and `s3` is set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupSchedule {
     /// The time from one backup of the cluster to the next.
     pub interval: Duration,
-    pub directory: PathBuf,
-    /// How many backups are kept in the directory; at least 1.
+    /// How many backups are kept in each destination; at least 1.
     pub keep: usize,
-    /// The file with the key that encrypts the backups.
-    pub key_path: PathBuf,
+    pub key: KeySource,
+    pub directory: Option<PathBuf>,
+    pub s3: Option<S3Location>,
+}
+
+/// The source of the key that encrypts scheduled backups.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KeySource {
+    /// A file, which is read each time the key is needed.
+    File(PathBuf),
+    Value(EncryptionKey),
+}
+
+impl KeySource {
+    pub(super) fn load(&self) -> Result<EncryptionKey, BackupError> {
+        match self {
+            Self::File(path) => EncryptionKey::from_file(path),
+            Self::Value(key) => Ok(key.clone()),
+        }
+    }
 }
 
 impl Replica {
     /// Requests a backup whenever one is due and this replica leads.
     pub async fn schedule_backups(self: Arc<Self>) {
         let mut planner = None;
+        let mut schedule = self.backup_schedule().subscribe();
         loop {
             tokio::time::sleep(ROUND).await;
             if !self.is_leader() || !self.peers.quorum.is_there() {
@@ -47,6 +66,9 @@ impl Replica {
             }
             let answers = self.ask_all().await;
             let planner = planner.get_or_insert_with(|| Planner::new(self.id));
+            if schedule.borrow_and_update().has_changed() {
+                planner.forget_attempts();
+            }
             if let Some(id) = planner.next(&answers, Instant::now(), self.clocks.now()) {
                 tracing::info!("a backup is due: replica {id} saves it");
                 if let Err(reason) = self.ask_to_save(id).await {
@@ -126,11 +148,22 @@ impl Planner {
         Some(chosen)
     }
 
+    /// Allows an immediate retry on every replica, because the settings may have been corrected.
+    fn forget_attempts(&mut self) {
+        self.members.values_mut().for_each(|member| member.asked = None);
+    }
+
     fn note(&mut self, answers: &PeerAnswers, now: Instant) {
         self.members.retain(|id, _| answers.contains_key(id));
         for (id, answer) in answers {
             let member = self.members.entry(*id).or_insert(Member { heard: now, said: None, asked: None });
             if let Ok(answer) = answer {
+                let has_problem = |report: &wire::Backups| !report.problem.is_empty();
+                let had_problem = member.said.iter().flatten().any(has_problem);
+                if had_problem && !answer.backups.iter().any(has_problem) {
+                    // The storage is back, so there is no reason to wait.
+                    member.asked = None;
+                }
                 (member.heard, member.said) = (now, Some(answer.backups.clone()));
             }
         }
@@ -169,8 +202,7 @@ impl BackupStatus {
     pub fn warning(&self) -> Option<String> {
         let last = self.last.as_ref().filter(|last| last.age_seconds > 2 * self.interval_seconds)?;
         Some(format!(
-            "the last good backup is of {}, although one is due every {} s: each replica with cluster.backup says in its \
-             log what went wrong",
+            "the last good backup is of {}, although one is due every {} s: check the other warnings and the replicas' logs",
             last.time, self.interval_seconds
         ))
     }
@@ -240,6 +272,21 @@ mod tests {
             planner.next(&answers, begun + passed, NOW + passed).map(|id| id.0)
         };
         assert_eq!([at(0), at(1), at(2), at(3), at(6)], [Some(2), Some(3), Some(1), None, Some(2)]);
+    }
+
+    #[test]
+    fn a_failed_backup_is_retried_as_soon_as_its_cause_is_gone() {
+        let report = |problem: &str| {
+            let backups = wire::Backups { problem: problem.into(), ..backups(None) };
+            PeerAnswers::from([(ReplicaId(1), answer(Some(backups)))])
+        };
+        let (mut planner, now) = (Planner::new(ReplicaId(1)), Instant::now());
+        assert!(planner.next(&report(""), now, NOW).is_some());
+        assert!(planner.next(&report("the storage is down"), now, NOW).is_none());
+        assert!(planner.next(&report(""), now, NOW).is_some(), "the storage is back");
+        assert!(planner.next(&report("access denied"), now, NOW).is_none());
+        planner.forget_attempts();
+        assert!(planner.next(&report("access denied"), now, NOW).is_some(), "the settings changed");
     }
 
     #[test]

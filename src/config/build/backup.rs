@@ -1,45 +1,149 @@
 //! `cluster.backup`: scheduled backups.
 
-use crate::cluster::backup::BackupSchedule;
+use crate::cluster::backup::{BackupSchedule, EncryptionKey, InvalidS3Location, KeySource, S3Credentials, S3Location};
 use crate::config::duration;
 use crate::config::reader::Reader;
+use crate::sensitive::Sensitive;
+use std::str::FromStr;
 use std::time::Duration;
 
-/// Each backup is everything that the cluster holds.
-const MIN_BACKUP_INTERVAL: Duration = Duration::from_secs(60);
+const DIRECTORY: &str = "cluster.backup.directory";
+const KEY: &str = "cluster.backup.key";
+const KEY_PATH: &str = "cluster.backup.key_path";
+const INTERVAL: &str = "cluster.backup.interval";
+const KEEP: &str = "cluster.backup.keep";
+const URL: &str = "cluster.backup.s3.url";
+const ENDPOINT: &str = "cluster.backup.s3.endpoint";
+const REGION: &str = "cluster.backup.s3.region";
+const ACCESS_KEY_ID: &str = "cluster.backup.s3.access_key_id";
+const SECRET_ACCESS_KEY: &str = "cluster.backup.s3.secret_access_key";
 
-/// `None`: `directory` is not set. What is wrong with the other keys is told even then.
+/// Every backup is a full copy of the cluster's state.
+const MIN_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Returns `None` if there is no destination. The other keys are validated even then.
 pub(super) fn backup(reader: &mut Reader) -> Option<BackupSchedule> {
-    const DIRECTORY: &str = "cluster.backup.directory";
-    const KEY: &str = "cluster.backup.key_path";
-    const INTERVAL: &str = "cluster.backup.interval";
-    const KEEP: &str = "cluster.backup.keep";
-    let (directory, key_path) = (reader.path(DIRECTORY), reader.path(KEY));
-    let interval = reader.duration(INTERVAL).unwrap_or(Duration::from_secs(24 * 3600));
-    if interval < MIN_BACKUP_INTERVAL {
+    let (directory, s3, key) = (reader.path(DIRECTORY), s3(reader), key(reader));
+    let interval = reader.period(INTERVAL);
+    if interval < MIN_INTERVAL {
         reader.problem(INTERVAL, &duration::display(interval), "must be at least 1m, such as 24h");
     }
-    let keep = reader.parsed(KEEP, "must be a number from 1 on").unwrap_or(7);
+    let text = reader.word(KEEP);
+    let keep = text.parse().unwrap_or(0);
     if keep == 0 {
-        reader.problem(KEEP, "0", "must be a number from 1 on");
+        reader.problem(KEEP, &text, "must be a number from 1 on");
     }
-    let Some(directory) = directory else {
-        if key_path.is_some() || reader.is_set(INTERVAL) || reader.is_set(KEEP) {
-            reader.warn(format!("cluster.backup has no effect: {DIRECTORY} is not set, so no backups are saved"));
+    if directory.is_none() && s3.is_none() {
+        if key.is_some() || reader.is_set(INTERVAL) || reader.is_set(KEEP) {
+            reader.warn(format!("cluster.backup has no effect: {DIRECTORY} is not set, and neither is {URL}"));
+        }
+        return None;
+    }
+    if key.is_none() && reader.non_empty(KEY).is_none() {
+        let destination = if directory.is_some() { DIRECTORY } else { URL };
+        let why = format!(
+            "must be set when {destination} is, unless {KEY} is set. Create a key with \"generate secret\", and keep a \
+             copy away from the replicas and their backups"
+        );
+        reader.problem(KEY_PATH, "", why);
+    }
+    if let Some(KeySource::File(path)) = &key
+        && !path.exists()
+    {
+        reader.warn(format!(
+            "{KEY_PATH} {:?} is not there, and without it no backup is saved: create it with \"generate secret\"",
+            path.display().to_string()
+        ));
+    }
+    Some(BackupSchedule { interval, keep, key: key?, directory, s3 })
+}
+
+fn key(reader: &mut Reader) -> Option<KeySource> {
+    let path = reader.path(KEY_PATH);
+    let Some(text) = reader.non_empty(KEY).map(Sensitive::new) else { return path.map(KeySource::File) };
+    if path.is_some() {
+        reader.warn(format!("{KEY_PATH} has no effect because {KEY} is set: remove one of them"));
+    }
+    let key = EncryptionKey::from_hex(&text);
+    if key.is_none() {
+        reader.problem(KEY, "", "must be 64 hexadecimal digits: create a key with \"generate secret\"");
+    }
+    key.map(KeySource::Value)
+}
+
+fn s3(reader: &mut Reader) -> Option<S3Location> {
+    let (url, endpoint, region) = (s3_part(reader, URL), s3_part(reader, ENDPOINT), s3_part(reader, REGION));
+    let access_key_id = reader.non_empty(ACCESS_KEY_ID);
+    let secret_access_key = reader.non_empty(SECRET_ACCESS_KEY).map(|text| Sensitive::new(text.trim().to_owned()));
+    let Some(url) = url else {
+        let has_others =
+            endpoint.is_some() || region.is_some() || access_key_id.is_some() || secret_access_key.is_some();
+        if has_others && reader.non_empty(URL).is_none() {
+            reader.warn(format!("cluster.backup.s3 has no effect: {URL} is not set"));
         }
         return None;
     };
-    let Some(key_path) = key_path else {
-        let why = "must be set when cluster.backup.directory is: \"generate secret\" makes a key; keep a copy of it \
-                   where neither the replicas nor their backups are";
-        reader.problem(KEY, "", why);
-        return None;
-    };
-    if !key_path.exists() {
-        reader.warn(format!(
-            "{KEY} {:?} is not there, and without it no backup is saved: \"generate secret\" makes one",
-            key_path.display().to_string()
-        ));
+    for (key, is_set) in [(ACCESS_KEY_ID, access_key_id.is_some()), (SECRET_ACCESS_KEY, secret_access_key.is_some())] {
+        if !is_set {
+            reader.problem(key, "", format!("must be set when {URL} is"));
+        }
     }
-    Some(BackupSchedule { interval, directory, keep, key_path })
+    let credentials = S3Credentials {
+        access_key_id: access_key_id.unwrap_or_default(),
+        secret_access_key: secret_access_key.unwrap_or_default(),
+        session_token: None,
+    };
+    Some(S3Location { url, endpoint, region: region.unwrap_or_default(), credentials })
+}
+
+fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, key: &str) -> Option<T> {
+    let text = reader.non_empty(key)?;
+    let report = |error| {
+        let shown = if error == InvalidS3Location::HasCredentials { "" } else { text.as_str() };
+        reader.problem(key, shown, error);
+    };
+    text.parse().map_err(report).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cluster::backup::{BackupSchedule, KeySource};
+    use crate::config::{Environment, load};
+
+    const S3: &str = "url: 's3://backups/vpn', access_key_id: id, secret_access_key: hunter2";
+
+    fn schedule(section: &str) -> Result<Option<BackupSchedule>, String> {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("config.yaml");
+        std::fs::write(&path, format!("cluster: {{backup: {{{section}}}}}")).unwrap();
+        let environment = Environment { env: Default::default(), directories: Vec::new(), root: false, package: None };
+        load(Some(&path), &environment).map(|loaded| loaded.config.cluster.backup).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn backups_to_s3_need_no_file() {
+        let key = "ab".repeat(32);
+        let schedule = schedule(&format!("key: {key}, key_path: /ignored, s3: {{{S3}}}")).unwrap().unwrap();
+        assert!(matches!(schedule.key, KeySource::Value(_)) && schedule.directory.is_none());
+        assert_eq!(schedule.s3.as_ref().unwrap().url.to_string(), "s3://backups/vpn");
+        let printed = format!("{schedule:?}");
+        assert!(!printed.contains("hunter2") && !printed.contains(&key), "{printed}");
+    }
+
+    #[test]
+    fn invalid_settings_are_rejected_without_showing_secrets() {
+        let cases = [
+            (format!("s3: {{{S3}}}"), "must be set when cluster.backup.s3.url is, unless cluster.backup.key is set"),
+            ("key: hunter2".into(), "cluster.backup.key: must be 64 hexadecimal digits"),
+            ("key_path: /k, s3: {url: 's3://backups'}".into(), "cluster.backup.s3.secret_access_key: must be set"),
+            ("s3: {url: backups}".into(), "cluster.backup.s3.url \"backups\": must be a URL such as s3://"),
+            ("s3: {endpoint: 'minio:9000'}".into(), "endpoint \"minio:9000\": must be an http:// or https:// URL"),
+            ("s3: {endpoint: 'https://id:hunter2@minio'}".into(), "endpoint: must not contain credentials"),
+            ("s3: {region: 'eu west'}".into(), "region \"eu west\": must be a region name"),
+        ];
+        for (section, expected) in cases {
+            let error = schedule(&section).unwrap_err();
+            assert!(error.contains(expected) && !error.contains("hunter2"), "{section}: {error}");
+        }
+    }
 }

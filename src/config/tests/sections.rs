@@ -105,7 +105,7 @@ fn backups_are_saved_daily_where_a_directory_and_a_key_are_named() {
     let backup = |text: &str| loaded(&format!("cluster: {{backup: {{{text}}}}}")).cluster.backup;
     let usual = backup("directory: b, key_path: /k").unwrap();
     assert_eq!((usual.interval, usual.keep), (Duration::from_secs(86_400), 7));
-    assert!(usual.directory.ends_with("b") && usual.directory.is_absolute());
+    assert!(usual.directory.is_some_and(|path| path.ends_with("b") && path.is_absolute()));
     let own = backup("directory: /b, key_path: /k, interval: 90m, keep: 100").unwrap();
     assert_eq!((own.interval, own.keep), (Duration::from_secs(5400), 100));
     assert_eq!(backup("interval: 1h"), None);

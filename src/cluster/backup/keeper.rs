@@ -1,0 +1,277 @@
+//! Saves backups to the destinations of one schedule, and tracks the health of each destination.
+
+use super::bucket::BackupBucket;
+use super::directory::{BackupDirectory, SavedBackup};
+use super::names::BackupNames;
+use super::{BackupError, BackupSchedule, BackupWriter, EncryptionKey, archive, serve};
+use crate::cluster::blocking::blocking;
+use crate::cluster::disk_space::{free, size};
+use crate::cluster::replica::Replica;
+use crate::state::Time;
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The directory in `data_dir` that holds a backup while it is uploaded.
+const OUTGOING: &str = "outgoing-backup";
+/// The longest time between two listings of the bucket. Storage providers charge for requests.
+const MAX_LIST_INTERVAL: Duration = Duration::from_secs(300);
+/// The longest time between two listings while the bucket is unavailable.
+const RETRY_INTERVAL: Duration = Duration::from_secs(15);
+
+/// This replica's backups under one schedule.
+pub struct Keeper {
+    replica: Arc<Replica>,
+    schedule: BackupSchedule,
+    names: BackupNames,
+    /// Caches which files are valid. It is moved to a blocking thread for each scan.
+    directory: Option<BackupDirectory>,
+    bucket: Option<BackupBucket>,
+    next_listing: Instant,
+    local: Destination,
+    remote: Destination,
+}
+
+/// What is known about the backups in the directory or in the bucket.
+#[derive(Default)]
+struct Destination {
+    newest: Option<SavedBackup>,
+    /// When and why the last attempt to save a backup failed.
+    failure: Option<(Time, String)>,
+    /// Why the destination cannot be read now.
+    unreadable: Option<String>,
+}
+
+impl Keeper {
+    pub fn new(replica: Arc<Replica>, schedule: BackupSchedule, cluster_id: &str) -> Self {
+        Self {
+            replica,
+            schedule,
+            names: BackupNames::new(cluster_id),
+            directory: None,
+            bucket: None,
+            next_listing: Instant::now(),
+            local: Destination::default(),
+            remote: Destination::default(),
+        }
+    }
+
+    /// Returns the newest valid backup. With two destinations it is the one in the bucket, because
+    /// only that one survives the loss of the replicas.
+    pub fn newest(&self) -> Option<&SavedBackup> {
+        if self.schedule.s3.is_some() { self.remote.newest.as_ref() } else { self.local.newest.as_ref() }
+    }
+
+    pub fn problem(&self) -> Option<String> {
+        match (self.remote.problem(), self.local.problem()) {
+            (Some(remote), Some(local)) if remote != local => Some(format!("{remote}; {local}")),
+            (remote, local) => remote.or(local).map(str::to_owned),
+        }
+    }
+
+    /// Saves a backup to each destination. A failure of one does not affect the other.
+    pub async fn save(&mut self) {
+        let now = self.replica.clocks.now();
+        // Retries during an outage of the bucket must not rotate the older files out of the directory.
+        let is_recent = |newest: &SavedBackup| now < newest.time + self.schedule.interval / 10 * 9;
+        let skips_directory = self.schedule.s3.is_some() && self.local.newest.as_ref().is_some_and(is_recent);
+        if let Some(directory) = self.schedule.directory.clone().filter(|_| !skips_directory) {
+            let saved = self.save_to_directory(directory, now).await;
+            self.local.attempted(saved, self.replica.clocks.now());
+        }
+        if self.schedule.s3.is_some() {
+            let saved = self.save_to_bucket(now).await;
+            self.remote.attempted(saved, self.replica.clocks.now());
+            self.next_listing = Instant::now();
+            remove_outgoing(&self.replica.options.data_dir).await;
+        }
+    }
+
+    /// Looks for the newest backups. Files may be deleted, and other replicas may add some.
+    pub async fn scan(&mut self) {
+        if let Some(path) = self.schedule.directory.clone() {
+            let newest = self.scan_directory(path).await;
+            if newest.is_err() {
+                // Another replica's directory may be readable, so it has to save a backup.
+                self.local.newest = None;
+            }
+            self.local.scanned(newest);
+        }
+        if self.schedule.s3.is_some() && Instant::now() >= self.next_listing {
+            let newest = self.scan_bucket().await;
+            // The leader counts a silent replica's backups for a tenth of the interval. The other
+            // replicas have to notice them in the bucket before that.
+            let longest = if newest.is_ok() { MAX_LIST_INTERVAL } else { RETRY_INTERVAL };
+            self.next_listing = Instant::now() + (self.schedule.interval / 20).min(longest);
+            self.remote.scanned(newest);
+        }
+    }
+
+    async fn scan_directory(&mut self, path: PathBuf) -> Result<Option<SavedBackup>, BackupError> {
+        let key = self.schedule.key.load()?;
+        let known = self.directory.take();
+        let mut directory = known.unwrap_or_else(|| BackupDirectory::new(path.clone(), self.names.clone()));
+        let (newest, directory) = on_disk(&path, move |_| Ok((directory.newest(&key), directory))).await?;
+        self.directory = Some(directory);
+        newest.map_err(|source| BackupError::Io { path, source })
+    }
+
+    async fn scan_bucket(&mut self) -> Result<Option<SavedBackup>, BackupError> {
+        let key = self.schedule.key.load()?;
+        let Some(bucket) = self.bucket()? else { return Ok(None) };
+        bucket.newest(&key).await
+    }
+
+    async fn save_to_directory(&self, path: PathBuf, now: Time) -> Result<(), BackupError> {
+        let saved = self.write(&path, &self.names.at(now), self.schedule.key.load()?).await?;
+        log(&saved);
+        let (directory, keep) = (BackupDirectory::new(path.clone(), self.names.clone()), self.schedule.keep);
+        on_disk(&path, move |path| {
+            let rotated = directory.remove_unfinished().and_then(|()| directory.rotate(keep));
+            rotated.map_err(|source| BackupError::Rotation { path: path.to_owned(), source })
+        })
+        .await
+    }
+
+    async fn save_to_bucket(&mut self, now: Time) -> Result<(), BackupError> {
+        let (name, key, keep) = (self.names.at(now), self.schedule.key.load()?, self.schedule.keep);
+        let file = self.write(&self.replica.options.data_dir.join(OUTGOING), &name, key.clone()).await?;
+        let Some(bucket) = self.bucket()? else { return Ok(()) };
+        log(&bucket.store(&name, &file.path, &key).await?);
+        bucket.rotate(keep, &name).await
+    }
+
+    fn bucket(&mut self) -> Result<Option<&mut BackupBucket>, BackupError> {
+        if let (None, Some(location)) = (&self.bucket, &self.schedule.s3) {
+            self.bucket = Some(BackupBucket::new(location, self.names.clone())?);
+        }
+        Ok(self.bucket.as_mut())
+    }
+
+    /// Writes and verifies a file with every write that was acknowledged before the call.
+    async fn write(&self, directory: &Path, name: &str, key: EncryptionKey) -> Result<SavedBackup, BackupError> {
+        let replica = &self.replica;
+        let view = replica.linearizable().await?;
+        let keyring = replica.keyring().ok_or(BackupError::NotReady)?;
+        let manifest = serve::manifest(&view, &keyring, replica.id, replica.metrics().current_term);
+        let manifest = manifest.ok_or(BackupError::NotReady)?;
+        // The data may be on the same disk, and a backup must leave the space that writes need.
+        let needed = 2 * self.newest().map_or(0, |last| last.size) + replica.options.disk_reserve;
+        let file = directory.join(name);
+        on_disk(directory, move |directory| {
+            let io = |source| BackupError::Io { path: directory.to_owned(), source };
+            prepare(directory, needed).map_err(io)?;
+            let mut writer = BackupWriter::begin(&file, key)?;
+            archive::write(&mut writer, &manifest, &view).map_err(io)?;
+            SavedBackup::new(file, &writer.finish()?)
+        })
+        .await
+    }
+}
+
+impl Destination {
+    fn problem(&self) -> Option<&str> {
+        self.unreadable.as_deref().or(self.failure.as_ref().map(|(_, reason)| reason.as_str()))
+    }
+
+    fn attempted(&mut self, result: Result<(), BackupError>, now: Time) {
+        self.failure = result.err().map(|error| (now, explain(&error)));
+    }
+
+    /// Records the result of a scan. If it failed, the last known backup still counts.
+    fn scanned(&mut self, result: Result<Option<SavedBackup>, BackupError>) {
+        match result {
+            Ok(newest) => {
+                let is_back = self.unreadable.take().is_some();
+                let is_superseded = |(at, _): &(Time, String)| newest.as_ref().is_some_and(|newest| newest.time > *at);
+                self.failure = self.failure.take().filter(|failure| !is_back && !is_superseded(failure));
+                self.newest = newest;
+            }
+            Err(error) => self.unreadable = Some(explain(&error)),
+        }
+    }
+}
+
+/// Deletes the local copy of an upload, which may also be left over from a crash.
+pub async fn remove_outgoing(data_dir: &Path) {
+    let path = data_dir.join(OUTGOING);
+    match blocking(move || fs::remove_dir_all(path)).await {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            tracing::warn!("cannot remove {OUTGOING} from {}: {error}", data_dir.display());
+        }
+        _ => {}
+    }
+}
+
+/// Runs file operations in `directory` on a thread that may block.
+async fn on_disk<T: Send + 'static>(
+    directory: &Path,
+    work: impl FnOnce(&Path) -> Result<T, BackupError> + Send + 'static,
+) -> Result<T, BackupError> {
+    let path = directory.to_owned();
+    let done = blocking(move || Ok(work(&path))).await;
+    done.map_err(|source| BackupError::Io { path: directory.to_owned(), source })?
+}
+
+/// Creates the directory and checks its free space. Parents are not created, because one of them
+/// may be a mount point that is not mounted yet.
+fn prepare(directory: &Path, needed: u64) -> io::Result<()> {
+    match DirBuilder::new().mode(0o700).create(directory) {
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+        _ => {}
+    }
+    match free(directory)? {
+        free if free < needed => {
+            Err(io::Error::other(format!("{} free, but {} needed: free up disk space", size(free), size(needed))))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn log(saved: &SavedBackup) {
+    tracing::info!("saved and verified a backup of {}: {}", size(saved.size), saved.path.display());
+}
+
+fn explain(error: &BackupError) -> String {
+    let is_denied = |kind| matches!(kind, io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::PermissionDenied);
+    match error {
+        BackupError::Io { source, .. } if is_denied(source.kind()) => format!(
+            "{error}: the server's user must be able to read cluster.backup.key_path and write to \
+             cluster.backup.directory; under systemd, add a directory outside of data_dir to ReadWritePaths="
+        ),
+        error => error.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn saved_at(time: i64) -> Result<Option<SavedBackup>, BackupError> {
+        Ok(Some(SavedBackup { path: PathBuf::new(), time: Time(time), index: 1, size: 1 }))
+    }
+
+    #[test]
+    fn a_failure_clears_when_another_replica_saves_a_backup() {
+        let mut destination = Destination::default();
+        destination.attempted(Err(BackupError::NotReady), Time(20));
+        destination.scanned(saved_at(10));
+        assert!(destination.problem().is_some());
+        destination.scanned(saved_at(30));
+        assert_eq!(destination.problem(), None);
+    }
+
+    #[test]
+    fn an_outage_keeps_the_last_backup_and_clears_when_it_ends() {
+        let mut destination = Destination::default();
+        destination.scanned(saved_at(10));
+        destination.attempted(Err(BackupError::NotReady), Time(20));
+        destination.scanned(Err(BackupError::NotReady));
+        assert!(destination.problem().is_some() && destination.newest.is_some());
+        destination.scanned(saved_at(10));
+        assert_eq!(destination.problem(), None);
+    }
+}

@@ -1,0 +1,186 @@
+//! Lists, uploads, downloads and deletes objects. Objects are streamed, so memory use does not
+//! depend on their size.
+
+use super::error::Cause;
+use super::{S3Error, S3Location, S3Url};
+use crate::http_client::{HttpClient, RequestLimits, StreamingResponse};
+use bytes::Bytes;
+use futures::TryStreamExt;
+use http::{Method, Request, header};
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt, StreamBody};
+use hyper::body::Frame;
+use rusty_s3::actions::ListObjectsV2;
+use rusty_s3::{Bucket, Credentials, S3Action};
+use std::io;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use tokio_util::io::ReaderStream;
+
+/// The timeout for a response, and for each part of a download. The size limit fits a listing of
+/// 1,000 long keys.
+const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(20), body: 4 << 20 };
+/// The slowest transfer that is allowed to finish, in bytes per second.
+const MIN_RATE: u64 = 32 << 10;
+/// The size limit of S3 for an object that is uploaded in one request.
+const MAX_OBJECT: u64 = 5 << 30;
+/// The number of pages after which a listing fails, each with up to `PAGE` keys.
+const MAX_PAGES: usize = 100;
+const PAGE: usize = 1000;
+/// How long a signature is valid. It is checked when the request arrives.
+const VALIDITY: Duration = Duration::from_secs(15 * 60);
+/// The size of the parts in which a file is read for an upload.
+const UPLOAD_PART: usize = 64 << 10;
+
+type Body = UnsyncBoxBody<Bytes, io::Error>;
+
+/// A client for one bucket.
+pub struct S3Client {
+    http: HttpClient,
+    bucket: Bucket,
+    credentials: Credentials,
+    service: String,
+}
+
+impl S3Client {
+    pub fn new(location: &S3Location) -> Result<Self, S3Error> {
+        let (service, keys) = (location.service(), &location.credentials);
+        let bucket = location.bucket().map_err(|error| S3Error {
+            action: "access",
+            url: location.url.to_string(),
+            service: service.clone(),
+            cause: Cause::Unreachable(format!("the endpoint {error}")),
+        })?;
+        let (id, secret) = (keys.access_key_id.as_str(), keys.secret_access_key.as_str());
+        let credentials = match &keys.session_token {
+            Some(token) => Credentials::new_with_token(id, secret, token.as_str()),
+            None => Credentials::new(id, secret),
+        };
+        Ok(Self { http: HttpClient::new(LIMITS), bucket, credentials, service })
+    }
+
+    /// Returns the names of the objects directly under `prefix` that begin with `start`.
+    pub async fn list(&self, prefix: &S3Url, start: &str) -> Result<Vec<String>, S3Error> {
+        let (directory, start) = (prefix.join(""), prefix.join(start));
+        let listed = async {
+            let (mut names, mut token) = (Vec::new(), None::<String>);
+            for _ in 0..MAX_PAGES {
+                let mut action = self.bucket.list_objects_v2(Some(&self.credentials));
+                action.with_prefix(start.key());
+                action.with_delimiter("/");
+                action.with_max_keys(PAGE);
+                if let Some(token) = token.take() {
+                    action.with_continuation_token(token);
+                }
+                let response = self.send(Method::GET, action.sign(VALIDITY).as_str(), None).await?;
+                let page = ListObjectsV2::parse_response(&text(response).await?).map_err(|_| Cause::NotS3)?;
+                let found = page.contents.iter().filter_map(|object| object.key.strip_prefix(directory.key()));
+                names.extend(found.take(PAGE).map(str::to_owned));
+                token = page.next_continuation_token;
+                if token.is_none() {
+                    return Ok(names);
+                }
+            }
+            Err(Cause::TooMany(MAX_PAGES * PAGE))
+        };
+        listed.await.map_err(|cause| self.error("list", prefix, cause))
+    }
+
+    /// Uploads `size` bytes from `file` as the object `name` under `prefix`. The object appears
+    /// completely or not at all.
+    pub async fn upload(&self, prefix: &S3Url, name: &str, file: tokio::fs::File, size: u64) -> Result<(), S3Error> {
+        if size > MAX_OBJECT {
+            return Err(self.error("upload to", prefix, Cause::TooLarge));
+        }
+        let url = self.bucket.put_object(Some(&self.credentials), prefix.join(name).key()).sign(VALIDITY);
+        let body = StreamBody::new(ReaderStream::with_capacity(file, UPLOAD_PART).map_ok(Frame::data)).boxed_unsync();
+        let sent = self.send(Method::PUT, url.as_str(), Some((body, size))).await;
+        sent.map(drop).map_err(|cause| self.error("upload to", prefix, cause))
+    }
+
+    /// Sends the object to `parts`, and calls `progress` with the number of bytes so far. Stops
+    /// early if the receiver is dropped.
+    pub async fn download(
+        &self,
+        object: &S3Url,
+        parts: mpsc::Sender<Bytes>,
+        mut progress: impl FnMut(u64),
+    ) -> Result<(), S3Error> {
+        let downloaded = async {
+            let url = self.bucket.get_object(Some(&self.credentials), object.key()).sign(VALIDITY);
+            let mut response = self.send(Method::GET, url.as_str(), None).await?;
+            let (mut received, mut waited) = (0, Duration::ZERO);
+            loop {
+                let start = tokio::time::Instant::now();
+                let Some(part) = response.next_part().await.map_err(unreachable)? else { return Ok(()) };
+                waited += start.elapsed();
+                received += part.len() as u64;
+                if received > MAX_OBJECT {
+                    return Err(Cause::TooLarge);
+                }
+                if waited > time_allowed(received) {
+                    return Err(Cause::Unreachable(format!("the download is slower than {} KiB/s", MIN_RATE >> 10)));
+                }
+                progress(received);
+                if parts.send(part).await.is_err() {
+                    return Ok(());
+                }
+            }
+        };
+        downloaded.await.map_err(|cause| self.error("download", object, cause))
+    }
+
+    /// Deletes the object `name` under `prefix`. A missing object is not an error.
+    pub async fn delete(&self, prefix: &S3Url, name: &str) -> Result<(), S3Error> {
+        let url = self.bucket.delete_object(Some(&self.credentials), prefix.join(name).key()).sign(VALIDITY);
+        let sent = self.send(Method::DELETE, url.as_str(), None).await;
+        match sent.map_err(|cause| self.error("delete old backups from", prefix, cause)) {
+            Err(error) if !error.is_missing_object() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Sends a request, and returns the response if it reports success.
+    async fn send(&self, method: Method, url: &str, body: Option<(Body, u64)>) -> Result<StreamingResponse, Cause> {
+        let mut request = Request::builder().method(method).uri(url);
+        if let Some((_, size)) = &body {
+            request = request.header(header::CONTENT_LENGTH, *size);
+        }
+        let (body, size) = body.unwrap_or_default();
+        let request = request.body(body).map_err(unreachable)?;
+        let response = self.http.stream(request, time_allowed(size)).await.map_err(unreachable)?;
+        match response.status() {
+            status if status.is_success() => Ok(response),
+            status => Err(Cause::refused(status, &text(response).await.unwrap_or_default())),
+        }
+    }
+
+    fn error(&self, action: &'static str, url: &S3Url, cause: Cause) -> S3Error {
+        S3Error { action, url: url.to_string(), service: self.service.clone(), cause }
+    }
+}
+
+/// Returns the timeout for transferring this many bytes.
+fn time_allowed(bytes: u64) -> Duration {
+    LIMITS.time + Duration::from_secs(bytes / MIN_RATE)
+}
+
+/// Reads a small response completely.
+async fn text(mut response: StreamingResponse) -> Result<String, Cause> {
+    let read = async {
+        let mut body = Vec::new();
+        while let Some(part) = response.next_part().await.map_err(unreachable)? {
+            if body.len() + part.len() > LIMITS.body {
+                return Err(Cause::NotS3);
+            }
+            body.extend_from_slice(&part);
+        }
+        String::from_utf8(body).map_err(|_| Cause::NotS3)
+    };
+    timeout(LIMITS.time, read).await.unwrap_or_else(|_| Err(unreachable("the response is too slow")))
+}
+
+fn unreachable(reason: impl std::fmt::Display) -> Cause {
+    Cause::Unreachable(reason.to_string())
+}

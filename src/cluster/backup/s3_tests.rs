@@ -1,0 +1,172 @@
+//! Tests backups against a mock of S3 that can misbehave. `tools/minio-test` uses a real server.
+
+use super::bucket::BackupBucket;
+use super::names::BackupNames;
+use super::tests::{key, save};
+use super::*;
+use crate::sensitive::Sensitive;
+use crate::state::Time;
+use axum::body::Bytes;
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use http::{Method, StatusCode, Uri};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Fault {
+    #[default]
+    None,
+    TruncatesUploads,
+    FailsDownloads,
+    Redirects,
+    ServesHtml,
+}
+
+#[derive(Default)]
+struct Storage {
+    objects: BTreeMap<String, Bytes>,
+    fault: Fault,
+}
+
+async fn respond(State(storage): State<Arc<Mutex<Storage>>>, method: Method, uri: Uri, body: Bytes) -> Response {
+    let mut storage = storage.lock().unwrap();
+    let name = uri.path().trim_start_matches("/bucket/").to_owned();
+    match (storage.fault, method) {
+        (Fault::Redirects, _) => {
+            return (StatusCode::TEMPORARY_REDIRECT, [("location", uri.to_string())]).into_response();
+        }
+        (Fault::ServesHtml, _) => return "<html></html>".into_response(),
+        (_, Method::GET) if name.is_empty() => return list(&storage, &uri).into_response(),
+        (Fault::FailsDownloads, Method::GET) => return StatusCode::SERVICE_UNAVAILABLE.into_response(),
+        (_, Method::GET) => {
+            let object = storage.objects.get(&name).cloned();
+            return object.ok_or((StatusCode::NOT_FOUND, "<Error><Code>NoSuchKey</Code></Error>")).into_response();
+        }
+        (Fault::TruncatesUploads, Method::PUT) => storage.objects.insert(name, body.slice(..body.len() - 1)),
+        (_, Method::PUT) => storage.objects.insert(name, body),
+        _ => storage.objects.remove(&name),
+    };
+    StatusCode::OK.into_response()
+}
+
+/// Returns one key per page.
+fn list(storage: &Storage, uri: &Uri) -> String {
+    let query: BTreeMap<_, _> = form_urlencoded::parse(uri.query().unwrap().as_bytes()).into_owned().collect();
+    let is_next = |key: &&String| key.starts_with(&query["prefix"]) && Some(*key) > query.get("continuation-token");
+    let page = storage.objects.keys().find(is_next).map_or(String::new(), |key| {
+        format!("<Contents><Key>{key}</Key></Contents><NextContinuationToken>{key}</NextContinuationToken>")
+    });
+    format!("<ListBucketResult xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">{page}</ListBucketResult>")
+}
+
+struct Fixture {
+    storage: Arc<Mutex<Storage>>,
+    location: S3Location,
+    backup: tempfile::TempDir,
+}
+
+impl Fixture {
+    async fn start() -> Self {
+        let storage = Arc::<Mutex<Storage>>::default();
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let location = S3Location {
+            url: "s3://bucket/vpn".parse().unwrap(),
+            endpoint: format!("http://{}", listener.local_addr().unwrap()).parse().ok(),
+            region: S3Region::default(),
+            credentials: S3Credentials {
+                access_key_id: "id".into(),
+                secret_access_key: Sensitive::new("hunter2".into()),
+                session_token: None,
+            },
+        };
+        assert!(location.endpoint.is_some());
+        let router = axum::Router::new().fallback(respond).with_state(storage.clone());
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let service = hyper_util::service::TowerToHyperService::new(router.clone());
+                let stream = hyper_util::rt::TokioIo::new(stream);
+                tokio::spawn(hyper::server::conn::http1::Builder::new().serve_connection(stream, service));
+            }
+        });
+        let backup = tempfile::tempdir().unwrap();
+        save(&backup.path().join("file"), key(1), 3).await;
+        Self { storage, location, backup }
+    }
+
+    fn bucket(&self, cluster: &str) -> BackupBucket {
+        BackupBucket::new(&self.location, BackupNames::new(cluster)).unwrap()
+    }
+
+    async fn store(&self, cluster: &str, hour: u64) -> Result<(), BackupError> {
+        self.bucket(cluster).store(&name(cluster, hour), &self.backup.path().join("file"), &key(1)).await.map(drop)
+    }
+
+    fn set_fault(&self, fault: Fault) {
+        self.storage.lock().unwrap().fault = fault;
+    }
+
+    fn names(&self) -> Vec<String> {
+        self.storage.lock().unwrap().objects.keys().map(|key| key.replace("vpn/", "")).collect()
+    }
+}
+
+fn name(cluster: &str, hour: u64) -> String {
+    BackupNames::new(cluster).at(Time(1_798_000_000_000) + Duration::from_secs(3600 * hour))
+}
+
+#[tokio::test]
+async fn retention_deletes_only_this_clusters_old_backups() {
+    let s3 = Fixture::start().await;
+    for (cluster, hour) in [("aaaa", 1), ("aaaa", 2), ("aaaa", 3), ("bbbb", 0)] {
+        s3.store(cluster, hour).await.unwrap();
+    }
+    s3.storage.lock().unwrap().objects.insert("vpn/quorumscale-aaaa-manual.snapshot".into(), Bytes::new());
+    s3.bucket("aaaa").rotate(2, &name("aaaa", 3)).await.unwrap();
+    let expected = [name("aaaa", 2), name("aaaa", 3), "quorumscale-aaaa-manual.snapshot".into(), name("bbbb", 0)];
+    assert_eq!(s3.names(), expected);
+}
+
+#[tokio::test]
+async fn a_restore_takes_the_newest_backup_of_any_cluster() {
+    let s3 = Fixture::start().await;
+    let nothing = RemoteBackup::find(&s3.location).await.unwrap().read(&key(1), |_| {}).await;
+    assert!(matches!(nothing, Err(BackupError::NoneFound(_))));
+    s3.store("bbbb", 1).await.unwrap();
+    s3.store("aaaa", 2).await.unwrap();
+    let found = RemoteBackup::find(&s3.location).await.unwrap();
+    assert_eq!(found.url.to_string(), format!("s3://bucket/vpn/{}", name("aaaa", 2)));
+    assert_eq!((found.clusters, found.previous.clone()), (2, Some(s3.location.url.join(&name("bbbb", 1)))));
+    let expected = inspect(&s3.backup.path().join("file"), &key(1)).unwrap();
+    assert_eq!(found.read(&key(1), |_| {}).await.unwrap().contents(), &expected);
+    assert!(matches!(found.read(&key(2), |_| {}).await, Err(BackupError::WrongKeyFile(_))));
+}
+
+#[tokio::test]
+async fn an_upload_that_does_not_read_back_is_deleted() {
+    let s3 = Fixture::start().await;
+    s3.store("aaaa", 1).await.unwrap();
+    s3.set_fault(Fault::TruncatesUploads);
+    assert!(matches!(s3.store("aaaa", 2).await, Err(BackupError::Altered(_))));
+    assert_eq!(s3.names(), [name("aaaa", 1)]);
+}
+
+#[tokio::test]
+async fn a_failing_storage_is_not_mistaken_for_a_damaged_backup() {
+    let s3 = Fixture::start().await;
+    s3.store("aaaa", 1).await.unwrap();
+    let mut bucket = s3.bucket("aaaa");
+    for (fault, remedy) in [
+        (Fault::FailsDownloads, "check the storage's health"),
+        (Fault::Redirects, "set the region and the endpoint"),
+        (Fault::ServesHtml, "not its web console"),
+    ] {
+        s3.set_fault(fault);
+        let error = bucket.newest(&key(1)).await.unwrap_err().to_string();
+        assert!(error.contains(remedy) && !error.contains("X-Amz") && !error.contains("hunter2"), "{error}");
+    }
+    s3.set_fault(Fault::None);
+    assert!(bucket.newest(&key(1)).await.unwrap().is_some());
+    assert_eq!(bucket.newest(&key(2)).await.unwrap(), None, "a backup under another key does not count");
+}
