@@ -50,6 +50,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
         address,
         peer_port: if first.port() == 0 { PEER_PORT } else { first.port() },
         server_url: args.machine.server_url()?,
+        virtual_ip: None,
         data_dir: place.data_dir.clone(),
         unix_socket: place.unix_socket.clone(),
         peers: Vec::new(),
@@ -67,11 +68,16 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
     }
     new.id = welcome.replica;
     new.peers = peers(&welcome, &new);
+    new.virtual_ip = NewReplica::virtual_ip_in(&welcome.configuration);
     let member = welcome.from.parse().ok().map(|address: SocketAddr| address.ip());
     let text = new.joining_file("quorumscale join", &welcome.configuration, member).map_err(Error::said)?;
     place.write_secret(&welcome.secret)?;
     let config = place.write_config(context, &text)?;
     context.say(&format!("Wrote {}", place.config.display()));
+    suggest_import(context, &welcome.configuration);
+    if new.virtual_ip.is_some() {
+        machine::allow_virtual_ip(context, &place)?;
+    }
     let missing: Vec<String> = check_files(&config).await.faults.iter().map(ToString::to_string).collect();
     if !missing.is_empty() {
         return Err(Error::said(format!(
@@ -84,6 +90,19 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
         )));
     }
     machine::start(context, &place).await
+}
+
+/// Reports the tailnet-wide keys that were copied from the member's file, because copies can drift.
+fn suggest_import(context: &mut Context<'_>, shared: &str) {
+    let keys = NewReplica::tailnet_wide_keys_in(shared);
+    if !keys.is_empty() {
+        context.say(&format!(
+            "Copied tailnet-wide settings from the member's configuration file: {}. To store them once for all replicas, \
+             run \"{} settings import\".",
+            keys.join(", "),
+            context.invocation()
+        ));
+    }
 }
 
 async fn request_admission(context: &mut Context<'_>, token: Token, new: &NewReplica) -> Result<Welcome, Error> {

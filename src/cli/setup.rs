@@ -1,10 +1,19 @@
-//! The command `setup`: creates the first replica.
+//! The command `setup`: creates the first replica of a cluster, empty or from a backup.
+
+mod entry_point;
+mod inherit;
+mod source;
 
 use super::context::Context;
 use super::error::Error;
-use super::machine::{self, MachineArgs, Place, parse_url};
+use super::machine::{self, MachineArgs, Place};
+use crate::cluster::backup::{Backup, Restore, RestoreTarget};
 use crate::cluster::invite::PEER_PORT;
-use crate::config::{self, Config, NewReplica, ServerUrl};
+use crate::config::{self, Config, NewReplica};
+use crate::state::ReplicaId;
+use entry_point::{EntryPoint, Route, SERVER_URL, parse_virtual_ip};
+use inherit::OldCluster;
+use source::{OpenedBackup, RestoreArgs};
 use std::io::ErrorKind;
 use std::net::{IpAddr, TcpListener};
 
@@ -16,62 +25,157 @@ const OUTSIDE: ([u8; 4], u16) = ([192, 0, 2, 1], 9);
 pub(super) struct Setup {
     #[command(flatten)]
     machine: MachineArgs,
+    /// Unused IP address on this machine's subnet that clients connect to; it moves to a healthy replica
+    #[arg(long, value_name = "string")]
+    virtual_ip: Option<String>,
+    /// A load balancer in front of all replicas serves --server-url
+    #[arg(long)]
+    load_balancer: bool,
+    #[command(flatten)]
+    restore: RestoreArgs,
+}
+
+impl Setup {
+    fn route(&self) -> Result<Route, Error> {
+        match (&self.virtual_ip, self.load_balancer) {
+            (Some(_), true) => Err(Error::said("--virtual-ip and --load-balancer are alternatives: choose one")),
+            (Some(text), false) => parse_virtual_ip(text).map(Route::VirtualIp),
+            (None, true) => Ok(Route::LoadBalancer),
+            (None, false) => Ok(Route::Direct),
+        }
+    }
 }
 
 pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), Error> {
-    let args = &setup.machine;
     let place = Place::find(context)?;
     let found = place.occupied();
     if !found.is_empty() && !context.globals.force {
         return Err(Error::said(format!(
-            "this machine has a server already:\n  {}\nWith --force the configuration is replaced (the one before is kept \
-             beside it), and the data stay. To add this machine to another cluster, run \"quorumscale cluster invite\" there, \
-             and what it prints here",
+            "this machine has a server already:\n  {}\nWith --force, the configuration is replaced and the old one is kept \
+             next to it. The data stays in use, or with --restore is moved aside. To add this machine to another cluster, \
+             run \"quorumscale cluster invite\" there and the command that it prints here",
             found.join("\n  ")
         )));
     }
-    let address = args.address(OUTSIDE.into())?;
-    let server_url = match args.server_url()? {
-        Some(url) => url,
-        None => choose_url(context, address)?,
+    let address = setup.machine.address(OUTSIDE.into())?;
+    let (url, route) = (setup.machine.server_url()?, setup.route()?);
+    let entry = if let Some(opened) = setup.restore.open(context).await? {
+        let old = OldCluster::of(opened.backup.state());
+        let can_hold = |ip| crate::client_access::check_virtual_ip(ip).is_ok();
+        let entry = old.entry_point(url, route, address, can_hold)?;
+        restore(context, &place, address, &entry, opened).await?;
+        context.say(&old.explain(&entry, address));
+        entry
+    } else {
+        let choice = match (url, route) {
+            (None, Route::Direct) => EntryPoint::ask(context, address)?,
+            (url, route) => Some(EntryPoint::new(url, route, address)?),
+        };
+        create(context, &place, address, choice)?
     };
-    place.prepare()?;
-    let before = known_replica(context, &place);
-    let new = NewReplica {
-        id: before.as_ref().map_or(1, |config| config.cluster.id),
-        address,
-        peer_port: PEER_PORT,
-        server_url: Some(server_url),
-        data_dir: place.data_dir.clone(),
-        unix_socket: place.unix_socket.clone(),
-        peers: Vec::new(),
-    };
-    if found.is_empty() {
-        check_ports(&new)?;
+    if entry.virtual_ip().is_some() {
+        machine::allow_virtual_ip(context, &place)?;
     }
-    place.allow_new_cluster()?;
-    place.write_config(context, &new.first_file("quorumscale setup"))?;
-    context.say(&format!("Wrote {}", place.config.display()));
     machine::start(context, &place).await
 }
 
-/// Asks for the URL if the command runs interactively. Otherwise returns the default.
-fn choose_url(context: &mut Context<'_>, address: IpAddr) -> Result<ServerUrl, Error> {
-    let usual = NewReplica::plain_url(address);
-    let url = parse_url(&usual)?;
-    let is_usable = url.reconnects();
-    let question = match is_usable {
-        true => format!("URL for clients (https://NAME, if a public name leads here) [{usual}]: "),
-        false => "URL for clients, https:// and a name that leads to this machine: ".into(),
-    };
-    match context.terminal.ask(&question) {
-        Some(answer) if !answer.is_empty() => parse_url(&answer),
-        _ if is_usable => Ok(url),
-        _ => Err(Error::said(format!(
-            "{address} is a public address, and clients do not come back to those without TLS: let a name lead to it, and \
-             give --server-url https://NAME"
-        ))),
+/// Prepares a new cluster, or with `--force` reconfigures the existing one.
+fn create(
+    context: &mut Context<'_>,
+    place: &Place,
+    address: IpAddr,
+    choice: Option<EntryPoint>,
+) -> Result<EntryPoint, Error> {
+    let is_explicit = choice.is_some();
+    let entry = choice.map_or_else(|| EntryPoint::new(None, Route::Direct, address), Ok)?;
+    let has_data = place.has_data();
+    let id = known_replica(context, place).map_or(1, |config| config.cluster.id);
+    let new = new_replica(id, place, address, &entry);
+    if place.occupied().is_empty() {
+        check_ports(&new)?;
     }
+    if !context.globals.force {
+        entry.check_unused()?;
+    }
+    let mut settings = entry.settings(address);
+    if has_data && is_explicit && !settings.contains(SERVER_URL) {
+        // A stored URL would take precedence over the one in the new file.
+        settings.unset(SERVER_URL);
+    }
+    place.prepare()?;
+    write_config(context, place, &new)?;
+    place.allow_new_cluster()?;
+    place.write_initial_settings(settings)?;
+    // An existing cluster keeps its stored settings, which this command cannot see.
+    if is_explicit || !has_data {
+        context.say(&entry.explain(address));
+    }
+    Ok(entry)
+}
+
+/// Prepares a cluster of one from a backup that has been verified.
+async fn restore(
+    context: &mut Context<'_>,
+    place: &Place,
+    address: IpAddr,
+    entry: &EntryPoint,
+    opened: OpenedBackup,
+) -> Result<(), Error> {
+    let new = new_replica(1, place, address, entry);
+    if !context.globals.force {
+        entry.check_unused()?;
+    }
+    if !place.occupied().is_empty() {
+        machine::stop(place)?;
+    }
+    check_ports(&new)?;
+    place.prepare()?;
+    if place.has_data() {
+        context.say(&format!("Moved the existing data to {}", place.move_data_away()?.display()));
+    }
+    let config = write_config(context, place, &new)?;
+    let mut settings = entry.settings(address);
+    let notes = inherit::adjust_settings(&mut settings, &opened);
+    place.write_initial_settings(settings)?;
+    context.say(&format!("Restoring into {} ...", config.data_dir.display()));
+    let cluster = write_data(opened.backup, &config).await?;
+    place.hand_over_data()?;
+    context.say(&format!("Restored as cluster {cluster}"));
+    for note in notes {
+        context.say(note);
+    }
+    Ok(())
+}
+
+/// Creates the replica's data, and returns the ID of the new cluster.
+async fn write_data(backup: Backup, config: &Config) -> Result<String, Error> {
+    let target = RestoreTarget {
+        id: ReplicaId(config.cluster.id),
+        data_dir: config.data_dir.clone(),
+        address: config.cluster.advertise_addr.clone(),
+        secret_path: config.cluster.secret_path.clone(),
+    };
+    let restored = async { Restore::new(backup, target)?.run().await };
+    restored.await.map_err(|error| Error::said(format!("{error}\nFix this, then run the command again with --force")))
+}
+
+fn new_replica(id: u64, place: &Place, address: IpAddr, entry: &EntryPoint) -> NewReplica {
+    NewReplica {
+        id,
+        address,
+        peer_port: PEER_PORT,
+        server_url: Some(entry.url.clone()),
+        virtual_ip: entry.virtual_ip(),
+        data_dir: place.data_dir.clone(),
+        unix_socket: place.unix_socket.clone(),
+        peers: Vec::new(),
+    }
+}
+
+fn write_config(context: &mut Context<'_>, place: &Place, new: &NewReplica) -> Result<Config, Error> {
+    let config = place.write_config(context, &new.first_file("quorumscale setup"))?;
+    context.say(&format!("Wrote {}", place.config.display()));
+    Ok(config)
 }
 
 /// Returns the configuration of existing data, which the new replica continues to use under the

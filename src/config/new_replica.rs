@@ -56,6 +56,8 @@ pub struct NewReplica {
     pub peer_port: u16,
     /// `None`: what the configuration of the others says, with this machine's address where it has theirs.
     pub server_url: Option<ServerUrl>,
+    /// The cluster's virtual IP, at which this replica also has to accept clients.
+    pub virtual_ip: Option<IpAddr>,
     pub data_dir: PathBuf,
     pub unix_socket: PathBuf,
     /// The members of the cluster that it joins; none: it begins one.
@@ -86,7 +88,7 @@ impl NewReplica {
     /// Where a first replica listens, apart from what is for this machine alone.
     pub fn listeners(&self) -> Vec<SocketAddr> {
         let main = self.server_url.as_ref().map_or(HTTP_PORT, ServerUrl::port);
-        [main, self.peer_port, RELAY_PORT].map(|port| self.listen(port)).to_vec()
+        vec![self.main_listener(main), self.peer_listener(), self.listen(RELAY_PORT)]
     }
 
     /// The file of a replica that begins a cluster. `command` is what wrote it.
@@ -95,7 +97,7 @@ impl NewReplica {
         let mut map = Map::new();
         if let Some(url) = &url {
             set(&mut map, "server_url", url.as_str());
-            set(&mut map, "listen_addr", &self.listen(url.port()).to_string());
+            set(&mut map, "listen_addr", &self.main_listener(url.port()).to_string());
             if url.is_https() {
                 set(&mut map, "tls_letsencrypt_hostname", url.host());
             }
@@ -119,10 +121,17 @@ impl NewReplica {
                 set(&mut map, path, &there);
             }
         }
+        let main = text(&map, "listen_addr").and_then(|text| text.parse::<SocketAddr>().ok());
+        // `[::]` accepts both families, and a loopback address means that a proxy is in front.
+        let is_too_narrow = |main: &SocketAddr| main.ip() != Ipv6Addr::UNSPECIFIED && !main.ip().is_loopback();
+        if let Some(main) = main.filter(|main| self.virtual_ip.is_some() && is_too_narrow(main)) {
+            set(&mut map, "listen_addr", &self.main_listener(main.port()).to_string());
+        }
         let known = text(&map, "server_url").and_then(|text| text.parse::<ServerUrl>().ok());
         let url = match (&self.server_url, &known) {
             (Some(url), _) => Some(url.as_str().to_owned()),
-            (None, Some(url)) if member.is_some() && url.ip() == member => {
+            // The member's own address is the only URL that is not shared.
+            (None, Some(url)) if member.is_some() && url.ip() == member && member != self.virtual_ip => {
                 let scheme = if url.is_https() { "https" } else { "http" };
                 Some(format!("{scheme}://{}", SocketAddr::new(self.address, url.port())))
             }
@@ -132,6 +141,34 @@ impl NewReplica {
             set(&mut map, "server_url", &url);
         }
         Ok(self.finish(map, command))
+    }
+
+    /// Returns the virtual IP that a member names in a comment at the top of its shared configuration.
+    pub fn virtual_ip_in(shared: &str) -> Option<IpAddr> {
+        let commented = shared.lines().find_map(|line| line.strip_prefix("# cluster.virtual_ip:"));
+        let in_file = || match Value::parse(shared) {
+            Ok(Value::Map(map)) => text(&map, "cluster.virtual_ip")?.parse().ok(),
+            _ => None,
+        };
+        commented.and_then(|ip| ip.trim().parse().ok()).or_else(in_file)
+    }
+
+    /// Returns the tailnet-wide keys in a member's shared configuration, except for `server_url`.
+    pub fn tailnet_wide_keys_in(shared: &str) -> Vec<String> {
+        let mut keys = Vec::new();
+        if let Ok(Value::Map(map)) = Value::parse(shared) {
+            collect_tailnet_wide(&map, "", &mut keys);
+        }
+        keys.retain(|key| key != "server_url");
+        keys
+    }
+
+    /// Returns the listener for clients. With a virtual IP, it covers that address too.
+    fn main_listener(&self, port: u16) -> SocketAddr {
+        match self.virtual_ip {
+            None => self.listen(port),
+            Some(ip) => SocketAddr::new(every(if ip.is_ipv6() { ip } else { self.address }), port),
+        }
     }
 
     /// Adds what is this machine's alone.
@@ -173,6 +210,18 @@ impl NewReplica {
             ip => every(ip),
         };
         SocketAddr::new(ip, there.port()).to_string()
+    }
+}
+
+fn collect_tailnet_wide(map: &Map, section: &str, keys: &mut Vec<String>) {
+    for (name, value) in map {
+        let key = format!("{section}{}", name.to_lowercase());
+        match value {
+            Value::Nothing => {}
+            _ if super::is_tailnet_wide(&key) => keys.push(key),
+            Value::Map(deeper) => collect_tailnet_wide(deeper, &format!("{key}."), keys),
+            _ => {}
+        }
     }
 }
 

@@ -17,7 +17,7 @@ const VARIABLE: &str = "QUORUMSCALE_SNAPSHOT_PASSPHRASE";
 const SHORTEST: usize = 8;
 
 #[derive(Debug, Args)]
-pub(super) struct EncryptionArgs {
+pub(in crate::cli) struct EncryptionArgs {
     /// File whose first line is the passphrase (default: $QUORUMSCALE_SNAPSHOT_PASSPHRASE, or a question)
     #[arg(long, value_name = "file", conflicts_with = "key_file")]
     passphrase_file: Option<PathBuf>,
@@ -27,6 +27,11 @@ pub(super) struct EncryptionArgs {
 }
 
 impl EncryptionArgs {
+    /// Returns true if one of the flags was given.
+    pub(in crate::cli) fn is_given(&self) -> bool {
+        self.passphrase_file.is_some() || self.key_file.is_some()
+    }
+
     /// Returns the key for a new file. A passphrase has to be entered twice.
     pub(super) fn new_lock(&self, context: &Context<'_>) -> Result<EncryptionKey, Error> {
         let lock = self.read(context, true)?;
@@ -39,7 +44,7 @@ impl EncryptionArgs {
     }
 
     /// Returns the key for an existing file.
-    pub(super) fn lock(&self, context: &Context<'_>) -> Result<EncryptionKey, Error> {
+    pub(in crate::cli) fn lock(&self, context: &Context<'_>) -> Result<EncryptionKey, Error> {
         self.read(context, false)
     }
 
@@ -60,8 +65,8 @@ impl EncryptionArgs {
                 "a passphrase is needed: give --passphrase-file or --key-file, or set {VARIABLE}"
             )));
         }
-        let passphrase = typed("Passphrase of the snapshot: ")?;
-        if twice && typed("The same again: ")? != passphrase {
+        let passphrase = typed("Backup passphrase: ")?;
+        if twice && typed("Confirm passphrase: ")? != passphrase {
             return Err(Error::said("the two passphrases differ: nothing was saved"));
         }
         Ok(EncryptionKey::Passphrase(passphrase))

@@ -1,9 +1,13 @@
 //! Sets up a replica on this machine, for `setup` and `join`.
 
+mod capabilities;
+mod initial_settings;
 mod place;
 mod service;
 mod welcome;
 
+pub(super) use capabilities::allow_virtual_ip;
+pub(super) use initial_settings::InitialSettings;
 pub(super) use place::Place;
 pub(super) use service::{start, stop};
 pub(super) use welcome::welcome;

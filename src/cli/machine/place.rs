@@ -2,12 +2,14 @@
 
 use super::super::context::Context;
 use super::super::error::Error;
+use super::InitialSettings;
 use crate::cluster::NEW_CLUSTER;
 use crate::config::{self, Config};
+use crate::settings::INITIAL_SETTINGS;
 use rustix::fs::Access;
 use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, chown};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, chown, lchown};
 use std::path::{Path, PathBuf};
 
 /// The configuration file in the package, which may be replaced.
@@ -144,6 +146,18 @@ impl Place {
         self.write(&self.data_dir.join(NEW_CLUSTER), "", 0o600, self.server_user())
     }
 
+    /// Leaves settings for the server to store in the cluster at its next start.
+    pub(in crate::cli) fn write_initial_settings(&self, settings: InitialSettings) -> Result<(), Error> {
+        let Some(json) = settings.into_json() else { return Ok(()) };
+        self.write(&self.data_dir.join(INITIAL_SETTINGS), &json, 0o600, self.server_user())
+    }
+
+    /// Gives the files that root created in the data directory to the server's user.
+    pub(in crate::cli) fn hand_over_data(&self) -> Result<(), Error> {
+        let Some(owner) = self.server_user() else { return Ok(()) };
+        chown_contents(&self.data_dir, owner).map_err(|error| failed(&self.data_dir, &error))
+    }
+
     /// Replaces a file, and syncs it to the disk.
     fn write(&self, path: &Path, text: &str, mode: u32, owner: Option<(u32, u32)>) -> Result<(), Error> {
         let mut unfinished = path.as_os_str().to_owned();
@@ -163,6 +177,18 @@ impl Place {
         };
         written().map_err(|error| failed(path, &error))
     }
+}
+
+/// Changes the owner of everything in a directory, without following symbolic links.
+fn chown_contents(directory: &Path, (user, group): (u32, u32)) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            chown_contents(&entry.path(), (user, group))?;
+        }
+        lchown(entry.path(), Some(user), Some(group))?;
+    }
+    Ok(())
 }
 
 fn failed(path: &Path, error: &io::Error) -> Error {

@@ -21,7 +21,7 @@ pub(in crate::cli) fn stop(place: &Place) -> Result<(), Error> {
     }
 }
 
-fn has_service(place: &Place) -> bool {
+pub(super) fn has_service(place: &Place) -> bool {
     place.is_packaged && Path::new("/run/systemd/system").is_dir() && run("systemctl", &["cat", UNIT]).is_ok()
 }
 
@@ -68,7 +68,7 @@ fn exec_server(context: &mut Context<'_>, place: &Place) -> Error {
 }
 
 /// Runs a program, and returns its output if it succeeds.
-fn run(program: &str, arguments: &[&str]) -> Result<String, Error> {
+pub(super) fn run(program: &str, arguments: &[&str]) -> Result<String, Error> {
     let failed = |why: &str| Error::said(format!("{program} {}: {}", arguments.join(" "), why.trim()));
     let Output { status, stdout, stderr } =
         Command::new(program).args(arguments).output().map_err(|error| failed(&error.to_string()))?;

@@ -2,8 +2,11 @@
 
 use super::super::context::Context;
 use super::super::error::Error;
+use crate::api::types::InvitationList;
+use crate::cli::client::Client;
 use crate::cluster::{ClusterStatus, MemberStatus};
 use crate::config;
+use crate::settings::INITIAL_SETTINGS;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -15,6 +18,10 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the replica may wait to be added before an explanation is printed.
 const HINT_DELAY: Duration = Duration::from_secs(30);
+/// How long a new voter waits for the leader to remove the replica that it replaces.
+const REPLACE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a new voter waits for the initial settings, the virtual IP and the other replicas.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// How far a new replica is.
 #[derive(Debug, PartialEq, Eq)]
@@ -44,8 +51,7 @@ pub(in crate::cli) async fn welcome(context: &mut Context<'_>) -> Result<(), Err
         };
         let stage = stage(&status);
         if stage == Stage::Ready {
-            let text = next_steps(&status, config.server_url.as_str(), &context.invocation());
-            return context.show(text, &status);
+            return finish(context, &client, &config, status).await;
         }
         if said.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
             said = Some(Instant::now());
@@ -58,6 +64,85 @@ pub(in crate::cli) async fn welcome(context: &mut Context<'_>) -> Result<(), Err
             );
         }
     }
+}
+
+/// Waits until the status is final, and prints it with the next steps.
+async fn finish(
+    context: &mut Context<'_>,
+    client: &Client,
+    config: &config::Config,
+    status: ClusterStatus,
+) -> Result<(), Error> {
+    let mut status = await_replacement(context, client, status).await;
+    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    loop {
+        let was_settled = is_settled(&status) && !config.data_dir.join(INITIAL_SETTINGS).exists();
+        // The report on client access follows the settings, so it is read once more.
+        status = refresh(client, status).await;
+        if was_settled && is_settled(&status) || Instant::now() > deadline {
+            break;
+        }
+    }
+    let mut has_users = true;
+    if status.members.len() == 1 {
+        let users = client.get::<serde_json::Value>("listing users", "/api/v1/user").await;
+        has_users = users.is_ok_and(|list| list["users"][0].is_object());
+    }
+    let url = status.client_access.as_ref().map_or(config.server_url.as_str(), |access| &access.server_url);
+    let text = warnings(&status) + &next_steps(&status, url, has_users, &context.invocation());
+    context.show(text, &status)
+}
+
+/// Waits until the replica that this one replaces has been removed or is back.
+async fn await_replacement(context: &mut Context<'_>, client: &Client, mut status: ClusterStatus) -> ClusterStatus {
+    let deadline = Instant::now() + REPLACE_TIMEOUT;
+    let replaced = loop {
+        // A change of the leader can make the request fail.
+        match client.get::<InvitationList>("listing invitations", "/api/v1/cluster/invitation").await {
+            Ok(list) => {
+                let mut own = list.invitations.into_iter().filter(|found| found.replica == Some(status.answered_by));
+                break own.find_map(|invitation| invitation.replaces);
+            }
+            Err(_) if Instant::now() > deadline => break None,
+            Err(_) => status = refresh(client, status).await,
+        }
+    };
+    let Some(replaced) = replaced else { return status };
+    let health = |status: &ClusterStatus| status.members.iter().find(|m| m.id == replaced).map(|m| m.healthy);
+    if health(&status) == Some(false) {
+        context.say(&format!("Waiting for the leader to remove replica {replaced} ..."));
+    }
+    while health(&status) == Some(false) && Instant::now() < deadline {
+        status = refresh(client, status).await;
+    }
+    context.say(&match health(&status) {
+        None => format!("Replica {replaced} was replaced and is no longer a member."),
+        Some(true) => format!("Replica {replaced} is back, so it remains a member."),
+        Some(false) => format!(
+            "Warning: replica {replaced} is still a member and is not healthy. \"{} cluster status\" shows why.",
+            context.invocation()
+        ),
+    });
+    status
+}
+
+/// Returns the status after a pause, or the previous one if the server does not respond.
+async fn refresh(client: &Client, previous: ClusterStatus) -> ClusterStatus {
+    tokio::time::sleep(INTERVAL).await;
+    client.get("asking the server", "/api/v1/cluster").await.unwrap_or(previous)
+}
+
+/// Returns true if nothing in the status is likely to change within moments.
+fn is_settled(status: &ClusterStatus) -> bool {
+    let access = status.client_access.as_ref();
+    access.is_some_and(|access| access.virtual_ip.is_none() || access.virtual_ip_holder.is_some())
+        && status.members.iter().all(|member| member.healthy || member.role == "learner")
+}
+
+fn warnings(status: &ClusterStatus) -> String {
+    let Some(access) = &status.client_access else { return String::new() };
+    let single = access.single_point_of_failure.iter().map(|text| format!("\nSingle point of failure: {text}\n"));
+    access.virtual_ip_problems.iter().map(|problem| format!("\nWarning: {problem}\n")).chain(single).collect()
 }
 
 fn stage(status: &ClusterStatus) -> Stage {
@@ -96,15 +181,21 @@ fn bytes_in(directory: &Path) -> u64 {
     entries.flatten().map(size).sum()
 }
 
-fn next_steps(status: &ClusterStatus, url: &str, program: &str) -> String {
+fn next_steps(status: &ClusterStatus, url: &str, has_users: bool, program: &str) -> String {
     let voters = status.members.iter().filter(|member| member.role != "learner").count();
     let id = status.answered_by;
-    let client = format!("    sudo tailscale up --login-server {url}");
+    let first_client = match has_users {
+        true => String::new(),
+        false => format!(
+            "Create a user:\n    {program} users create NAME\nOn the first client, run this and open the link that it \
+             prints:\n    sudo tailscale up --login-server {url}\n"
+        ),
+    };
     match voters {
         1 => format!(
-            "\nThe server runs at {url}.\n\nCreate a user:\n    {program} users create NAME\nOn the first client, run this and open the \
-             link that it prints:\n{client}\nTo manage the tailnet in a browser:\n    {program} console\n\nAdd two more replicas, so \
-             that one machine may fail. This prints the command for the next one:\n    {program} cluster invite"
+            "\nThe server runs at {url}.\n\n{first_client}To manage the tailnet in a browser:\n    {program} console\n\nAdd \
+             two more replicas, so that one machine may fail. This prints the command for the next one:\n    {program} \
+             cluster invite"
         ),
         2 => format!(
             "\nReplica {id} is one of 2 voters. Add a third: with two, nothing can be changed while one is down.\n    \

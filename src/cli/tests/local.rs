@@ -418,3 +418,45 @@ fn no_command_at_all_prints_the_help() {
     assert!(ran.out.contains("Usage:\n  headscale [command]\n"), "{}", ran.out);
     assert!(!ran.out.contains("mockoidc") && !ran.out.contains("dumpConfig"), "{}", ran.out);
 }
+
+/// Runs `setup` with these flags and answers, checks that it fails without writing anything, and returns its output.
+fn failed_setup(flags: &str, answers: &str) -> String {
+    let dir = tempfile::tempdir().unwrap();
+    let config = dir.path().join("config.yaml").display().to_string();
+    let ran = call(&format!("setup --address 127.0.0.1 {flags}")).arg("-c").arg(&config).answering(answers).run();
+    assert_eq!((ran.code, std::fs::read_dir(dir.path()).unwrap().count()), (1, 0), "{flags}: {}", ran.err);
+    ran.err
+}
+
+#[test]
+fn setup_rejects_flags_that_would_have_no_effect() {
+    for (flags, error) in [
+        ("--load-balancer", "--load-balancer needs --server-url"),
+        ("--load-balancer --server-url http://127.0.0.1:8080", "is this machine's own address"),
+        ("--load-balancer --virtual-ip 10.0.0.1", "choose one"),
+        ("--virtual-ip 10.0.0.1/24", "without a prefix length"),
+        ("--virtual-ip 127.0.0.5", "loopback"),
+        ("--key-file key", "need --restore"),
+        ("--restore file --s3-region eu", "need --restore s3://"),
+        ("--restore https://example.com/backup", "must be a URL such as s3://"),
+        ("--restore s3://id:hunter2@backups", "--restore must not contain credentials"),
+        ("--restore s3://backups --s3-endpoint minio", "--s3-endpoint \"minio\": must be an http"),
+        ("--restore s3://backups --s3-endpoint http://127.0.0.1:9", "set AWS_ACCESS_KEY_ID"),
+    ] {
+        let printed = failed_setup(flags, "");
+        assert!(printed.contains(error) && !printed.contains("hunter2"), "{flags}: {printed}");
+    }
+}
+
+#[test]
+fn setup_asks_how_clients_reach_the_cluster() {
+    for (answers, error) in [
+        ("5\n", "enter a number from 1 to 4"),
+        ("1\nvip\n", "must be an IP address"),
+        ("2\n192.0.2.1\n", "certificates are for names"),
+        ("3\nhttp://127.0.0.1\n", "is this machine's own address"),
+    ] {
+        let printed = failed_setup("", answers);
+        assert!(printed.contains("1. Virtual IP") && printed.contains(error), "{answers:?}: {printed}");
+    }
+}

@@ -10,6 +10,7 @@ fn replica(id: u64, address: &str) -> NewReplica {
         address: address.parse().unwrap(),
         peer_port: 7946,
         server_url: None,
+        virtual_ip: None,
         data_dir: "/data".into(),
         unix_socket: "/run/s".into(),
         peers: Vec::new(),
@@ -74,4 +75,34 @@ fn a_replica_that_joins_has_what_is_for_all_and_its_own_addresses() {
     let relay = config.derp.server.unwrap();
     assert_eq!((relay.region_id, relay.host_name.as_str()), (902, "192.0.2.2"));
     assert_eq!(relay.listener, RelayListener::Own(([0; 4], 8443).into()));
+}
+
+/// Returns the configuration of 10.0.0.2 after it joins through the member at 10.0.0.1.
+fn joined(shared: &str) -> Config {
+    let peers = vec![Peer { id: 1, address: "10.0.0.1:7946".into() }];
+    let new = NewReplica { peers, virtual_ip: NewReplica::virtual_ip_in(shared), ..replica(2, "10.0.0.2") };
+    loaded(&new.joining_file("join", shared, "10.0.0.1".parse().ok()).unwrap())
+}
+
+#[test]
+fn a_joiner_keeps_a_shared_url_and_listens_on_the_virtual_ip() {
+    for (ip, url, listener) in [
+        ("10.0.0.100", "http://10.0.0.100:8080", "0.0.0.0:8080"),
+        ("10.0.0.1", "http://10.0.0.1:8080", "0.0.0.0:8080"),
+        ("fd00::100", "http://[fd00::100]:8080", "[::]:8080"),
+    ] {
+        let config = joined(&format!("# cluster.virtual_ip: {ip}\nserver_url: {url:?}\nlisten_addr: 10.0.0.1:8080\n"));
+        assert_eq!((config.server_url.as_str(), config.listen_addr.to_string().as_str()), (url, listener));
+    }
+    let balanced = joined("server_url: http://10.0.0.50:8080\nlisten_addr: 10.0.0.1:8080\n");
+    assert_eq!(balanced.server_url.as_str(), "http://10.0.0.50:8080");
+}
+
+#[test]
+fn setup_writes_only_machine_specific_keys() {
+    let url = "https://vpn.example.org".parse().ok();
+    let new = NewReplica { server_url: url, virtual_ip: "10.0.0.100".parse().ok(), ..replica(1, "10.0.0.1") };
+    assert_eq!(NewReplica::tailnet_wide_keys_in(&new.first_file("setup")), [""; 0]);
+    let by_hand = "server_url: http://10.0.0.1\nlog: {level: warn}\nDNS: {search_domains: [a.example]}\n";
+    assert_eq!(NewReplica::tailnet_wide_keys_in(by_hand), ["dns.search_domains"]);
 }

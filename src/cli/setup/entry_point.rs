@@ -1,0 +1,176 @@
+//! Chooses the one address at which clients reach all replicas.
+
+use crate::cli::context::Context;
+use crate::cli::error::Error;
+use crate::cli::machine::{InitialSettings, parse_url};
+use crate::config::{NewReplica, ServerUrl};
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::time::Duration;
+
+pub(super) const SERVER_URL: &str = "server_url";
+pub(super) const VIRTUAL_IP: &str = "cluster.virtual_ip";
+pub(super) const LOAD_BALANCER: &str = "cluster.load_balancer";
+
+/// How long another host on the subnet has to respond at the virtual IP.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(700);
+
+const MENU: &str = "\
+After a restart, a client knows only the URL that it logged in with. To survive the loss of a
+replica, that URL has to lead to all of them. How will clients reach the cluster?
+
+  1. Virtual IP     an unused address on this subnet, which moves to a healthy replica
+  2. DNS name       a public name with an address record for each replica
+  3. Load balancer  your own, in front of all replicas
+  4. Decide later   this machine's address, which is a single point of failure
+";
+
+const CHOICES: &str = "\
+Clients will use this machine's address. After a restart, a client knows only the URL that it logged in with, so a
+cluster that survives the loss of this machine needs one address for all replicas. Choose one before clients log in:
+  a virtual IP on this subnet   --virtual-ip ADDRESS
+  a DNS name for all replicas   --server-url https://NAME
+  a load balancer               --load-balancer --server-url URL
+Run setup again with --force and those flags, or see docs/client-access.md.";
+
+/// The URL that clients log in with, and how it leads to the replicas.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct EntryPoint {
+    pub(super) url: ServerUrl,
+    pub(super) route: Route,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Route {
+    /// The URL has a DNS name or the address of a machine.
+    Direct,
+    VirtualIp(IpAddr),
+    LoadBalancer,
+}
+
+impl EntryPoint {
+    /// Completes and validates a choice for the machine at `address`.
+    pub(super) fn new(url: Option<ServerUrl>, route: Route, address: IpAddr) -> Result<Self, Error> {
+        let url = match (url, route) {
+            (Some(url), _) => url,
+            (None, Route::Direct) => plain_url(address)?,
+            (None, Route::VirtualIp(ip)) => plain_url(ip)?,
+            (None, Route::LoadBalancer) => {
+                return Err(Error::said("--load-balancer needs --server-url with the URL of the load balancer"));
+            }
+        };
+        if route != Route::Direct && url.ip() == Some(address) {
+            return Err(Error::said(format!(
+                "{url} is this machine's own address, so clients would depend on this machine: use an address that all \
+                 replicas can share"
+            )));
+        }
+        Ok(Self { url, route })
+    }
+
+    /// Asks the user. Returns `None` if the command is not interactive or the choice is postponed.
+    pub(super) fn ask(context: &mut Context<'_>, address: IpAddr) -> Result<Option<Self>, Error> {
+        let mut ask = |question: &str| context.terminal.ask(question).unwrap_or_default();
+        let (url, route) = match ask(&format!("{MENU}\nChoice [4]: ")).as_str() {
+            "" | "4" => return Ok(None),
+            "1" => (None, Route::VirtualIp(parse_virtual_ip(&ask("Unused IP address on this subnet: "))?)),
+            "2" => {
+                let name = ask("DNS name, such as vpn.example.com: ");
+                let url = if name.contains("://") { name } else { format!("https://{name}") };
+                (Some(parse_url(&url)?), Route::Direct)
+            }
+            "3" => (Some(parse_url(&ask("URL of the load balancer: "))?), Route::LoadBalancer),
+            url if url.contains("://") => (Some(parse_url(url)?), Route::Direct),
+            other => return Err(Error::said(format!("{other:?} is not a choice: enter a number from 1 to 4"))),
+        };
+        Self::new(url, route, address).map(Some)
+    }
+
+    pub(super) fn virtual_ip(&self) -> Option<IpAddr> {
+        match self.route {
+            Route::VirtualIp(ip) => Some(ip),
+            Route::Direct | Route::LoadBalancer => None,
+        }
+    }
+
+    /// Returns false if the URL leads only to the machine at `address`. Other replicas must not
+    /// hand out such a URL, because their login links would fail with that machine.
+    pub(super) fn is_shared(&self, address: IpAddr) -> bool {
+        self.url.ip() != Some(address)
+    }
+
+    /// Returns the settings that all replicas need.
+    pub(super) fn settings(&self, address: IpAddr) -> InitialSettings {
+        let mut settings = InitialSettings::default();
+        if self.is_shared(address) {
+            settings.set(SERVER_URL, self.url.as_str());
+        }
+        match self.route {
+            Route::Direct => {}
+            Route::VirtualIp(ip) => settings.set(VIRTUAL_IP, ip.to_string()),
+            Route::LoadBalancer => settings.set(LOAD_BALANCER, true),
+        }
+        settings
+    }
+
+    /// Explains what the choice means, and what is left to do.
+    pub(super) fn explain(&self, address: IpAddr) -> String {
+        let Self { url, route } = self;
+        match route {
+            Route::VirtualIp(ip) => format!(
+                "All replicas share {url}. One healthy replica at a time holds the virtual IP {ip}, so every replica has to \
+                 be on its subnet."
+            ),
+            Route::LoadBalancer => format!(
+                "All replicas share {url}. Add {} and each further replica to the load balancer, with /readyz as the health \
+                 check.",
+                SocketAddr::new(address, url.port())
+            ),
+            Route::Direct if !self.is_shared(address) => CHOICES.into(),
+            Route::Direct if url.ip().is_some() => {
+                format!("All replicas share {url}. That is not this machine's address, so forward it to {address}.")
+            }
+            Route::Direct => format!(
+                "All replicas share {url}. Give {} an address record for this machine and for each further replica.",
+                url.host()
+            ),
+        }
+    }
+
+    /// Fails if another host responds at the virtual IP. After a restore, that may be the old cluster.
+    pub(super) fn check_unused(&self) -> Result<(), Error> {
+        let Some(ip) = self.virtual_ip() else { return Ok(()) };
+        match TcpStream::connect_timeout(&SocketAddr::new(ip, self.url.port()), PROBE_TIMEOUT) {
+            Err(error) if error.kind() != ErrorKind::ConnectionRefused => Ok(()),
+            _ => Err(Error::said(format!(
+                "another host already uses {ip}: stop it, choose an unused address with --virtual-ip, or add --force to take \
+                 the address anyway"
+            ))),
+        }
+    }
+}
+
+/// Parses the value of `--virtual-ip`, and checks that this machine can hold the address.
+pub(super) fn parse_virtual_ip(text: &str) -> Result<IpAddr, Error> {
+    let invalid = |why: &dyn std::fmt::Display| Error::said(format!("--virtual-ip {text:?}: {why}"));
+    let ip: IpAddr =
+        text.parse().map_err(|_| invalid(&"must be an IP address without a prefix length, such as 192.168.1.100"))?;
+    if ip.is_loopback() {
+        return Err(invalid(&"a loopback address cannot move between replicas: choose one on this machine's subnet"));
+    }
+    crate::client_access::check_virtual_ip(ip)
+        .map_err(|error| invalid(&format_args!("this replica cannot hold it: {error}")))?;
+    Ok(ip)
+}
+
+/// Returns the plain HTTP URL of an address, if stock clients can reconnect to it.
+fn plain_url(ip: IpAddr) -> Result<ServerUrl, Error> {
+    let url = parse_url(&NewReplica::plain_url(ip))?;
+    if !url.reconnects() {
+        return Err(Error::said(format!(
+            "{ip} is a public address, and clients do not reconnect to those without TLS: point a DNS name at it, and add \
+             --server-url https://NAME"
+        )));
+    }
+    Ok(url)
+}
