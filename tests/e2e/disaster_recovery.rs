@@ -1,1 +1,254 @@
-//! One command restores a cluster, from a file or from S3.
+//! `setup --restore` turns a fresh machine into a working cluster, from a file or from S3.
+
+use super::setup::{JOINED, Machines};
+use crate::support::minio::{ACCESS_KEY_ID, BUCKET, Minio, SECRET_ACCESS_KEY};
+use crate::support::{Process, Tailscaled, eventually, eventually_some};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// Covers a backup interval of one minute, and a client's longest pause between attempts.
+const PATIENCE: Duration = Duration::from_secs(180);
+const KEY: &str = "0707070707070707070707070707070707070707070707070707070707070707";
+/// The end of the output of `setup`.
+const READY: &str = "cluster invite";
+
+/// Logs a stock client in as the node `desk`.
+fn log_in(machines: &Machines, client: &Tailscaled, url: &str) {
+    machines.ok(1, "users create alice");
+    client.join(url, "desk", &machines.ok(1, "preauthkeys create --user 1"), &[]);
+}
+
+/// Waits until `desk` is connected to the machine. Its auth key is used up, so it cannot have logged in again.
+async fn reconnects(machines: &Machines, machine: u64, client: &Tailscaled) {
+    let is_connected = || machines.status(machine)["members"][0]["clients"] == 1;
+    eventually("the client reconnects", PATIENCE, is_connected).await;
+    machines.ok(machine, "nodes rename --identifier 1 restored");
+    client.prints(&["status"], "restored").await;
+}
+
+/// Kills the servers, and deletes the configuration and data of machine 1.
+fn lose_everything(machines: &Machines, servers: Vec<Process>) {
+    drop(servers);
+    std::fs::remove_dir_all(machines.dir(1)).expect("the machine is lost");
+}
+
+fn is_untouched(machines: &Machines, machine: u64) -> bool {
+    std::fs::read_dir(machines.dir(machine)).expect("a directory").next().is_none()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_takes_over_the_virtual_ip_and_the_settings() {
+    let Some(machines) = Machines::on_a_subnet().await else { return };
+    let virtual_ip = machines.address(200);
+    let url = format!("http://{virtual_ip}:8080");
+    let old = machines.set_up(1, &format!("setup --virtual-ip {virtual_ip}"), READY).await;
+    let client = machines.client(9).await;
+    log_in(&machines, &client, &url);
+    machines.ok(1, "settings set devices.approval true");
+    let (file, key) = (machines.file("backup", None), machines.file("key", Some(KEY)));
+    machines.ok(1, &format!("cluster snapshot save {file} --key-file {key}"));
+
+    let restore = format!("setup --restore {file} --key-file {key}");
+    let conflict = machines.fails(2, &format!("{restore} --address {}", machines.address(2)));
+    assert!(conflict.contains(&format!("another host already uses {virtual_ip}")), "{conflict}");
+    assert!(is_untouched(&machines, 2));
+    lose_everything(&machines, vec![old]);
+    eventually("the address expires", JOINED, || !machines.has_address(1, virtual_ip)).await;
+
+    let new = machines.set_up(2, &restore, READY).await;
+    let output = new.output();
+    assert!(output.contains(&format!("Existing clients will reconnect at {url}")), "{output}");
+    assert!(output.contains("(users: 1, nodes: 1)") && !output.contains("users create"), "{output}");
+    reconnects(&machines, 2, &client).await;
+    assert!(machines.ok(2, "settings get devices.approval").contains("true"));
+    let _second = machines.set_up(3, &machines.invite(2), "is one of 2 voters").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_changes_nothing_until_the_backup_is_verified() {
+    let machines = Machines::new().await;
+    let shared = machines.url(50);
+    let old = machines.set_up(1, &format!("setup --load-balancer --server-url {shared}"), READY).await;
+    machines.ok(1, "users create alice");
+    let (file, key) = (machines.file("backup", None), machines.file("key", Some(KEY)));
+    machines.ok(1, &format!("cluster snapshot save {file} --key-file {key}"));
+    machines.ok(1, "users create bob");
+    let (bytes, cut) = (std::fs::read(&file).expect("a backup"), machines.file("cut", None));
+    std::fs::write(&cut, &bytes[..bytes.len() - 1]).expect("a truncated copy");
+    let wrong = machines.file("wrong", Some(&"08".repeat(32)));
+    drop(old);
+
+    let config = std::fs::read(machines.dir(1).join("config.yaml")).expect("a configuration");
+    for (file, key, error) in [(&file, &wrong, "does not open with this key"), (&cut, &key, "is damaged")] {
+        for (machine, force) in [(1, "--force"), (2, "")] {
+            let line =
+                format!("setup --restore {file} --key-file {key} --address {} {force}", machines.address(machine));
+            let printed = machines.fails(machine, &line);
+            assert!(printed.contains(error), "{printed}");
+        }
+    }
+    assert!(is_untouched(&machines, 2) && machines.dir(1).join("data/store").exists());
+    assert_eq!(std::fs::read(machines.dir(1).join("config.yaml")).expect("a configuration"), config);
+
+    let own = machines.url(1);
+    let line = format!("setup --restore {file} --key-file {key} --server-url {own} --force");
+    let restored = machines.set_up(1, &line, &format!("The server runs at {own}")).await;
+    let output = restored.output();
+    assert!(output.contains(&format!("will look for the cluster at {shared}, not at {own}")), "{output}");
+    assert!(output.contains("Moved the existing data to"), "{output}");
+    let users = machines.ok(1, "users list");
+    assert!(users.contains("alice") && !users.contains("bob"), "{users}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_reads_the_backups_of_earlier_releases() {
+    let machines = Machines::new().await;
+    let key = machines.file("key", Some(KEY));
+    for (machine, release) in [(2, "0.2.0")] {
+        let file = format!("{}/tests/fixtures/backups/{release}.snapshot", env!("CARGO_MANIFEST_DIR"));
+        std::fs::copy(file, machines.file("backup", None)).expect("a copy");
+        let line = format!("setup --restore {} --key-file {key}", machines.file("backup", None));
+        let server = machines.set_up(machine, &line, READY).await;
+        let output = server.output();
+        assert!(output.contains(&format!("from release {release}")), "{output}");
+        assert!(output.contains("Warning: the old replicas were also reached at 127.0.0.8."), "{output}");
+        assert!(machines.ok(machine, "nodes list").contains("desk"));
+        machines.ok(machine, "users create bob");
+        if release == "0.2.0" {
+            assert!(machines.ok(machine, "settings get devices.approval").contains("true"), "it was on in the file");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_follow_the_settings_without_a_restart() {
+    let machines = Machines::new().await;
+    let _server = machines.set_up(1, "setup", READY).await;
+    let directory = machines.file("backups", None);
+    // Nothing listens at this endpoint.
+    let bucket = s3_settings(&machines.url(40), "s3://backups");
+    machines.ok(1, &format!("settings set cluster.backup.directory {directory} {bucket}"));
+    fails_with(&machines, 1, "check the endpoint").await;
+    let saved = || std::fs::read_dir(&directory).into_iter().flatten().flatten().count();
+    eventually("the directory gets a backup anyway", PATIENCE, || saved() > 0).await;
+
+    machines.ok(1, "settings unset cluster.backup.s3.url");
+    let last = next_backup(&machines, 1, &Value::Null).await;
+    assert!(last["path"].as_str().is_some_and(|path| path.starts_with(&directory)), "{last}");
+    machines.ok(1, "settings unset cluster.backup.directory");
+    eventually("backups are off", JOINED, || machines.status(1).get("backup") == Some(&Value::Null)).await;
+}
+
+/// Returns the arguments of `settings set` that turn on backups to S3.
+fn s3_settings(endpoint: &str, url: &str) -> String {
+    format!(
+        "cluster.backup.key {KEY} cluster.backup.interval 1m cluster.backup.keep 2 cluster.backup.s3.url {url} \
+         cluster.backup.s3.endpoint {endpoint} cluster.backup.s3.access_key_id {ACCESS_KEY_ID} \
+         cluster.backup.s3.secret_access_key {SECRET_ACCESS_KEY}"
+    )
+}
+
+/// Waits for a backup that is newer than `previous`, with no failures left.
+async fn next_backup(machines: &Machines, machine: u64, previous: &Value) -> Value {
+    eventually_some("a new backup", PATIENCE, || {
+        let backup = machines.status(machine)["backup"].take();
+        let is_new = backup["last"]["time"].as_str() > previous["time"].as_str();
+        (is_new && backup["failures"] == json!([])).then(|| backup["last"].clone())
+    })
+    .await
+}
+
+/// Waits until `cluster status` reports a failure with this text.
+async fn fails_with(machines: &Machines, machine: u64, text: &str) {
+    let is_reported = || machines.status(machine)["backup"]["failures"].to_string().contains(text);
+    eventually(&format!("a failure with {text:?}"), PATIENCE, is_reported).await;
+    let shown = machines.ok(machine, "cluster status");
+    assert!(shown.contains("scheduled backups: cannot ") && !shown.contains(SECRET_ACCESS_KEY), "{shown}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make check-all"]
+async fn minio_backups_survive_an_outage_a_killed_leader_and_the_loss_of_all_replicas() {
+    let mut machines = Machines::new().await;
+    let mut minio = Minio::start(machines.address(40)).await;
+    let mut servers = vec![machines.set_up(1, "setup", READY).await];
+    for machine in [2, 3] {
+        servers.push(machines.set_up(machine, &machines.invite(1), "voters").await);
+    }
+    let client = Tailscaled::start().await;
+    log_in(&machines, &client, &machines.url(1));
+    let url = format!("s3://{BUCKET}/vpn/prod");
+    machines.ok(2, &format!("settings set {}", s3_settings(&minio.endpoint(), &url)));
+    let first = next_backup(&machines, 2, &Value::Null).await;
+    assert!(machines.ok(3, "cluster status").contains(&format!("ago, in {url}/quorumscale-")));
+
+    minio.kill();
+    fails_with(&machines, 2, "that the storage is running").await;
+    machines.ok(2, "users create bob");
+    let outage = || machines.status(2)["backup"]["last"]["age_seconds"].as_u64() > Some(70);
+    eventually("a backup is overdue", PATIENCE, outage).await;
+    minio.restart();
+    let second = next_backup(&machines, 2, &first).await;
+
+    let leader = machines.status(2)["leader"].as_u64().expect("a leader");
+    servers[leader as usize - 1].kill();
+    let survivor = leader % 3 + 1;
+    machines.ok(survivor, "users create carol");
+    next_backup(&machines, survivor, &second).await;
+    // Another replica may report the new backup before the one that saved it has deleted the oldest.
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    let keys = minio.keys().await;
+    assert_eq!(keys.len(), 2, "{keys:?}");
+    assert!(!keys.iter().any(|key| first["path"] == format!("s3://{BUCKET}/{key}")), "{keys:?}");
+    assert!(servers.iter().all(|server| !server.output().contains(SECRET_ACCESS_KEY)));
+
+    lose_everything(&machines, servers);
+    machines.environment = vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY_ID), ("AWS_SECRET_ACCESS_KEY", SECRET_ACCESS_KEY)];
+    let key = machines.file("key", Some(KEY));
+    let line = format!("setup --restore {url} --s3-endpoint {} --key-file {key}", minio.endpoint());
+    let _restored = machines.set_up(1, &line, READY).await;
+    assert!(machines.ok(1, "users list").contains("carol"));
+    reconnects(&machines, 1, &client).await;
+    next_backup(&machines, 1, &Value::Null).await;
+    let now = minio.keys().await;
+    assert!(now.len() > 2 && keys.iter().all(|key| now.contains(key)), "the old cluster's backups stay: {now:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make check-all"]
+async fn minio_errors_name_the_fix() {
+    let mut machines = Machines::new().await;
+    let minio = Minio::start(machines.address(40)).await;
+    let server = machines.set_up(1, "setup", READY).await;
+    let url = format!("s3://{BUCKET}");
+    machines.ok(1, &format!("settings set {}", s3_settings(&minio.endpoint(), &url)));
+    let last = next_backup(&machines, 1, &Value::Null).await;
+    for (key, wrong, right, remedy) in [
+        ("secret_access_key", "wrong-secret", SECRET_ACCESS_KEY, "check the secret access key"),
+        ("access_key_id", "wrong-id", ACCESS_KEY_ID, "check the access key ID"),
+        ("url", "s3://missing", url.as_str(), "create the bucket"),
+    ] {
+        machines.ok(1, &format!("settings set cluster.backup.s3.{key} {wrong}"));
+        fails_with(&machines, 1, remedy).await;
+        machines.ok(1, &format!("settings set cluster.backup.s3.{key} {right}"));
+        next_backup(&machines, 1, &Value::Null).await;
+    }
+    minio.signal("STOP");
+    fails_with(&machines, 1, "no response in 20 s").await;
+    minio.signal("CONT");
+    next_backup(&machines, 1, &Value::Null).await;
+    assert!(!server.output().contains("wrong-secret"));
+    drop(server);
+
+    machines.environment = vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY_ID), ("AWS_SECRET_ACCESS_KEY", SECRET_ACCESS_KEY)];
+    let flags = format!("--s3-endpoint {} --key-file {}", minio.endpoint(), machines.file("key", Some(KEY)));
+    minio.put("quorumscale-00000000-20990101T000000Z.snapshot", b"not a backup").await;
+    for (source, error) in
+        [(url.clone(), "To use the previous backup"), (format!("{url}/empty"), "there is no backup at")]
+    {
+        let printed = machines.fails(2, &format!("setup --restore {source} {flags} --address {}", machines.address(2)));
+        assert!(printed.contains(error) && is_untouched(&machines, 2), "{printed}");
+    }
+    let object = last["path"].as_str().expect("a URL");
+    machines.set_up(2, &format!("setup --restore {object} {flags}"), READY).await;
+}

@@ -12,7 +12,7 @@ mod outages;
 mod page;
 mod settings;
 
-use crate::support::{Cluster, Machine, Provider, Session, Settings, server_key};
+use crate::support::{Cluster, Machine, Network, Provider, Session, Settings, server_key};
 use page::Page;
 use quorumscale::policy::Policy;
 use quorumscale::state::State;
@@ -54,29 +54,33 @@ async fn invite(page: &mut Page, address: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_hour() {
-    // A network that no other test has; of the cluster there is nothing in it.
-    let cluster = Cluster::start(1).await;
-    let mut page = Page::open("docs/first-hour.md");
-    let address = |n: u64| cluster.address_of(10 + n).to_string();
-    page.fill("192.168.1.10", &address(0));
-    page.fill("setup", &format!("setup --address {}", address(0)));
-    page.go_to("first");
+    let network = match Network::new() {
+        Ok(network) => network,
+        Err(reason) => return println!("skipped: a virtual IP needs network namespaces, which need root: {reason}"),
+    };
+    // Waits for tests that need the whole machine.
+    let _share = crate::support::Loopback::new().await;
+    let [first, second, third, shared] = [1, 2, 3, 200].map(|host| network.peer_address(host).to_string());
+    let mut page = Page::open("docs/first-hour.md").on(network);
+    page.fill("192.168.1.100", &shared);
+    page.fill("setup", &format!("setup --address {first}"));
+    page.go_to_host(1);
     page.up_to("sudo quorumscale join").await;
-    invite(&mut page, &address(1)).await;
-    page.go_to("second");
+    invite(&mut page, &second).await;
+    page.go_to_host(2);
     page.next().await;
     // "Do the same for the third machine, with an invitation of its own."
-    page.go_to("first");
-    invite(&mut page, &address(2)).await;
-    page.go_to("third");
+    page.go_to_host(1);
+    invite(&mut page, &third).await;
+    page.go_to_host(3);
     page.again("sudo quorumscale join").await;
-    page.go_to("first");
+    page.go_to_host(1);
     page.next().await;
 
-    // A client that lost its only server tries again after 20 s, and hears of the others then.
-    page.sees("quorumscale cluster status -o json | grep -E '\"clients\": ?2'", "clients").await;
     page.stop_server().await;
-    page.go_to("second");
+    page.go_to_host(2);
+    page.up_to("tailscale ping desk").await;
+    page.restart_client(1).await;
     page.fill("FILE", "first.snapshot");
     page.fill("NAME", "vpn.example.org");
     for named in ["tailscale up", "tailscale logout", "tailscale up", "sudo quorumscale setup"] {
@@ -183,30 +187,57 @@ async fn operations() {
     cluster.start_replica(1);
     cluster.healthy().await;
 
-    // "Save and restore", first as it is listed and then as it is told.
-    for _ in 0..2 {
-        page.up_to("qs cluster snapshot restore").await;
-        cluster.stop(1).await;
-        std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("its data");
-        page.next().await;
-        cluster.start_replica(1);
-        cluster.healthy().await;
-    }
-    page.up_to("qs cluster add ID").await;
-    std::fs::remove_dir_all(cluster.replica_dir(2).join("data")).expect("its data");
-    cluster.start_replica(2);
-    cluster.listens(2).await;
-    page.fill("ID", "2");
-    page.fill("ADDRESS", &cluster.peer_address(2));
+    // "Replicas differ"
+    let fifth = cluster.start_spare().await;
+    cluster.add(1, fifth).await;
+    cluster.promote(1, fifth).await;
+    page.fill("ID", &fifth.to_string());
 
     // "The secret"
     page.up_to("qs cluster rotate-secret").await;
-    cluster.kill(2);
+    cluster.kill(fifth);
     std::fs::copy(page.dir().join("secret.new"), cluster.replica_dir(1).join("secret.new")).expect("a copy");
     cluster.reconfigure(1, "secret_path: secret\n", "secret_path: secret.new\n  previous_secret_path: secret\n");
     cluster.stop(1).await;
     cluster.start_replica(1);
     cluster.healthy().await;
+    page.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups() {
+    let mut cluster = Cluster::start(3).await;
+    let mut page = Page::open("docs/backups.md").with(&cluster);
+    let path = |name: &str| cluster.dir().join(name).display().to_string();
+    for (word, meaning) in [
+        ("FILE", path("first.snapshot")),
+        ("/var/lib/quorumscale/backups", path("backups")),
+        // Nothing listens there. `tools/minio-test` uses real storage.
+        ("https://minio.example.com:9000", format!("http://{}:9000", cluster.address_of(40))),
+        ("ACCESS_KEY_ID", "id".into()),
+        ("setup", format!("setup --address {}", cluster.address_of(7))),
+    ] {
+        page.fill(word, &meaning);
+    }
+    page.write("s3.secret", "secret\n");
+    page.up_to("sudo quorumscale setup --restore").await;
+    page.also("mkdir new && cp backup.key new").await;
+    page.go_to("new");
+    page.next().await;
+
+    // "Restore with your own configuration"
+    for id in 1..=3 {
+        cluster.kill(id);
+        std::fs::remove_dir_all(cluster.replica_dir(id).join("data")).expect("its data");
+    }
+    page.at(&cluster, 1);
+    page.next().await;
+    cluster.start_replica(1);
+    cluster.healthy().await;
+    cluster.start_replica(2);
+    cluster.listens(2).await;
+    page.fill("ID", "2");
+    page.fill("ADDRESS", &cluster.peer_address(2));
     page.finish().await;
 }
 

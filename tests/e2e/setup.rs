@@ -1,53 +1,98 @@
 //! Machines become a cluster with one command each, and a dead one is replaced with the same two.
 
-use crate::support::{Loopback, Process, Replica, Tailscaled, eventually, eventually_some};
+use crate::support::{Loopback, Network, Process, Replica, Tailscaled, eventually, eventually_some, without_settings};
 use serde_json::Value;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::time::Duration;
 use tempfile::TempDir;
 
 /// How long a machine may take to become a replica.
-const JOINED: Duration = Duration::from_secs(90);
+pub const JOINED: Duration = Duration::from_secs(90);
 
-/// Machines, each a directory and a loopback address of its own.
-struct Machines {
+/// Machines, each with its own directory and address.
+pub struct Machines {
+    /// Additional variables for every command.
+    pub environment: Vec<(&'static str, &'static str)>,
+    /// Without a network, the addresses are on loopback.
+    network: Option<Network>,
     loopback: Loopback,
     dir: TempDir,
 }
 
 impl Machines {
-    async fn new() -> Machines {
+    pub async fn new() -> Machines {
         let dir = tempfile::Builder::new().prefix("quorumscale-").tempdir().expect("a directory");
-        Machines { loopback: Loopback::new().await, dir }
+        Machines { environment: Vec::new(), network: None, loopback: Loopback::new().await, dir }
     }
 
-    fn dir(&self, machine: u64) -> PathBuf {
+    /// Returns machines in network namespaces on one bridge, or `None` if this user cannot create them.
+    pub async fn on_a_subnet() -> Option<Machines> {
+        let network = Network::new().inspect_err(|reason| println!("skipped: namespaces need root: {reason}")).ok()?;
+        Some(Machines { network: Some(network), ..Machines::new().await })
+    }
+
+    pub fn dir(&self, machine: u64) -> PathBuf {
         self.dir.path().join(machine.to_string())
     }
 
-    fn url(&self, machine: u64) -> String {
-        format!("http://{}:8080", self.loopback.address(machine))
+    pub fn address(&self, machine: u64) -> Ipv4Addr {
+        self.network.as_ref().map_or(self.loopback.address(machine), |network| network.peer_address(machine))
+    }
+
+    pub fn url(&self, machine: u64) -> String {
+        format!("http://{}:8080", self.address(machine))
+    }
+
+    /// Returns the path of a file that outlives the machines, and writes `text` to it.
+    pub fn file(&self, name: &str, text: Option<&str>) -> String {
+        let path = self.dir.path().join(name);
+        if let Some(text) = text {
+            std::fs::write(&path, text).expect("a file");
+        }
+        path.display().to_string()
+    }
+
+    fn network(&self, machine: u64) -> &Network {
+        let network = self.network.as_ref().expect("machines on a subnet");
+        network.attach(machine).expect("a namespace");
+        network
+    }
+
+    /// Starts a stock client on the subnet.
+    pub async fn client(&self, machine: u64) -> Tailscaled {
+        Tailscaled::start_beside(self.network(machine), machine, None).await
+    }
+
+    pub fn has_address(&self, machine: u64, address: Ipv4Addr) -> bool {
+        let output = self.network(machine).command(machine).args(["ip", "address"]).output().expect("ip runs");
+        String::from_utf8_lossy(&output.stdout).contains(&format!(" {address}/"))
     }
 
     /// The program on this machine, with these words.
     fn command(&self, machine: u64, line: &str) -> Command {
         std::fs::create_dir_all(self.dir(machine)).expect("a directory");
         let mut command = Replica::command(&self.dir(machine));
+        if self.network.is_some() {
+            let program = command.get_program().to_owned();
+            command = self.network(machine).command(machine);
+            without_settings(command.arg(program).current_dir(self.dir(machine)));
+        }
         command.args(line.split_whitespace()).arg("-c").arg(self.dir(machine).join("config.yaml"));
-        command.env("HEADSCALE_CLI_TIMEOUT", "30s");
+        command.env("HEADSCALE_CLI_TIMEOUT", "30s").env_remove("AWS_SESSION_TOKEN").envs(self.environment.clone());
         command
     }
 
     /// `setup` or `join`, which goes on as the server.
     fn start(&self, machine: u64, line: &str) -> Process {
         let mut command = self.command(machine, line);
-        command.args(["--address", &self.loopback.address(machine).to_string()]);
+        command.args(["--address", &self.address(machine).to_string()]);
         Process::start(&mut command, &self.dir(machine).join("log"))
     }
 
     /// The same, until it shows what to do next.
-    async fn set_up(&self, machine: u64, line: &str, shown: &str) -> Process {
+    pub async fn set_up(&self, machine: u64, line: &str, shown: &str) -> Process {
         let mut process = self.start(machine, line);
         eventually(&format!("{line:?} shows {shown:?}"), JOINED, || {
             let said = process.output();
@@ -63,7 +108,7 @@ impl Machines {
     }
 
     #[track_caller]
-    fn ok(&self, machine: u64, line: &str) -> String {
+    pub fn ok(&self, machine: u64, line: &str) -> String {
         let output = self.run(machine, line);
         assert!(output.status.success(), "{line:?} on machine {machine}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
@@ -71,7 +116,7 @@ impl Machines {
 
     /// What a command that fails says.
     #[track_caller]
-    fn fails(&self, machine: u64, line: &str) -> String {
+    pub fn fails(&self, machine: u64, line: &str) -> String {
         let output = self.run(machine, line);
         assert_eq!(output.status.code(), Some(1), "{line:?} on machine {machine} fails: {output:?}");
         String::from_utf8_lossy(&output.stderr).into_owned()
@@ -79,16 +124,19 @@ impl Machines {
 
     /// What to type on a new machine, without the program's name.
     #[track_caller]
-    fn invite(&self, machine: u64) -> String {
+    pub fn invite(&self, machine: u64) -> String {
         let line = self.ok(machine, "cluster invite");
         line.strip_prefix("quorumscale ").unwrap_or_else(|| panic!("one line to type: {line}")).to_owned()
     }
 
+    /// Returns `cluster status`, or null if the server does not respond.
+    pub fn status(&self, machine: u64) -> Value {
+        serde_json::from_slice(&self.run(machine, "cluster status -o json").stdout).unwrap_or_default()
+    }
+
     /// The voters that answer.
     fn voters(&self, machine: u64) -> Vec<u64> {
-        let status = self.run(machine, "cluster status -o json").stdout;
-        let status: Value = serde_json::from_slice(&status).unwrap_or_default();
-        let members = status["members"].as_array().cloned().unwrap_or_default();
+        let members = self.status(machine)["members"].as_array().cloned().unwrap_or_default();
         let votes = |member: &&Value| member["role"] != "learner" && member["healthy"] == true;
         members.iter().filter(votes).filter_map(|member| member["id"].as_u64()).collect()
     }
@@ -101,9 +149,12 @@ async fn three_machines_become_a_cluster_with_one_command_each_and_a_dead_one_is
     let mut first = machines.set_up(1, "setup", &next).await;
     let suggested = format!("quorumscale -c {} users create NAME", machines.dir(1).join("config.yaml").display());
     assert!(first.output().contains(&suggested), "{}", first.output());
+    for explained in ["--virtual-ip ADDRESS", "--load-balancer", "Single point of failure: "] {
+        assert!(first.output().contains(explained), "{}", first.output());
+    }
     let join = machines.invite(1);
     let _second = machines.set_up(2, &join, "Replica 2 is one of 2 voters").await;
-    let spent = machines.fails(3, &format!("{join} --address {}", machines.loopback.address(3)));
+    let spent = machines.fails(3, &format!("{join} --address {}", machines.address(3)));
     assert!(spent.contains("was used before, by replica 2") && spent.contains("cluster invite"), "{spent}");
     let _third = machines.set_up(3, &machines.invite(2), "the cluster tolerates 1 failure").await;
 
@@ -125,10 +176,11 @@ async fn three_machines_become_a_cluster_with_one_command_each_and_a_dead_one_is
     let told = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(told.contains("Replica 1 does not answer: the new one takes its place"), "{told}");
     let line = String::from_utf8_lossy(&output.stdout).replacen("quorumscale ", "", 1);
-    let _fourth = machines.set_up(4, &line, "Replica 4 is one of").await;
-    let members = || machines.ok(3, "cluster members");
-    eventually("the dead one is gone", JOINED, || machines.voters(3) == [2, 3, 4] && !members().contains("unhealthy"))
-        .await;
+    let fourth = machines.set_up(4, &line, "Replica 4 is one of").await;
+    for reported in ["Replica 1 was replaced", "is one of 3 voters; the cluster tolerates 1 failure"] {
+        assert!(fourth.output().contains(reported), "{}", fourth.output());
+    }
+    assert_eq!(machines.voters(4), [2, 3, 4]);
     assert!(machines.ok(4, "users list").contains("bob"), "it has everything");
     assert!(machines.ok(4, "audit list").contains("invitation.accept"), "who joined is recorded");
 }
@@ -136,7 +188,7 @@ async fn three_machines_become_a_cluster_with_one_command_each_and_a_dead_one_is
 #[tokio::test(flavor = "multi_thread")]
 async fn what_keeps_a_machine_from_joining_is_said_with_the_next_step() {
     let machines = Machines::new().await;
-    let address = |n: u64| machines.loopback.address(n);
+    let address = |n: u64| machines.address(n);
     let join_at = |machine: u64, line: &str| machines.fails(machine, &format!("{line} --address {}", address(machine)));
     let mut first = machines.set_up(1, "setup", "sudo tailscale up").await;
 
@@ -179,7 +231,7 @@ async fn setup_replaces_a_configuration_only_when_told_and_keeps_the_data() {
     server.kill();
     let config = machines.dir(1).join("config.yaml");
     let before = std::fs::read_to_string(&config).expect("a configuration");
-    let url = format!("http://{}:8081", machines.loopback.address(1));
+    let url = format!("http://{}:8081", machines.address(1));
     let _server = machines.set_up(1, &format!("setup --force --server-url {url}"), &format!("runs at {url}")).await;
     assert!(machines.ok(1, "users list").contains("alice"));
     let kept = std::fs::read_to_string(config.with_extension("yaml.before")).expect("the one before");
@@ -189,6 +241,47 @@ async fn setup_replaces_a_configuration_only_when_told_and_keeps_the_data() {
     let answers = eventually_some("it is well", JOINED, || machines.run(1, "health").status.success().then_some(true));
     assert!(answers.await);
     assert_eq!(machines.ok(1, "configtest"), "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replicas_share_the_url_of_a_load_balancer() {
+    let machines = Machines::new().await;
+    let (url, config) = (machines.url(50), |machine| machines.dir(machine).join("config.yaml"));
+    let setup = format!("setup --load-balancer --server-url {url}");
+    let mut first = machines.set_up(1, &setup, &format!("The server runs at {url}")).await;
+    assert!(!first.output().contains("Single point of failure"), "{}", first.output());
+    machines.ok(1, "settings set devices.approval true");
+
+    first.kill();
+    let text = std::fs::read_to_string(config(1)).expect("a configuration");
+    std::fs::write(config(1), text + "dns: {search_domains: [corp.example]}\n").expect("an edit");
+    let _first = Process::start(&mut machines.command(1, "serve"), &machines.dir(1).join("log"));
+    eventually("replica 1 is back", JOINED, || machines.voters(1) == [1]).await;
+    let second = machines.set_up(2, &machines.invite(1), "is one of 2 voters").await;
+    let output = second.output();
+    assert!(
+        output.contains("configuration file: dns.search_domains.") && output.contains("settings import"),
+        "{output}"
+    );
+    let text = std::fs::read_to_string(config(2)).expect("a configuration");
+    assert!(text.contains(&format!("server_url: {url}")) && !text.contains("approval"), "{text}");
+    assert!(machines.ok(2, "settings get cluster.load_balancer").contains("true"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setup_rejects_a_virtual_ip_that_it_cannot_hold() {
+    let Some(machines) = Machines::on_a_subnet().await else { return };
+    machines.network(2);
+    for (virtual_ip, error) in [
+        ("172.31.255.1".parse().expect("an address"), "subnet of 172.31.255.1"),
+        (machines.address(1), "is already configured"),
+        (machines.address(255), "broadcast address"),
+        (machines.address(2), "another host already uses"),
+    ] {
+        let printed = machines.fails(1, &format!("setup --address {} --virtual-ip {virtual_ip}", machines.address(1)));
+        assert!(printed.contains(error), "{virtual_ip}: {printed}");
+    }
+    assert_eq!(std::fs::read_dir(machines.dir(1)).expect("a directory").count(), 0, "nothing was written");
 }
 
 /// A library that moves a program's clock by as many seconds as `SHIFTED_CLOCK` says.

@@ -1,7 +1,7 @@
 //! A reader who types what a page says, from its top to its end.
 
 use super::markdown::{Code, Command, code, commands, words};
-use crate::support::{Cluster, Process, Tailscaled, eventually, eventually_some, without_settings};
+use crate::support::{Cluster, Network, Process, Tailscaled, eventually, eventually_some, without_settings};
 use std::collections::VecDeque;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
@@ -15,6 +15,9 @@ const MOMENT: Duration = Duration::from_secs(10);
 
 /// No command of a page takes longer, in seconds; `make` and what goes on aside.
 const LONGEST: &str = "120";
+
+/// The number of the first client's machine on a subnet.
+const FIRST_CLIENT_HOST: u64 = 20;
 
 /// Commands that write the configuration, and then go on as the server.
 const WRITERS: [&str; 2] = ["setup", "join"];
@@ -39,6 +42,10 @@ pub struct Page {
     /// Until then a reader tries again: a server was started or stopped a moment ago.
     patient_until: Instant,
     machines: Vec<Tailscaled>,
+    /// The subnet of the reader's machines, if they are in network namespaces.
+    network: Option<Network>,
+    /// The machine on that subnet at which the reader types.
+    host: u64,
     /// Where commands are typed, below `dir`.
     place: PathBuf,
     dir: tempfile::TempDir,
@@ -74,6 +81,8 @@ impl Page {
             running: Vec::new(),
             patient_until: Instant::now(),
             machines: Vec::new(),
+            network: None,
+            host: 0,
             place: dir.path().to_owned(),
             dir,
         };
@@ -105,6 +114,25 @@ impl Page {
         self.place = self.dir().join(directory);
         std::fs::create_dir_all(&self.place).expect("a directory");
         self.config = self.place.join("config.yaml");
+    }
+
+    /// Puts the reader's machines and clients on a subnet. [`Page::go_to_host`] selects a machine.
+    pub fn on(mut self, network: Network) -> Page {
+        self.network = Some(network);
+        self
+    }
+
+    /// Like [`Page::go_to`], for the machine with this number on the subnet.
+    pub fn go_to_host(&mut self, host: u64) {
+        self.network.as_ref().expect("a page on a subnet").attach(host).expect("a namespace");
+        self.host = host;
+        self.go_to(&format!("host{host}"));
+    }
+
+    /// Restarts the `tailscaled` of the machine that joined as this one, from 0 on.
+    pub async fn restart_client(&mut self, machine: usize) {
+        self.machines[machine].restart().await;
+        self.sit_at(machine);
     }
 
     /// What a word of the page stands for; the newest meaning counts.
@@ -274,7 +302,15 @@ impl Page {
     /// On a machine of its own, if it joins; until it is done or waits for somebody.
     async fn tailscale_up(&mut self, command: &Command, text: &str) -> String {
         if text.contains("--login-server") || self.machines.is_empty() {
-            self.machines.push(Tailscaled::start().await);
+            let machine = match &self.network {
+                None => Tailscaled::start().await,
+                Some(network) => {
+                    let host = FIRST_CLIENT_HOST + self.machines.len() as u64;
+                    network.attach(host).expect("a namespace");
+                    Tailscaled::start_beside(network, host, None).await
+                }
+            };
+            self.machines.push(machine);
             self.sit_at(self.machines.len() - 1);
         }
         self.start(command, text);
@@ -313,8 +349,8 @@ impl Page {
         std::fs::write(&yes, "y\n").expect("an answer");
         let path = format!("{}:{}", self.dir().join("bin").display(), std::env::var("PATH").unwrap_or_default());
         let script = format!("{}exec <{:?}\n{text}", self.aliases, yes.display());
-        let mut shell = Program::new(runner[0]);
-        shell.args(&runner[1..]).args(["sh", "-c", &script]).current_dir(&self.place);
+        let mut shell = self.network.as_ref().map_or_else(|| Program::new("env"), |network| network.command(self.host));
+        shell.args(runner).args(["sh", "-c", &script]).current_dir(&self.place);
         without_settings(&mut shell);
         shell.env("PATH", path).env("QUORUMSCALE_CONFIG", &self.config);
         shell.env("QUORUMSCALE_SNAPSHOT_PASSPHRASE", "correct horse battery");
