@@ -1,6 +1,7 @@
 //! The cluster itself: who is well, who belongs to it, who leads.
 
 mod encrypted_backup;
+mod history;
 mod network;
 
 use super::admin_actions::AdminActions;
@@ -29,6 +30,9 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/cluster", "getCluster", "Shows the replicas, and how many more may fail", status)
             .more("Also without a quorum."),
+        Operation::get("/cluster/events", "listClusterEvents", "Lists the history of the cluster", history::list).more(
+            "It includes events that the responding replica could not replicate yet, and works without a quorum.",
+        ),
         Operation::get("/network", "getNetwork", "Shows what clients are told about DNS and relays", network::show)
             .more("Each value says where it is from."),
         Operation::get("/cluster/verify", "verifyCluster", "Compares the records of all replicas", verify),
@@ -105,9 +109,9 @@ struct ClusterAnswer {
 }
 
 #[derive(JsonSchema, Serialize)]
-struct ReplicaUrl {
+pub(super) struct ReplicaUrl {
     id: u64,
-    url: String,
+    pub url: String,
 }
 
 async fn status(
@@ -140,7 +144,7 @@ async fn status(
 }
 
 /// The URL of one replica, by the one that clients are given. A certificate for a name is good for no address.
-fn own_url(shared: &Uri, replica: &Replica) -> Option<ReplicaUrl> {
+pub(super) fn own_url(shared: &Uri, replica: &Replica) -> Option<ReplicaUrl> {
     let (scheme, host) = (shared.scheme_str()?, shared.host()?);
     let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     let address = replica.client_addresses.first().filter(|_| is_address || scheme == "http")?;

@@ -2,19 +2,23 @@
 //!
 //! A browser has a cookie instead of an API key. Sessions are replicated, so every replica accepts them. A session starts
 //! with an API key, a single-use link, or a login at the identity provider (`oidc`), and is revoked with that credential.
+//! While the cluster cannot store a session, the socket creates links for local, read-only ones instead.
+
+mod outage;
 
 use super::apikeys::{checked_owner, checked_role, revoked_everywhere};
 use super::auth::{
     AuthAttempts, Authenticator, Caller, CurrentSession, Permission, PresentedKey, Principal, key_in_cookie, now,
 };
 use super::body::{Body, read_up_to};
+use super::openapi::{Describe, Draft};
 use super::operation::Operation;
 use super::problem::{ApiError, unexpected};
 use super::request::{ReadState, RequestAuthor, WriteContext, peer_address};
 use super::schema::{KEY_OWNER, ObjectSchema, Property, PropertyType, ROLE};
 use super::secret::NewKey;
 use super::{Options, types};
-use crate::cluster::{Cluster, RequestContext, WriteError};
+use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
 use crate::sensitive::Sensitive;
 use crate::state::{
     Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, STRICT_ACCESS_FORMAT,
@@ -57,7 +61,10 @@ pub fn operations() -> Vec<Operation> {
         Operation::delete("/console/sessions/{id}", "endConsoleSession", "Ends a session", end)
             .more("From the answer on, no replica accepts it."),
         Operation::post("/console/links", "createConsoleLink", "Makes a link that signs in to the console once", link)
-            .more("It is valid for five minutes. The link and its session are revoked with the credential that creates it."),
+            .more(
+                "It is valid for five minutes. The link and its session are revoked with the credential that creates it. \
+                 While the cluster accepts no writes, the socket returns a link for a read-only session on its replica.",
+            ),
     ]
 }
 
@@ -66,12 +73,13 @@ pub fn router(options: Options, authenticator: Authenticator) -> Router {
     Router::new().route(SIGN_IN_PATH, post(sign_in).get(ways_to_sign_in)).with_state((Arc::new(options), authenticator))
 }
 
-fn shown(view: &View, session: &ConsoleSession) -> types::ConsoleSession {
+fn shown(options: &Options, session: &ConsoleSession) -> types::ConsoleSession {
     types::ConsoleSession {
         id: session.id.clone(),
         owner: session.owner.clone(),
-        role: session.nominal_role(view).wire_name().into(),
+        role: session.nominal_role(&options.cluster.view()).wire_name().into(),
         is_link: session.is_link(),
+        is_outage: options.outage_sessions.contains(&session.id, Time::now()),
         created_at: session.created.to_string(),
         expiration: session.expires.to_string(),
     }
@@ -82,16 +90,30 @@ async fn current(
     session: Option<Extension<CurrentSession>>,
 ) -> Result<Json<types::ConsoleSession>, ApiError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
-    Ok(Json(shown(&options.cluster.view(), &session)))
+    Ok(Json(shown(&options, &session)))
+}
+
+impl Describe for HeaderMap {
+    fn describe(_: &mut Draft) {}
 }
 
 async fn sign_out(
     State(options): State<Arc<Options>>,
     session: Option<Extension<CurrentSession>>,
     context: WriteContext,
+    headers: HeaderMap,
 ) -> Result<Json<types::Empty>, ApiError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
+    // Otherwise the browser would fall back to its outage session.
+    let fallback = options.outage_sessions.of_request(&headers, Time::now());
+    if let Some(fallback) = fallback.filter(|fallback| fallback.id != session.id) {
+        outage::end(&options, origin_of(&context), &fallback.id).await;
+    }
     end_session(&options, context, session.id.clone()).await
+}
+
+fn origin_of(ctx: &WriteContext) -> Origin {
+    ctx.0.origin.clone().unwrap_or_else(|| Origin::new("unknown", "unknown"))
 }
 
 fn no_session() -> ApiError {
@@ -101,7 +123,8 @@ fn no_session() -> ApiError {
 async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<types::ConsoleSessions> {
     let now = now(&options.cluster, &view);
     let valid = view.console_sessions().filter(|session| view.session_authority(session, now).is_some());
-    Json(types::ConsoleSessions { sessions: valid.map(|session| shown(&view, session)).collect() })
+    let local = options.outage_sessions.list(Time::now());
+    Json(types::ConsoleSessions { sessions: valid.chain(&local).map(|session| shown(&options, session)).collect() })
 }
 
 async fn end(
@@ -113,6 +136,9 @@ async fn end(
 }
 
 async fn end_session(options: &Options, context: WriteContext, id: String) -> Result<Json<types::Empty>, ApiError> {
+    if outage::end(options, origin_of(&context), &id).await {
+        return Ok(Json(types::Empty {}));
+    }
     let written = options.cluster.write_once(context.0, Command::EndConsoleSession { id }).await;
     written.map_err(|error| ApiError::write("ending the session", error))?;
     revoked_everywhere(options).await;
@@ -149,11 +175,28 @@ async fn link(
     let (creator, role) = (principal.operator()?, checked_role(&body.role)?);
     let owners = [checked_owner(&body.owner)?, creator.owner.clone(), author.0];
     let owner = owners.into_iter().find(|owner| !owner.is_empty()).unwrap_or_default();
-    let link = NewSession { kind: ConsoleSessionKind::Link, role, owner, issuer: Some(creator.credential.clone()) };
-    let (key, link) = link.start(&options.cluster, ctx, None).await.map_err(|error| ApiError::write(ACTION, error))?;
-    let link = link.ok_or_else(|| unexpected(ACTION, &Done::Nothing))?;
-    let url = format!("{}/console/#signin={}", options.server_url.get().trim_end_matches('/'), key.text());
-    Ok(Json(types::ConsoleLink { url, key: key.text(), expiration: link.expires.to_string() }))
+    let (origin, issuer) = (origin_of(&ctx), Some(creator.credential.clone()));
+    let link = NewSession { kind: ConsoleSessionKind::Link, role, owner: owner.clone(), issuer };
+    let started = async {
+        // A read notices a lost quorum sooner than a write, and leaves nothing behind in the log.
+        options.cluster.linearizable().await?;
+        link.start(&options.cluster, ctx, None).await
+    };
+    let (key, link) = match started.await {
+        Err(WriteError::Unavailable(
+            reason @ (Unavailable::NoQuorum | Unavailable::Timeout(_) | Unavailable::Refused(_)),
+        )) if creator.credential == Issuer::Socket => {
+            return outage::create_link(&options, origin, owner, reason.to_string()).await.map(Json);
+        }
+        started => started.map_err(|error| ApiError::write(ACTION, error))?,
+    };
+    let expiration = link.ok_or_else(|| unexpected(ACTION, &Done::Nothing))?.expires.to_string();
+    let url = link_url(&options.server_url.get(), &key.text());
+    Ok(Json(types::ConsoleLink { url, key: key.text(), expiration, ..types::ConsoleLink::default() }))
+}
+
+fn link_url(server_url: &str, key: &str) -> String {
+    format!("{}/console/#signin={key}", server_url.trim_end_matches('/'))
 }
 
 /// A session or link to be started.
@@ -201,10 +244,13 @@ struct SignIn {
 struct WaysToSignIn {
     /// Whether `/console/login` leads to an OpenID provider.
     provider: bool,
+    /// Without a quorum, only a link from the socket signs in. `/readyz` reveals the same.
+    quorum: bool,
 }
 
 async fn ways_to_sign_in(State((options, _)): State<(Arc<Options>, Authenticator)>) -> Json<WaysToSignIn> {
-    Json(WaysToSignIn { provider: options.has_provider.get() })
+    let quorum = *options.cluster.quorum().borrow();
+    Json(WaysToSignIn { provider: options.has_provider.get(), quorum })
 }
 
 /// Begins a session with a link's key or an API key. Wrong ones count against the address, as elsewhere.
@@ -229,7 +275,9 @@ async fn sign_in(
 
 /// A session that has started, with its secret.
 struct SignedIn {
+    cookie: &'static str,
     text: String,
+    lifetime: Duration,
     session: types::ConsoleSession,
     has_tls: bool,
 }
@@ -240,9 +288,10 @@ impl SignedIn {
         let has_tls = self.has_tls || headers.get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");
         let secure = if has_tls { "; Secure" } else { "" };
         let cookie = format!(
-            "{COOKIE}={}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict{secure}",
+            "{}={}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict{secure}",
+            self.cookie,
             self.text,
-            SESSION_LIFETIME.as_secs()
+            self.lifetime.as_secs()
         );
         let mut response = ([(header::CACHE_CONTROL, "no-store")], Json(self.session)).into_response();
         if let Ok(cookie) = HeaderValue::from_str(&cookie) {
@@ -254,6 +303,9 @@ impl SignedIn {
 
 async fn start(options: &Options, authenticator: &Authenticator, text: &str, from: &str) -> Result<SignedIn, ApiError> {
     const ACTION: &str = "signing in";
+    if text.starts_with(super::auth::outage::KEY_START) {
+        return outage::sign_in(options, text, from).await;
+    }
     let kind = ConsoleSessionKind::Browser;
     let (caller, session, link) = if text.starts_with(SESSION_START) {
         let (link, authority) = authenticator.console_link(text).await?;
@@ -277,8 +329,8 @@ async fn start(options: &Options, authenticator: &Authenticator, text: &str, fro
         }
         other => ApiError::write(ACTION, other),
     })?;
-    let session = shown(&options.cluster.view(), &session.ok_or_else(no_session)?);
-    Ok(SignedIn { text: key.text(), session, has_tls: options.has_tls })
+    let session = shown(options, &session.ok_or_else(no_session)?);
+    Ok(SignedIn { cookie: COOKIE, text: key.text(), lifetime: SESSION_LIFETIME, session, has_tls: options.has_tls })
 }
 
 /// Starts the session of a user who logged in at the identity provider, and returns the value of the cookie [`COOKIE`].

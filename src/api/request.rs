@@ -78,7 +78,8 @@ impl<S: Send + Sync> FromRequestParts<S> for WriteContext {
     }
 }
 
-/// Whether the request says `stale`.
+/// Whether the request says `stale`. The middleware adds it as an extension for an outage session without a quorum.
+#[derive(Clone, Copy)]
 pub struct AllowStale(pub bool);
 
 impl<S: Send + Sync> FromRequestParts<S> for AllowStale {
@@ -86,7 +87,8 @@ impl<S: Send + Sync> FromRequestParts<S> for AllowStale {
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
         let by_header = parts.headers.get(STALE_HEADER).is_some_and(|value| value == "true");
-        Ok(Self(by_header || Params::of(parts)?.flag("stale")?))
+        let by_session = parts.extensions.get::<Self>().is_some_and(|stale| stale.0);
+        Ok(Self(by_header || by_session || Params::of(parts)?.flag("stale")?))
     }
 }
 

@@ -165,6 +165,9 @@ pub struct ConsoleSession {
     pub id: String,
     /// Whether it is a link that nobody has used yet.
     pub is_link: bool,
+    /// Whether it is a read-only session that exists only on the responding replica. Absent if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_outage: bool,
     pub owner: String,
     /// `admin`, `network-admin`, `member`, or `read-only` for an auditor.
     pub role: String,
@@ -178,12 +181,50 @@ pub struct ConsoleSessions {
 
 /// A link that signs in to the console once.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(rename_all = "camelCase", default)]
 pub struct ConsoleLink {
     pub url: String,
     /// The part of the URL that signs in.
     pub key: String,
     pub expiration: String,
+    /// Present if the link starts a read-only outage session: why the cluster could not store a regular one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub read_only_reason: Option<String>,
+    /// The link of an outage session at other addresses that may lead to the same replica.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub other_urls: Vec<String>,
+}
+
+/// The history of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClusterEventList {
+    pub answered_by: u64,
+    /// Set without a quorum: events that other replicas recorded after this time may be missing.
+    pub stale_since: Option<String>,
+    /// The events that are `ongoing`, regardless of the limit.
+    pub faults: Vec<ClusterEvent>,
+    /// Newest first.
+    pub events: Vec<ClusterEvent>,
+}
+
+/// A change in the health, leadership, membership or backups of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClusterEvent {
+    pub time: String,
+    /// `replica-down`, `replica-back`, `replica-started`, `leader-elected`, `quorum-lost`, `quorum-restored`,
+    /// `member-listed`, `member-added`, `member-changed`, `member-moved`, `member-removed`, `backup-failed` or
+    /// `backup-recovered`. Later releases may add more.
+    pub kind: String,
+    /// The replica that the event is about.
+    pub replica: Option<u64>,
+    pub text: String,
+    pub observed_by: u64,
+    /// Whether the event is the start of a fault that is not over.
+    pub ongoing: bool,
+    /// False while only the responding replica has the event.
+    pub replicated: bool,
 }
 
 /// What waits for an administrator's decision, the oldest first.

@@ -3,6 +3,7 @@
 mod backup_status;
 mod client_access;
 pub(super) mod encryption;
+mod events;
 mod invitations;
 mod recover;
 mod show;
@@ -58,6 +59,10 @@ enum Command {
     Status,
     /// List the replicas
     Members,
+    /// List outages, leader changes, membership changes and failed backups, newest first
+    ///
+    /// Without a quorum, it includes the events that this replica has observed but could not replicate yet.
+    Events(events::Events),
     /// Compare the records of all replicas, in memory and on disk
     ///
     /// The exit code is 0 only if every replica was compared and all are equal.
@@ -112,6 +117,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::Status => status(context).await,
         Command::Members => members(context).await,
+        Command::Events(args) => events::list(context, &args).await,
         Command::Verify => verify(context).await,
         Command::Invite(args) => invitations::invite(context, &args).await,
         Command::Invitations => invitations::list(context).await,

@@ -5,6 +5,10 @@ use super::error::Error;
 use crate::api::types::ConsoleLink;
 use clap::Args;
 use serde_json::json;
+use std::time::Duration;
+
+/// A replica needs several seconds to notice that it has lost the quorum, and only then creates a read-only link.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Args)]
 pub(super) struct Console {
@@ -18,10 +22,18 @@ pub(super) struct Console {
 
 pub(super) async fn run(context: &mut Context<'_>, args: &Console) -> Result<(), Error> {
     let body = json!({"role": super::apikeys::wire_role(&args.role), "owner": args.owner});
-    let link: ConsoleLink = context.client()?.post("creating a sign-in link", "/api/v1/console/links", &body).await?;
+    let client = context.client()?.with_min_timeout(TIMEOUT);
+    let link: ConsoleLink = client.post("creating a sign-in link", "/api/v1/console/links", &body).await?;
     context.show(link.url.clone(), &link)?;
     if context.format == super::output::Format::Human {
         context.say("Open it in a browser within five minutes. It works once.");
+        if let Some(reason) = &link.read_only_reason {
+            context.say("The session is READ-ONLY, lasts one hour, and works only on this replica.");
+            context.say(&format!("Reason: {reason}."));
+        }
+        for url in &link.other_urls {
+            context.say(&format!("If your browser cannot open that address, try {url}"));
+        }
     }
     Ok(())
 }

@@ -1,7 +1,93 @@
 //! Records the history of the cluster.
+//!
+//! With a quorum, the leader compares the status of the cluster with the history once a second. Without one, every
+//! surviving replica does. The differences go to the [`Journal`], and from there to the replicated state as soon as it
+//! can be written. A cluster in which nothing changes writes nothing.
 
-use crate::cluster::Cluster;
+mod observer;
+#[cfg(test)]
+mod tests;
 
-pub(super) async fn run(_cluster: Cluster, _journal: crate::journal::Journal) {
-    std::future::pending().await
+use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
+use crate::journal::{DeferredAudit, Journal};
+use crate::state::{Command, Time};
+use observer::Observer;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+/// How often the status of the cluster is checked.
+const ROUND: Duration = Duration::from_secs(1);
+
+/// How often the journal is checked for records to replicate.
+const FLUSH_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The pause after a failed write, such as one that a leader with a full disk refused.
+const RETRY_INTERVAL: Duration = Duration::from_secs(3);
+
+pub(super) async fn run(cluster: Cluster, journal: Journal) {
+    // A write can block for seconds when the quorum is lost, and observation has to continue meanwhile.
+    tokio::join!(observe(&cluster, &journal), replicate(&cluster, &journal));
+}
+
+async fn observe(cluster: &Cluster, journal: &Journal) {
+    let now = || -> Time { cluster.now().max(cluster.view().clock()) };
+    let mut observer = Observer::new(cluster.id(), journal.clone(), now());
+    let (quorum, mut leadership) = (cluster.quorum(), cluster.leadership());
+    loop {
+        let (begun, next_round) = (now(), Instant::now() + ROUND);
+        let read = cluster.linearizable().await;
+        let has_quorum = *quorum.borrow();
+        match read {
+            Ok(_) => {
+                journal.confirm(begun);
+                let needs_status = cluster.is_leader() || journal.backlog().outage.is_some();
+                let status = if needs_status { Some(cluster.status().await) } else { None };
+                observer.with_quorum(&cluster.view(), status.as_ref(), now());
+            }
+            Err(Unavailable::NoQuorum) if !has_quorum => {
+                let status = cluster.status().await;
+                observer.without_quorum(&cluster.view(), &status, now());
+                journal.save().await;
+            }
+            Err(_) => {}
+        }
+        // A new leader records its election right away. The channel closes only when the replica stops.
+        if let Ok(Err(_)) = timeout_at(next_round, leadership.changed()).await {
+            sleep_until(next_round).await;
+        }
+    }
+}
+
+async fn replicate(cluster: &Cluster, journal: &Journal) {
+    let quorum = cluster.quorum();
+    loop {
+        let has_quorum = *quorum.borrow();
+        let flushed = if has_quorum { flush(cluster, journal).await } else { Ok(()) };
+        journal.save().await;
+        if let Err(error) = &flushed {
+            tracing::debug!(%error, "cannot replicate the journal yet");
+        }
+        sleep(if flushed.is_ok() { FLUSH_INTERVAL } else { RETRY_INTERVAL }).await;
+    }
+}
+
+/// Moves the journal's records to the replicated state.
+async fn flush(cluster: &Cluster, journal: &Journal) -> Result<(), WriteError> {
+    let backlog = journal.backlog();
+    for DeferredAudit { id, origin, action } in backlog.audit {
+        let ctx = RequestContext { idempotency_key: Some(id.clone()), origin: Some(origin) };
+        cluster.write_once(ctx, Command::Note(action)).await?;
+        journal.update(|backlog| backlog.audit.retain(|entry| entry.id != id));
+    }
+    // Events after an outage may end faults that began during it, so they are written together.
+    if backlog.events.is_empty() || backlog.outage.is_some() {
+        return Ok(());
+    }
+    let command = Command::RecordEvents { events: backlog.events.clone() };
+    // During a rolling upgrade, the events stay in the journal.
+    if cluster.supports(command.format()) {
+        cluster.write(command).await?;
+        journal.update(|rest| rest.events.retain(|event| !backlog.events.contains(event)));
+    }
+    Ok(())
 }

@@ -1,7 +1,262 @@
 //! The history of the cluster: outages, elections, membership changes and failed backups.
+//!
+//! Replicas report what they observe, possibly late and more than once. The history is therefore sorted by the time of
+//! each event, and keeps an event only if it changes the state of its [`EventSubject`]. Of two reports about the same
+//! change, the earlier one remains.
 
+use super::{ReplicaId, State, Time};
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The number of events that the history keeps.
+pub const MAX_CLUSTER_EVENTS: usize = 1000;
+
+/// The low bits of a key, which order the events of one millisecond.
+const SEQUENCE_BITS: u32 = 12;
 
 /// One entry of the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterEvent {}
+pub struct ClusterEvent {
+    /// When the change happened, which may be well before it was recorded.
+    pub time: Time,
+    /// The replica that observed it.
+    pub observer: ReplicaId,
+    pub kind: ClusterEventKind,
+}
+
+/// A change in the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ClusterEventKind {
+    ReplicaDown(ReplicaId),
+    ReplicaBack(ReplicaId),
+    ReplicaStarted {
+        replica: ReplicaId,
+        incarnation: u64,
+        version: String,
+    },
+    LeaderElected {
+        replica: ReplicaId,
+        term: u64,
+    },
+    QuorumLost,
+    QuorumRestored,
+    /// A replica is a member with this address and vote.
+    Member {
+        replica: ReplicaId,
+        address: String,
+        voter: bool,
+        /// The replica was already a member when the history began.
+        initial: bool,
+    },
+    MemberRemoved(ReplicaId),
+    BackupFailed {
+        replica: ReplicaId,
+        reason: String,
+    },
+    BackupRecovered(ReplicaId),
+}
+
+/// The part of the cluster whose state an event changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EventSubject {
+    Quorum,
+    Leader,
+    Health(ReplicaId),
+    Membership(ReplicaId),
+    Backups(ReplicaId),
+}
+
+impl ClusterEventKind {
+    pub fn subject(&self) -> EventSubject {
+        match self {
+            Self::ReplicaDown(replica) | Self::ReplicaBack(replica) | Self::ReplicaStarted { replica, .. } => {
+                EventSubject::Health(*replica)
+            }
+            Self::LeaderElected { .. } => EventSubject::Leader,
+            Self::QuorumLost | Self::QuorumRestored => EventSubject::Quorum,
+            Self::Member { replica, .. } | Self::MemberRemoved(replica) => EventSubject::Membership(*replica),
+            Self::BackupFailed { replica, .. } | Self::BackupRecovered(replica) => EventSubject::Backups(*replica),
+        }
+    }
+
+    /// Returns the replica that the event is about.
+    pub fn replica(&self) -> Option<ReplicaId> {
+        match (self, self.subject()) {
+            (Self::LeaderElected { replica, .. }, _) => Some(*replica),
+            (_, EventSubject::Health(id) | EventSubject::Membership(id) | EventSubject::Backups(id)) => Some(id),
+            (_, EventSubject::Quorum | EventSubject::Leader) => None,
+        }
+    }
+
+    /// Returns true if the event starts a fault, which lasts until the next event of its subject.
+    pub fn is_fault(&self) -> bool {
+        matches!(self, Self::ReplicaDown(_) | Self::QuorumLost | Self::BackupFailed { .. })
+    }
+
+    /// Returns true if the event adds nothing to the previous one of its subject.
+    fn repeats(&self, previous: Option<&Self>) -> bool {
+        let was_faulty = previous.is_some_and(Self::is_fault);
+        match self {
+            Self::ReplicaDown(_) | Self::QuorumLost | Self::BackupFailed { .. } => was_faulty,
+            Self::ReplicaBack(_) | Self::QuorumRestored | Self::BackupRecovered(_) => !was_faulty,
+            Self::Member { address, voter, .. } => {
+                matches!(previous, Some(Self::Member { address: a, voter: v, .. }) if (a, v) == (address, voter))
+            }
+            Self::ReplicaStarted { .. } | Self::LeaderElected { .. } | Self::MemberRemoved(_) => previous == Some(self),
+        }
+    }
+}
+
+/// The events of a cluster, oldest first. Cloning it is cheap.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterHistory(pub(super) OrdMap<u64, Arc<ClusterEvent>>);
+
+impl State {
+    /// Returns the replicated history.
+    pub fn cluster_history(&self) -> ClusterHistory {
+        ClusterHistory(self.tables.cluster_events.clone())
+    }
+}
+
+impl ClusterHistory {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &ClusterEvent> {
+        self.0.values().map(Arc::as_ref)
+    }
+
+    /// Returns true if the history has this very event.
+    pub fn contains(&self, event: &ClusterEvent) -> bool {
+        self.0.range(keys_at(event.time)).any(|(_, known)| **known == *event)
+    }
+
+    /// Returns the newest event of a subject.
+    pub fn latest(&self, subject: EventSubject) -> Option<&ClusterEvent> {
+        self.iter().rfind(|event| event.kind.subject() == subject)
+    }
+
+    /// Returns the events that still apply: the newest of each subject, except for those of removed replicas.
+    pub fn current(&self) -> impl Iterator<Item = &ClusterEvent> {
+        self.current_keys().into_iter().filter_map(|key| self.0.get(&key).map(Arc::as_ref))
+    }
+
+    /// Returns the history with these events added, without duplicates, and within [`MAX_CLUSTER_EVENTS`].
+    pub fn with(&self, events: &[ClusterEvent]) -> Self {
+        let mut history = self.clone();
+        if events.is_empty() {
+            return history;
+        }
+        // All are inserted first: the start of a fault that is reported late must not be taken for a repetition of a
+        // later fault, just because its end has not been inserted yet.
+        events.iter().for_each(|event| history.insert(event));
+        history.remove_repetitions();
+        if history.0.len() > MAX_CLUSTER_EVENTS {
+            history.evict();
+            // The end of a fault goes with its start.
+            history.remove_repetitions();
+        }
+        history
+    }
+
+    fn insert(&mut self, event: &ClusterEvent) {
+        let keys = keys_at(event.time);
+        let key = self.0.range(keys.clone()).last().map_or(keys.start, |(last, _)| last + 1);
+        if keys.contains(&key) && !self.contains(event) {
+            self.0.insert(key, Arc::new(event.clone()));
+        }
+    }
+
+    fn remove_repetitions(&mut self) {
+        let all = self.0.clone();
+        let (mut previous, mut runs) = (BTreeMap::new(), BTreeSet::new());
+        for (key, event) in &all {
+            let kind = &event.kind;
+            let is_known_run = match kind {
+                ClusterEventKind::ReplicaStarted { replica, incarnation, .. } => !runs.insert((*replica, *incarnation)),
+                _ => false,
+            };
+            if is_known_run || kind.repeats(previous.get(&kind.subject()).copied()) {
+                self.0.remove(key);
+            } else {
+                previous.insert(kind.subject(), kind);
+            }
+        }
+    }
+
+    /// Removes the oldest events. Current ones go last, because a replica would observe and record them again.
+    fn evict(&mut self) {
+        let current = self.current_keys();
+        let past = self.0.keys().filter(|key| !current.contains(key));
+        let excess = self.0.len().saturating_sub(MAX_CLUSTER_EVENTS);
+        let evicted: Vec<u64> = past.chain(&current).take(excess).copied().collect();
+        for key in evicted {
+            self.0.remove(&key);
+        }
+    }
+
+    fn current_keys(&self) -> BTreeSet<u64> {
+        let latest: BTreeMap<_, _> =
+            self.0.iter().map(|(key, event)| (event.kind.subject(), (*key, &event.kind))).collect();
+        let is_removed =
+            |id| matches!(latest.get(&EventSubject::Membership(id)), Some((_, ClusterEventKind::MemberRemoved(_))));
+        latest.values().filter(|(_, kind)| !kind.replica().is_some_and(is_removed)).map(|(key, _)| *key).collect()
+    }
+}
+
+/// Returns the keys for the events of one millisecond.
+fn keys_at(time: Time) -> std::ops::Range<u64> {
+    let millis = u64::try_from(time.0).unwrap_or(0).min((u64::MAX >> SEQUENCE_BITS) - 1);
+    (millis << SEQUENCE_BITS)..((millis + 1) << SEQUENCE_BITS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ClusterEventKind::*;
+    use super::*;
+
+    const TWO: ReplicaId = ReplicaId(2);
+
+    fn seen(observer: u64, events: impl IntoIterator<Item = (i64, ClusterEventKind)>) -> Vec<ClusterEvent> {
+        let event = |(time, kind)| ClusterEvent { time: Time(time), observer: ReplicaId(observer), kind };
+        events.into_iter().map(event).collect()
+    }
+
+    fn times(history: &ClusterHistory) -> Vec<i64> {
+        history.iter().map(|event| event.time.0).collect()
+    }
+
+    #[test]
+    fn overlapping_reports_are_one_outage() {
+        let first = seen(1, [(10, QuorumLost), (50, QuorumRestored)]);
+        let second = seen(2, [(12, QuorumLost), (49, QuorumRestored)]);
+        let history = ClusterHistory::default().with(&first).with(&second);
+        assert_eq!(times(&history), [10, 49]);
+        assert_eq!(history, ClusterHistory::default().with(&second).with(&first));
+        assert_eq!(history, history.with(&first).with(&second), "retries change nothing");
+    }
+
+    #[test]
+    fn late_report_keeps_a_later_outage() {
+        let history = ClusterHistory::default().with(&seen(1, [(30, QuorumLost), (40, QuorumRestored)]));
+        assert_eq!(times(&history.with(&seen(2, [(10, QuorumLost), (20, QuorumRestored)]))), [10, 20, 30, 40]);
+    }
+
+    #[test]
+    fn restart_ends_downtime_once() {
+        let started = || ReplicaStarted { replica: TWO, incarnation: 7, version: "0.3.0".into() };
+        let events = [(10, ReplicaDown(TWO)), (21, ReplicaBack(TWO)), (20, started()), (30, ReplicaDown(TWO))];
+        let history = ClusterHistory::default().with(&seen(1, events)).with(&seen(3, [(40, started())]));
+        assert_eq!(times(&history), [10, 20, 30]);
+    }
+
+    #[test]
+    fn eviction_spares_current_events() {
+        let removed = ReplicaId(3);
+        let old = seen(1, [(1, ReplicaDown(TWO)), (2, ReplicaDown(removed)), (3, MemberRemoved(removed))]);
+        let elections = (10..2000_u16).map(|n| (n.into(), LeaderElected { replica: ReplicaId(1), term: n.into() }));
+        let history = ClusterHistory::default().with(&old).with(&seen(1, elections));
+        assert_eq!(history.iter().count(), MAX_CLUSTER_EVENTS);
+        assert_eq!(times(&history)[..2], [1, 1001]);
+        assert_eq!(history.current().map(|event| event.time.0).collect::<Vec<_>>(), [1, 1999]);
+    }
+}

@@ -2,7 +2,7 @@
 //!
 //! A replica checks a credential against its own state, which takes microseconds. To reject credentials that were revoked
 //! on another replica, it proves at least once per [`FRESH`] that its state is current. Without a quorum it cannot, and
-//! accepts no credential.
+//! accepts none of these credentials; see [`outage`](super::outage).
 
 use super::credentials::{ClientSecret, PresentedKey};
 use super::key_usage::KeyUsage;

@@ -3,10 +3,11 @@
 use super::authenticator::{Authenticator, unauthorized};
 use super::credentials::{PresentedKey, key_in_cookie, presented};
 use super::lease::Credential;
+use super::outage::OutageSessions;
 use super::principal::{Operator, Principal};
 use super::token;
 use crate::api::problem::ApiError;
-use crate::state::{Actor, ApiKey, Authority, ConsoleSession, Issuer, Role, Root, State};
+use crate::state::{Actor, ApiKey, Authority, ConsoleSession, Issuer, Role, Root, State, Time};
 use axum::http::request::Parts;
 use axum::http::{Method, header};
 use std::sync::Arc;
@@ -26,8 +27,14 @@ pub struct CurrentSession(pub Arc<ConsoleSession>);
 
 impl Caller {
     /// Authenticates a request by its token, API key or session cookie.
-    pub async fn of(request: &mut Parts, authenticator: &Authenticator) -> Result<Self, ApiError> {
-        let Some(text) = presented(&request.headers) else { return Self::of_browser(request, authenticator).await };
+    pub async fn of(
+        request: &mut Parts,
+        authenticator: &Authenticator,
+        outage: &OutageSessions,
+    ) -> Result<Self, ApiError> {
+        let Some(text) = presented(&request.headers) else {
+            return Self::of_browser(request, authenticator, outage).await;
+        };
         if text.starts_with(token::START) {
             let (token, client) = authenticator.token(&text).await?;
             return Ok(Self {
@@ -41,9 +48,25 @@ impl Caller {
         Ok(Self::with_key(&key, &authority))
     }
 
-    async fn of_browser(request: &mut Parts, authenticator: &Authenticator) -> Result<Self, ApiError> {
-        let text = key_in_cookie(&request.headers).ok_or_else(unauthorized)?;
-        let (session, authority) = authenticator.console_session(&text).await?;
+    /// A regular session takes precedence, so that it is in use again as soon as it can be verified.
+    async fn of_browser(
+        request: &mut Parts,
+        authenticator: &Authenticator,
+        outage: &OutageSessions,
+    ) -> Result<Self, ApiError> {
+        let regular = match key_in_cookie(&request.headers) {
+            Some(text) => authenticator.console_session(&text).await,
+            None => Err(unauthorized()),
+        };
+        let (caller, session) = match regular {
+            Ok((session, authority)) => {
+                (Self::with_session(&authenticator.cluster().view(), &session, &authority), session)
+            }
+            Err(error) => {
+                let session = outage.of_request(&request.headers, Time::now()).ok_or(error)?;
+                (Self::with_outage_session(outage, &session), session)
+            }
+        };
         // Browsers attach cookies to requests from any page. `web::no_foreign_origin` has checked the origin, if there
         // is one.
         if !matches!(request.method, Method::GET | Method::HEAD) && !request.headers.contains_key(header::ORIGIN) {
@@ -51,7 +74,6 @@ impl Caller {
                 "a request with a session cookie needs an Origin header: scripts should use an API key",
             ));
         }
-        let caller = Self::with_session(&authenticator.cluster().view(), &session, &authority);
         request.extensions.insert(CurrentSession(session));
         Ok(caller)
     }
@@ -65,6 +87,18 @@ impl Caller {
             credential: Credential::ApiKey(*id, role),
             name: if owner.is_empty() { format!("API key {prefix}") } else { format!("API key {prefix} ({owner})") },
             actor: actor(authority),
+        }
+    }
+
+    pub fn with_outage_session(sessions: &OutageSessions, session: &ConsoleSession) -> Self {
+        let ConsoleSession { id, owner, role, .. } = session;
+        let operator =
+            Operator { role: *role, owner: owner.clone(), credential: Issuer::Session(id.clone()), user: None };
+        Self {
+            principal: Principal::Operator(operator),
+            credential: Credential::Outage(sessions.clone(), id.clone()),
+            name: format!("{owner} (outage session {id})"),
+            actor: Actor::Operator(format!("outage session {id}")),
         }
     }
 

@@ -75,7 +75,12 @@ const OLD_FORM: (usize, usize) = (7, 32);
 
 /// Returns the secret in a request's session cookie.
 pub fn key_in_cookie(headers: &HeaderMap) -> Option<Sensitive<String>> {
+    cookie(headers, COOKIE)
+}
+
+/// Returns the value of a cookie.
+pub fn cookie(headers: &HeaderMap, wanted: &str) -> Option<Sensitive<String>> {
     let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs = cookies.flat_map(|cookies| cookies.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    pairs.find(|(name, _)| *name == COOKIE).map(|(_, text)| Sensitive::new(text.to_owned()))
+    pairs.find(|(name, _)| *name == wanted).map(|(_, text)| Sensitive::new(text.to_owned()))
 }

@@ -1,6 +1,7 @@
 //! Stops uploads, downloads and event streams when the credential that started them is revoked.
 
 use super::authenticator::now;
+use super::outage::OutageSessions;
 use crate::cluster::Cluster;
 use crate::state::{ApiKeyId, Role, Time};
 use axum::body::{Body, Bytes, HttpBody};
@@ -14,11 +15,12 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A credential, with the role that it had when its request was authenticated.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub enum Credential {
     ApiKey(ApiKeyId, Role),
     Session(String, Role),
     Token { client: String, until: Time },
+    Outage(OutageSessions, String),
 }
 
 /// The right of a request to continue.
@@ -48,6 +50,7 @@ impl Lease {
         let now = now(&self.cluster, &view);
         let (authority, role) = match &self.credential {
             Credential::Token { client, until } => return now < *until && view.oauth_client(client).is_some(),
+            Credential::Outage(sessions, id) => return sessions.contains(id, Time::now()),
             Credential::ApiKey(id, role) => (view.api_key(*id).and_then(|key| view.key_authority(key, now)), role),
             Credential::Session(id, role) => {
                 (view.console_session(id).and_then(|session| view.session_authority(session, now)), role)

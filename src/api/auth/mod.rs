@@ -7,6 +7,7 @@
 //! | `authenticator` | verifies a credential against current state, with [`State::session_authority`](crate::state::State) |
 //! | `caller`, `principal` | who makes a request, for permission checks and the audit log |
 //! | `members` | restricts members to their own resources |
+//! | `outage` | read-only sessions that the socket starts while there is no quorum |
 //! | `lease` | stops a running request when its credential is revoked |
 //! | `limiter` | rate-limits invalid credentials |
 //! | `key_usage` | records when API keys were last used |
@@ -18,7 +19,7 @@ mod key_usage;
 mod lease;
 mod limiter;
 pub mod members;
-mod outage;
+pub mod outage;
 mod permission;
 mod principal;
 pub mod token;
@@ -32,28 +33,47 @@ pub use permission::Permission;
 pub use principal::Principal;
 
 use super::problem::ApiError;
-use super::request::{RequestAuthor, SocketUser, peer_address};
-use super::{ROOT, events, v2};
+use super::request::{AllowStale, RequestAuthor, SocketUser, peer_address};
+use super::{Options, ROOT, events, v2};
+use crate::journal::Journal;
 use crate::state::{Actor, Issuer, Origin, ReplicaId, Role};
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{Extensions, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
-use lease::{Ending, Lease};
+use lease::{Credential, Ending, Lease};
 use members::MemberGate;
 use principal::Operator;
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+/// The response header with the age, in seconds, of the data that an outage session reads without a quorum.
+const STALE_AGE_HEADER: &str = "x-quorumscale-stale-age";
 
 /// The state of [`authorize`].
 pub struct Gate {
     authenticator: Authenticator,
     members: MemberGate,
+    outage_sessions: OutageSessions,
+    journal: Journal,
 }
 
 impl Gate {
-    pub fn new(authenticator: Authenticator, _options: &super::Options) -> Arc<Self> {
-        Arc::new(Self { members: MemberGate::new(authenticator.cluster().clone()), authenticator })
+    pub fn new(authenticator: Authenticator, options: &Options) -> Arc<Self> {
+        Arc::new(Self {
+            authenticator,
+            members: MemberGate::new(options.cluster.clone()),
+            outage_sessions: options.outage_sessions.clone(),
+            journal: options.journal.clone(),
+        })
+    }
+
+    /// Returns the age of this replica's data if it has no quorum.
+    fn stale_age(&self) -> Option<Duration> {
+        let cluster = self.authenticator.cluster();
+        let has_quorum = *cluster.quorum().borrow();
+        (!has_quorum).then(|| cluster.now().since(self.journal.current_as_of(&cluster.view())))
     }
 }
 
@@ -61,22 +81,31 @@ impl Gate {
 /// before it is complete.
 pub async fn authorize(State(gate): State<Arc<Gate>>, request: Request, next: Next) -> Result<Response, ApiError> {
     let (mut parts, body) = request.into_parts();
-    let Caller { principal, credential, name, actor } = Caller::of(&mut parts, &gate.authenticator).await?;
+    let Caller { principal, credential, name, actor } =
+        Caller::of(&mut parts, &gate.authenticator, &gate.outage_sessions).await?;
+    let is_outage_session = matches!(credential, Credential::Outage(..));
     // Without a matching path, the router responds with 404.
     let path = parts.extensions.get::<MatchedPath>().cloned();
     let needed = path.as_ref().map(|path| permissions(&parts.method, path.as_str())).unwrap_or_default();
     if let Some(path) = &path {
         check_version(&principal, path.as_str())?;
-        principal.require(needed)?;
+        principal.require(needed).map_err(|error| if is_outage_session { read_only(needed) } else { error })?;
         if let Some(member) = principal.member() {
             gate.members.admit(member, needed, &mut parts).await?;
         }
     }
     let from = peer_address(&parts.extensions);
     identify(&mut parts.extensions, principal, Origin { by: name, from, actor: Some(actor) });
+    let stale_age = if is_outage_session { gate.stale_age() } else { None };
+    if stale_age.is_some() {
+        parts.extensions.insert(AllowStale(true));
+    }
 
     let lease = Lease::new(gate.authenticator.cluster().clone(), credential);
-    let response = next.run(Request::from_parts(parts, lease.guard(body, Ending::Abort))).await;
+    let mut response = next.run(Request::from_parts(parts, lease.guard(body, Ending::Abort))).await;
+    if let Some(age) = stale_age {
+        response.headers_mut().insert(STALE_AGE_HEADER, age.as_secs().into());
+    }
     // A request that revokes its own credential still gets its response.
     if !response.status().is_success() && !lease.is_valid() {
         return Err(ApiError::new(StatusCode::UNAUTHORIZED, "your access was revoked during this request"));
@@ -86,6 +115,14 @@ pub async fn authorize(State(gate): State<Arc<Gate>>, request: Request, next: Ne
         _ if needed == [Permission::TakeBackups] => response.map(|body| lease.guard(body, Ending::Abort)),
         _ => response,
     })
+}
+
+fn read_only(needed: &[Permission]) -> ApiError {
+    let action = needed.first().copied().unwrap_or(Permission::Administer).action();
+    ApiError::forbidden(format!(
+        "this is a read-only outage session, which cannot {action}: run \"quorumscale console\" again when the cluster \
+         accepts writes"
+    ))
 }
 
 /// Middleware for the socket. Its file permissions control access, so every caller is an admin.

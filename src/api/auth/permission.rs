@@ -1,4 +1,6 @@
 //! The permission table: what each role and each OAuth scope allows.
+//!
+//! An [outage session](super::outage) has the auditor role, so that role must never be able to write or take a backup.
 
 use crate::state::{Role, Scope};
 
@@ -59,12 +61,12 @@ permissions! {
     ManagePolicy        NetworkAdmin    Some("policy_file"),            "change the policy";
     ReadRoutes          Auditor         Some("devices:routes:read"),    "view routes";
     ManageRoutes        NetworkAdmin    Some("devices:routes"),         "approve routes";
-    ManageNetwork       NetworkAdmin    None,                           "change DNS or addresses";
+    ManageNetwork       NetworkAdmin    None,                           "change DNS, addresses or their settings";
     ReadSettings        Auditor         Some("feature_settings:read"),  "view settings";
-    ManageSettings      Admin           Some("feature_settings"),       "change settings";
+    ManageSettings      Admin           Some("feature_settings"),       "change settings for nodes, such as approval or key expiry";
     ReadTailnet         Auditor         None,                           "view the cluster, the audit log or the rest of the tailnet";
     TakeBackups         Admin           None,                           "take backups, which contain the server's keys";
-    Administer          Admin           None,                           "manage users, API keys, logins or the cluster";
+    Administer          Admin           None,                           "manage users, API keys, logins, the cluster or other settings";
 }
 
 /// The resources that a permission covers.

@@ -5,7 +5,7 @@ use super::super::openapi::{Describe, Draft};
 use super::super::request::ReadState;
 use super::super::types::{LocalSettings, NetworkSetting, NetworkSettings, RelayRegion, SettingDifference};
 use crate::dns::DnsSettings;
-use crate::state::{Relay, Settings};
+use crate::state::{Relay, Settings, State as View};
 use crate::tailcfg::{DerpNode, DerpRegion};
 use axum::extract::State;
 use axum::{Extension, Json};
@@ -28,10 +28,11 @@ pub(super) async fn show(
         relays.extend(relay);
     }
     if let Some(Extension(local)) = local {
-        settings.extend(of_file(&local.dns.borrow()));
+        settings.extend(of_dns(&view, &local.dns.borrow()));
         let map = local.derp_map.borrow();
         let others = map.regions.values().filter(|region| relays.iter().all(|known| known.id != region.region_id));
-        let others: Vec<_> = others.map(from_elsewhere).collect();
+        let others: Vec<_> =
+            others.map(|region| from_elsewhere(region, source(&view, &["derp.urls", "derp.map"]))).collect();
         relays.extend(others);
     }
     let differences = view.replicas().flat_map(|replica| {
@@ -54,8 +55,13 @@ fn of_cluster(settings: &Settings) -> Vec<NetworkSetting> {
     ]
 }
 
-fn of_file(dns: &DnsSettings) -> Vec<NetworkSetting> {
-    let of = |key, values| setting(key, "file", values);
+/// Returns `cluster` if one of these settings is stored in the cluster, which overrides the file.
+fn source(view: &View, keys: &[&str]) -> &'static str {
+    if keys.iter().any(|key| view.stored_setting(key).is_some()) { "cluster" } else { "file" }
+}
+
+fn of_dns(view: &View, dns: &DnsSettings) -> Vec<NetworkSetting> {
+    let of = |key, values| setting(key, source(view, &[key]), values);
     let split = dns.split.iter().map(|(domain, servers)| format!("{domain}: {}", servers.join(", ")));
     let records = dns.extra_records.iter().map(|record| format!("{} {}", record.name, record.value));
     vec![
@@ -79,14 +85,14 @@ fn of_replica(relay: &Relay) -> RelayRegion {
     }
 }
 
-fn from_elsewhere(region: &DerpRegion) -> RelayRegion {
+fn from_elsewhere(region: &DerpRegion, from: &str) -> RelayRegion {
     let relay =
         |node: &DerpNode| format!("{}:{}", node.host_name, if node.derp_port == 0 { 443 } else { node.derp_port });
     RelayRegion {
         id: region.region_id,
         code: region.region_code.clone(),
         name: region.region_name.clone(),
-        from: "file".into(),
+        from: from.into(),
         replica: None,
         relays: region.nodes.iter().map(relay).collect(),
     }

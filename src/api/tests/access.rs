@@ -83,8 +83,8 @@ fn network_admins_change_only_the_network() {
     let allowed = |operation: &Operation| operation.permissions.iter().any(|it| it.least_role() == Role::NetworkAdmin);
     let mut ids: Vec<_> = operations().into_iter().filter(allowed).map(|operation| operation.id).collect();
     ids.sort_unstable();
-    let expected = "addDnsRecord addNameserver releaseAddresses removeDnsRecords removeNameservers reserveAddresses \
-                    rollBackPolicy setApprovedRoutes setBaseDomain setNodeAddresses setPolicy";
+    let expected = "addDnsRecord addNameserver changeSettings releaseAddresses removeDnsRecords removeNameservers \
+                    reserveAddresses rollBackPolicy setApprovedRoutes setBaseDomain setNodeAddresses setPolicy";
     assert_eq!(ids.join(" "), expected);
 }
 

@@ -1,0 +1,123 @@
+//! Lists the events of the cluster.
+
+use crate::api::Options;
+use crate::api::problem::ApiError;
+use crate::api::query::Query;
+use crate::api::request::wrong;
+use crate::api::schema::{ObjectSchema, Property, PropertyType, TextFormat};
+use crate::api::types::{ClusterEvent as Listed, ClusterEventList};
+use crate::config::duration::display_prometheus;
+use crate::state::ClusterEventKind::*;
+use crate::state::{ClusterEvent, ClusterHistory, MAX_CLUSTER_EVENTS};
+use axum::Json;
+use axum::extract::State;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+const DEFAULT_LIMIT: usize = 100;
+
+/// How long a request waits for a quorum to confirm that the history is complete.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(3);
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct EventQuery {
+    limit: String,
+}
+
+impl ObjectSchema for EventQuery {
+    const PROPERTIES: &'static [Property] =
+        &[("limit", PropertyType::Formed(&LIMIT), "The number of events, from 1 to 1000. The default is 100.")];
+}
+
+static LIMIT: TextFormat =
+    TextFormat { pattern: "^([1-9][0-9]{0,2}|1000)$", longest: None, format: None, example: "100" };
+
+pub(super) async fn list(
+    State(options): State<Arc<Options>>,
+    Query(EventQuery { limit }): Query<EventQuery>,
+) -> Result<Json<ClusterEventList>, ApiError> {
+    let limit = match limit.parse() {
+        _ if limit.is_empty() => DEFAULT_LIMIT,
+        Ok(number @ 1..=MAX_CLUSTER_EVENTS) => number,
+        _ => return Err(wrong("limit", "a number from 1 to 1000", &limit)),
+    };
+    let Options { cluster, journal, .. } = &*options;
+    let has_quorum = *cluster.quorum().borrow();
+    let is_current =
+        has_quorum && matches!(tokio::time::timeout(CONFIRMATION_TIMEOUT, cluster.linearizable()).await, Ok(Ok(_)));
+    // Read in this order, an event that is being replicated is in at least one of the two.
+    let (local, view) = (journal.backlog().all_events(), cluster.view());
+    let mut events = newest_first(&view.cluster_history(), &local);
+    let faults = events.iter().filter(|event| event.ongoing).cloned().collect();
+    events.truncate(limit);
+    let stale_since = (!is_current).then(|| journal.current_as_of(&view).to_string());
+    Ok(Json(ClusterEventList { answered_by: cluster.id().0, stale_since, faults, events }))
+}
+
+fn newest_first(replicated: &ClusterHistory, local: &[ClusterEvent]) -> Vec<Listed> {
+    let history = replicated.with(local);
+    let faults: Vec<_> = history.current().filter(|event| event.kind.is_fault()).collect();
+    let mut latest = BTreeMap::new();
+    let listed = history.iter().map(|event| {
+        let (kind, text) = describe(event, latest.insert(event.kind.subject(), event));
+        Listed {
+            time: event.time.to_string(),
+            kind: kind.into(),
+            replica: event.kind.replica().map(|id| id.0),
+            text,
+            observed_by: event.observer.0,
+            ongoing: faults.contains(&event),
+            replicated: replicated.contains(event),
+        }
+    });
+    let mut events: Vec<_> = listed.collect();
+    events.reverse();
+    events
+}
+
+/// Returns the name and the text of an event. `previous` is the event before it that has the same subject.
+fn describe(event: &ClusterEvent, previous: Option<&ClusterEvent>) -> (&'static str, String) {
+    let fault = previous.filter(|previous| previous.kind.is_fault());
+    let seconds = fault.map(|fault| event.time.since(fault.time).as_secs().max(1));
+    let after = seconds.map(|seconds| format!(" after {}", display_prometheus(Duration::from_secs(seconds))));
+    let after = after.unwrap_or_default();
+    match (&event.kind, previous.map(|previous| &previous.kind)) {
+        (ReplicaDown(replica), _) => ("replica-down", format!("Replica {replica} went down or became unreachable")),
+        (ReplicaBack(replica), _) => ("replica-back", format!("Replica {replica} came back{after}")),
+        (ReplicaStarted { replica, version, .. }, Some(ReplicaDown(_))) => {
+            ("replica-back", format!("Replica {replica} came back{after}, restarted with version {version}"))
+        }
+        (ReplicaStarted { replica, version, .. }, _) => {
+            ("replica-started", format!("Replica {replica} started with version {version}"))
+        }
+        (LeaderElected { replica, term }, Some(LeaderElected { replica: former, .. })) if former != replica => {
+            ("leader-elected", format!("Replica {replica} replaced replica {former} as the leader (term {term})"))
+        }
+        (LeaderElected { replica, term }, _) => {
+            ("leader-elected", format!("Replica {replica} was elected leader (term {term})"))
+        }
+        (QuorumLost, _) => ("quorum-lost", "The quorum was lost".into()),
+        (QuorumRestored, _) => ("quorum-restored", format!("The quorum was restored{after}")),
+        (Member { replica, address, .. }, Some(Member { address: former, .. })) if former != address => {
+            ("member-moved", format!("Replica {replica} moved from {former} to {address}"))
+        }
+        (Member { replica, address, voter, initial }, previous) => {
+            let role = if *voter { "voter" } else { "learner" };
+            match (previous, initial) {
+                (Some(Member { .. }), _) => ("member-changed", format!("Replica {replica} became a {role}")),
+                (_, true) => ("member-listed", format!("Replica {replica} at {address} is a {role}")),
+                (_, false) => ("member-added", format!("Replica {replica} at {address} joined as a {role}")),
+            }
+        }
+        (MemberRemoved(replica), _) => ("member-removed", format!("Replica {replica} was removed")),
+        (BackupFailed { replica, reason }, _) => {
+            ("backup-failed", format!("A scheduled backup failed on replica {replica}: {reason}"))
+        }
+        (BackupRecovered(replica), _) => {
+            ("backup-recovered", format!("Scheduled backups stopped failing on replica {replica}{after}"))
+        }
+    }
+}

@@ -1,0 +1,199 @@
+use super::*;
+use crate::cluster::{BackupFailure, BackupStatus, ClusterStatus, LastBackup, MemberStatus};
+use crate::state::ClusterEventKind::{self as Kind, *};
+use crate::state::testing::replica;
+use crate::state::{Allocation, ClusterEvent, Proposal, ReplicaId, RequestId, ServerKeys, Settings, State};
+use crate::tailcfg::MachineKey;
+
+const ONE: ReplicaId = ReplicaId(1);
+const TWO: ReplicaId = ReplicaId(2);
+const THREE: ReplicaId = ReplicaId(3);
+
+/// Three replicas as replica 1 observes them, in simulated time.
+struct Scene {
+    state: State,
+    journal: Journal,
+    observer: Observer,
+    status: ClusterStatus,
+    second: i64,
+    /// The number of events before the test began.
+    baseline: usize,
+}
+
+impl Scene {
+    /// Starts a healthy cluster that replica 1 leads. It is second 100 afterward.
+    fn new() -> Self {
+        let journal = Journal::default();
+        let status = ClusterStatus { leader: Some(1), members: (1..=3).map(member).collect(), ..Default::default() };
+        let observer = Observer::new(ONE, journal.clone(), Time(0));
+        let mut scene = Self { state: State::default(), journal, observer, status, second: 1, baseline: 0 };
+        scene.write(bootstrap());
+        (1..=3).for_each(|id| scene.write(Command::ReplicaUp(replica(id, 1))));
+        scene.with_quorum(99);
+        scene.baseline = scene.state.cluster_history().iter().count();
+        scene
+    }
+
+    fn now(&self) -> Time {
+        Time(self.second * 1000)
+    }
+
+    fn write(&mut self, command: Command) {
+        let index = self.state.index() + 1;
+        let request = RequestId { incarnation: 1, sequence: index, acknowledged: 0 };
+        let (format, time) = (command.format(), self.now());
+        let deadline = time + ROUND;
+        let proposal = Proposal { format, request, deadline, time, idempotency_key: None, origin: None, command };
+        self.state.apply(index, &proposal).outcome.unwrap();
+    }
+
+    fn set_up(&mut self, id: u64, is_up: bool) {
+        self.status.members.iter_mut().find(|member| member.id == id).unwrap().term = is_up.then_some(1);
+    }
+
+    fn with_quorum(&mut self, seconds: i64) {
+        for _ in 0..seconds {
+            self.second += 1;
+            let now = self.now();
+            self.journal.confirm(now);
+            self.observer.with_quorum(&self.state, Some(&self.status), now);
+            let backlog = self.journal.backlog();
+            if backlog.outage.is_none() && !backlog.events.is_empty() {
+                self.write(Command::RecordEvents { events: backlog.events });
+                self.journal.update(|backlog| backlog.events.clear());
+            }
+        }
+    }
+
+    fn without_quorum(&mut self, seconds: i64) {
+        for _ in 0..seconds {
+            self.second += 1;
+            let now = self.now();
+            self.observer.without_quorum(&self.state, &self.status, now);
+        }
+    }
+
+    /// Restarts replica 1 with the backlog that it had saved.
+    fn restart(&mut self) {
+        let saved = self.journal.backlog();
+        self.journal = Journal::default();
+        self.journal.update(|backlog| *backlog = saved);
+        self.observer = Observer::new(ONE, self.journal.clone(), self.now());
+    }
+
+    /// Returns the events since the start of the test, each with its second.
+    fn recorded(&self) -> Vec<(i64, Kind)> {
+        let history = self.state.cluster_history();
+        history.iter().skip(self.baseline).map(|event| (event.time.0 / 1000, event.kind.clone())).collect()
+    }
+}
+
+fn bootstrap() -> Command {
+    let settings = Settings {
+        prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
+        prefix_v6: None,
+        allocation: Allocation::Sequential,
+        base_domain: "example.net".into(),
+        node_expiry: Duration::ZERO,
+        ephemeral_timeout: Duration::from_secs(120),
+    };
+    let keys = ServerKeys {
+        cluster_id: "cluster".into(),
+        noise_public: MachineKey([1; 32]),
+        legacy_public: MachineKey([2; 32]),
+        sealed: String::new(),
+        wrapped_data_key: String::new(),
+        previous_cluster_ids: Vec::new(),
+    };
+    Command::Bootstrap { settings, keys }
+}
+
+fn member(id: u64) -> MemberStatus {
+    MemberStatus { id, address: format!("host{id}"), role: "follower".into(), term: Some(1), ..Default::default() }
+}
+
+#[test]
+fn idle_cluster_writes_nothing() {
+    let mut scene = Scene::new();
+    assert_eq!(scene.baseline, 7, "three members, three starts and a leader");
+    let index = scene.state.index();
+    scene.with_quorum(600);
+    assert_eq!(scene.state.index(), index);
+}
+
+#[test]
+fn downtime_dates_from_the_first_miss() {
+    let mut scene = Scene::new();
+    for (is_up, seconds) in [(false, 2), (true, 8), (false, 60), (true, 5)] {
+        scene.set_up(2, is_up);
+        scene.with_quorum(seconds);
+    }
+    assert_eq!(scene.recorded(), [(111, ReplicaDown(TWO)), (171, ReplicaBack(TWO))]);
+}
+
+#[test]
+fn outage_survives_a_restart_of_its_observer() {
+    let mut scene = Scene::new();
+    scene.set_up(2, false);
+    scene.set_up(3, false);
+    scene.second += 5;
+    scene.without_quorum(10);
+    scene.restart();
+    scene.without_quorum(10);
+    assert_eq!(scene.journal.current_as_of(&scene.state), Time(100_000));
+    scene.set_up(2, true);
+    scene.with_quorum(10);
+    let start = [(100, ReplicaDown(TWO)), (100, ReplicaDown(THREE)), (100, QuorumLost)];
+    assert_eq!(scene.recorded(), [&start[..], &[(126, ReplicaBack(TWO)), (126, QuorumRestored)]].concat());
+}
+
+#[test]
+fn isolation_is_not_an_outage() {
+    let mut scene = Scene::new();
+    scene.set_up(2, false);
+    scene.set_up(3, false);
+    scene.without_quorum(30);
+    let down = ClusterEvent { time: Time(102_000), observer: TWO, kind: ReplicaDown(ONE) };
+    scene.write(Command::RecordEvents { events: vec![down] });
+    scene.status.members = (1..=3).map(member).collect();
+    scene.with_quorum(10);
+    assert_eq!(scene.recorded(), [(102, ReplicaDown(ONE)), (131, ReplicaBack(ONE))]);
+}
+
+#[test]
+fn starting_behind_a_partition_is_not_an_outage() {
+    let mut scene = Scene::new();
+    scene.restart();
+    scene.set_up(2, false);
+    scene.set_up(3, false);
+    scene.without_quorum(30);
+    assert_eq!(scene.journal.backlog().all_events().len(), 3, "it looks like one meanwhile");
+    scene.status.members = (1..=3).map(member).collect();
+    scene.with_quorum(10);
+    assert_eq!(scene.recorded(), []);
+}
+
+#[test]
+fn membership_changes_are_recorded() {
+    let mut scene = Scene::new();
+    scene.status.members.push(MemberStatus { role: "learner".into(), ..member(4) });
+    scene.with_quorum(5);
+    scene.status.members = [1, 2, 4].map(member).into();
+    scene.with_quorum(5);
+    let four = |voter| Member { replica: ReplicaId(4), address: "host4".into(), voter, initial: false };
+    assert_eq!(scene.recorded(), [(101, four(false)), (106, four(true)), (106, MemberRemoved(THREE))]);
+}
+
+#[test]
+fn backup_failure_lasts_until_a_newer_backup() {
+    let mut scene = Scene::new();
+    for (reason, saved) in [(Some("disk full"), 50), (Some("still full"), 50), (None, 50), (None, 130)] {
+        let time = Time(saved * 1000).to_string();
+        let last = LastBackup { replica: 2, time, age_seconds: 0, index: 1, size: 1, path: String::new() };
+        let failures = reason.iter().map(|reason| BackupFailure { replica: 2, reason: (*reason).into() }).collect();
+        scene.status.backup = Some(BackupStatus { interval_seconds: 60, last: Some(last), failures });
+        scene.with_quorum(10);
+    }
+    let failed = BackupFailed { replica: TWO, reason: "disk full".into() };
+    assert_eq!(scene.recorded(), [(101, failed), (131, BackupRecovered(TWO))]);
+}
