@@ -1,12 +1,14 @@
 //! The web console at `/console/`: files that are part of the program. All that it shows and does goes through the
 //! REST API (`/api/v1`), for which a browser signs in (`api::console`).
 //!
-//! Plain JavaScript modules and no framework: the first page is some 45 KB, each other one is loaded when it is
+//! Plain JavaScript modules and no framework: the first page is some 55 KB, each other one is loaded when it is
 //! opened, and a build needs neither npm nor a bundler. `tsc` checks the types, which are in comments and in
 //! `assets/types.d.ts`.
 
+use crate::cluster::Cluster;
+use crate::state::State;
 use axum::Router;
-use axum::extract::{Path, Query};
+use axum::extract::{Extension, Path, Query};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
@@ -24,23 +26,42 @@ macro_rules! files {
 const FILES: &[(&str, &str)] = files! {
     "index.html" "style.css" "app.js" "api.js" "dom.js" "dns.js" "wireguard.js" "diff.js" "hujson.js" "diagram.js"
     "replicas.js" "signin.js" "overview.js" "machines.js" "machine.js" "approve.js" "add.js" "policy.js" "users.js" "keys.js"
-    "network.js" "cluster.js" "audit.js"
+    "network.js" "cluster.js" "audit.js" "connection.js" "status.js" "events.js" "distances.js" "settings.js"
 };
 
-/// Only the console's own files run, and they talk to this server alone.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
-                      form-action 'none'; frame-ancestors 'none'";
+/// Only the console's own files run, and they connect only to this server. [`policy`] extends the last directive.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; \
+                      form-action 'none'; frame-ancestors 'none'; connect-src 'self'";
 
 /// The longest text in a QR code: a server's URL.
 const MAX_QR_TEXT: usize = 512;
 
-/// The console's files.
+/// Serves the console's files. With a [`Cluster`] as an extension, the console can check which replicas are running.
 pub fn router() -> Router {
     Router::new()
         .route("/console", get(async || Redirect::permanent("/console/")))
-        .route("/console/", get(async |headers: HeaderMap| file("index.html", &headers)))
+        .route("/console/", get(index))
         .route("/console/qr.svg", get(qr_code))
         .route("/console/{name}", get(async |Path(name): Path<String>, headers: HeaderMap| file(&name, &headers)))
+}
+
+async fn index(cluster: Option<Extension<Cluster>>, headers: HeaderMap) -> Response {
+    let mut response = file("index.html", &headers);
+    let policy = cluster.and_then(|cluster| HeaderValue::try_from(policy(&cluster.view())).ok());
+    if let Some(policy) = policy {
+        response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, policy);
+    }
+    response
+}
+
+/// Allows requests for `/livez` on the replicas, so that the console links only to those that respond. The syntax of a
+/// content security policy has no IPv6 addresses.
+fn policy(view: &State) -> String {
+    let mut policy = POLICY.to_owned();
+    for address in view.replicas().filter_map(|replica| replica.client_addresses.first()).filter(|ip| ip.is_ipv4()) {
+        let _ = write!(policy, " http://{address}:*/livez https://{address}:*/livez");
+    }
+    policy
 }
 
 fn file(name: &str, headers: &HeaderMap) -> Response {
@@ -121,8 +142,18 @@ mod tests {
 
     #[tokio::test]
     async fn the_first_page_is_small_and_runs_only_its_own_files() {
-        let first =
-            ["index.html", "style.css", "app.js", "api.js", "dom.js", "replicas.js", "signin.js", "overview.js"];
+        let first = [
+            "index.html",
+            "style.css",
+            "app.js",
+            "api.js",
+            "dom.js",
+            "replicas.js",
+            "signin.js",
+            "overview.js",
+            "connection.js",
+            "status.js",
+        ];
         let bytes: usize = FILES.iter().filter(|(name, _)| first.contains(name)).map(|(_, text)| text.len()).sum();
         assert!(bytes < 100_000, "{bytes} bytes");
         let (status, headers, _) = answer("/console/", "").await;

@@ -4,9 +4,12 @@ use crate::support::{Chromium, Cluster, Fleet, Up, request};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-const SHOWN: Duration = Duration::from_secs(30);
+pub const SHOWN: Duration = Duration::from_secs(30);
 
-const PAGES: [(&str, &str); 14] = [
+const FORMS: [(&str, u32, u32, &str); 3] =
+    [("light", 1280, 800, "light"), ("dark", 1280, 800, "dark"), ("phone", 390, 844, "light")];
+
+pub const PAGES: [(&str, &str); 16] = [
     ("overview", "#/"),
     ("machines", "#/machines"),
     ("machine", "#/machines/1"),
@@ -20,6 +23,8 @@ const PAGES: [(&str, &str); 14] = [
     ("keys", "#/keys"),
     ("network", "#/network"),
     ("cluster", "#/cluster"),
+    ("events", "#/cluster/events"),
+    ("settings", "#/settings"),
     ("audit", "#/audit"),
 ];
 
@@ -70,6 +75,7 @@ async fn an_administrator_approves_a_machine_and_changes_the_policy_though_the_r
     assert_eq!(browser.run("return document.querySelector('textarea').value").await, policy, "what was typed is there");
     cluster.start_replica(1);
     cluster.healthy().await;
+    browser.until("document.querySelector('#banner').hidden", SHOWN).await;
     browser.press("Review and save").await;
     browser.shows("Save this policy?", SHOWN).await;
     browser.shows("all machines lose *:", SHOWN).await;
@@ -142,34 +148,11 @@ async fn the_link_of_a_waiting_machine_leads_to_it_through_the_sign_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_quorum_the_console_says_so_and_names_the_other_replicas() {
-    let mut cluster = Cluster::start(3).await;
-    let browser = signed_in(&cluster, 1, "admin").await;
-    cluster.kill(2);
-    cluster.kill(3);
-    browser.shows("Read-only: no quorum", SHOWN).await;
-    browser.shows("replica 2 replica 3", SHOWN).await;
-    cluster.start_replica(2);
-    cluster.start_replica(3);
-    cluster.healthy().await;
-    for _ in 0..300 {
-        if browser.run("return document.querySelector('#banner').hidden").await == true {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    panic!("the banner does not go away by itself: {}", browser.text().await);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn keys_invitations_and_backups_are_made_in_the_browser() {
     let cluster = Cluster::start(1).await;
     let fleet = Fleet::start(&[]);
     let browser = signed_in(&cluster, 1, "admin").await;
-    let go = async |place: &str| {
-        browser.run(&format!("location.hash = {place:?}")).await;
-        eventually_settled(&browser).await;
-    };
+    let go = async |place: &str| open_page(&browser, place).await;
     let secret = "return document.querySelector('dialog .command code').textContent";
     go("#/users").await;
     browser.press("Create a user").await;
@@ -283,50 +266,63 @@ async fn every_page_fits_its_window_and_can_be_used_by_everybody() {
     }
     fleet.up("printer", Up::at(cluster.url(1))).await.auth_url().await;
     let browser = signed_in(&cluster, 1, "admin").await;
-    let pictures = std::env::var_os("QUORUMSCALE_SCREENSHOTS").map(PathBuf::from);
-    let axe = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console/node_modules/axe-core/axe.min.js");
-    let axe = std::fs::read_to_string(axe).ok();
-    let look = async |name: &str, form: &str| {
-        let fits = "return document.documentElement.scrollWidth <= document.documentElement.clientWidth";
-        assert_eq!(browser.run(fits).await, true, "{name} fits its window, {form}");
-        if let Some(pictures) = &pictures {
-            std::fs::write(pictures.join(format!("{name}-{form}.png")), browser.screenshot().await).expect("a file");
-        }
-        if let Some(axe) = &axe {
-            let found = browser
-                .run(&format!(
-                    "{axe}; return axe.run().then(({{violations}}) => violations.map((one) => one.id + ': ' + \
-                     one.nodes.map((node) => node.target + ' ' + node.failureSummary).join('; ')))"
-                ))
-                .await;
-            assert_eq!(found, serde_json::json!([]), "axe-core finds nothing on {name}, {form}");
-        }
-    };
-    const FORMS: [(&str, u32, u32, &str); 3] =
-        [("light", 1280, 800, "light"), ("dark", 1280, 800, "dark"), ("phone", 390, 844, "light")];
     for (form, width, height, scheme) in FORMS {
         browser.resize(width, height).await;
         browser.color_scheme(scheme).await;
         for (name, place) in PAGES {
-            browser.run(&format!("location.hash = {place:?}")).await;
-            eventually_settled(&browser).await;
-            look(name, form).await;
+            open_page(&browser, place).await;
+            inspect(&browser, name, form).await;
         }
         browser.run("location.hash = '#/policy'").await;
         eventually_settled(&browser).await;
         browser.fill("textarea", &POLICY.replace("\"tcp:22\", ", "")).await;
         browser.press("Review and save").await;
         browser.shows("alice's machines lose tag:server:tcp:22", SHOWN).await;
-        look("review", form).await;
+        inspect(&browser, "review", form).await;
         browser.press("Cancel").await;
     }
     browser.press("Sign out").await;
     browser.shows("API key", SHOWN).await;
-    for (form, width, height, scheme) in FORMS {
+    inspect_all_forms(&browser, "sign-in").await;
+}
+
+/// Inspects a transient state of a page, but only if screenshots are wanted, because that takes seconds.
+pub async fn capture(browser: &Chromium, name: &str) {
+    if std::env::var_os("QUORUMSCALE_SCREENSHOTS").is_some() {
+        inspect_all_forms(browser, name).await;
+    }
+}
+
+/// Checks that the page fits its window and passes axe-core, and saves a screenshot if those are wanted.
+async fn inspect(browser: &Chromium, name: &str, form: &str) {
+    if let Some(pictures) = std::env::var_os("QUORUMSCALE_SCREENSHOTS").map(PathBuf::from) {
+        std::fs::write(pictures.join(format!("{name}-{form}.png")), browser.screenshot().await).expect("a file");
+    }
+    let fits = "return document.documentElement.scrollWidth <= document.documentElement.clientWidth";
+    assert_eq!(browser.run(fits).await, true, "{name} fits its window, {form}");
+    let axe = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console/node_modules/axe-core/axe.min.js");
+    if let Ok(axe) = std::fs::read_to_string(axe) {
+        let script = format!(
+            "{axe}; return axe.run().then(({{violations}}) => violations.map((one) => one.id + ': ' + \
+             one.nodes.map((node) => node.target + ' ' + node.failureSummary).join('; ')))"
+        );
+        assert_eq!(browser.run(&script).await, serde_json::json!([]), "axe-core finds nothing on {name}, {form}");
+    }
+}
+
+/// Inspects the page on a phone, and on a desktop in both color schemes.
+async fn inspect_all_forms(browser: &Chromium, name: &str) {
+    for (form, width, height, scheme) in FORMS.into_iter().rev() {
         browser.resize(width, height).await;
         browser.color_scheme(scheme).await;
-        look("sign-in", form).await;
+        inspect(browser, name, form).await;
     }
+}
+
+/// Opens a page of the console, and waits until it is loaded.
+pub async fn open_page(browser: &Chromium, place: &str) {
+    browser.run(&format!("location.hash = {place:?}")).await;
+    eventually_settled(browser).await;
 }
 
 async fn eventually_settled(browser: &Chromium) {
@@ -395,4 +391,110 @@ async fn an_administrator_manages_approvals_addresses_dns_and_wireguard_peers() 
     browser.press("udp 5353").await;
     browser.shows("Does office reach laptop?", SHOWN).await;
     browser.shows("Line 1 allows it", SHOWN).await;
+}
+
+/// The status is edited on its way to the page, because these conditions need a real network.
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_risks_are_shown() {
+    let cluster = Cluster::start(3).await;
+    let browser = signed_in(&cluster, 1, "admin").await;
+    let edit = r#"const real = window.fetch;
+        window.fetch = async (url, options) => {
+          const response = await real(url, options);
+          if (url !== "/api/v1/cluster") return response;
+          const status = await response.json();
+          status.unstable = "there were 9 elections in 10 minutes: check the network between the replicas";
+          status.preferred_leader = 2;
+          status.client_access = {server_url: "http://192.0.2.9", virtual_ip: "192.0.2.10", virtual_ip_holder: 3,
+            virtual_ip_candidates: [1, 3], virtual_ip_problems: ["replica 2 lacks CAP_NET_ADMIN"], depends_on: [1],
+            single_point_of_failure: "clients depend on replica 1: use the virtual IP as server_url"};
+          status.backup = {interval_seconds: 60, last: null, failures: [{replica: 2, reason: "<b>bucket</b> not found"}]};
+          for (const member of status.members) {
+            member.round_trips = [1, 2, 3].map((to) => ({to, microseconds: to + member.id === 3 ? 800 : 160000}));
+          }
+          return Response.json(status);
+        }"#;
+    browser.run(edit).await;
+    for (name, place) in [("risks-cluster", "#/cluster"), ("risks-overview", "#/")] {
+        open_page(&browser, place).await;
+        for text in [
+            "The cluster is unstable",
+            "check the network between the replicas",
+            "Single point of failure",
+            "use the virtual IP as server_url",
+            "192.0.2.10 on replica 3",
+            "replica 2 lacks CAP_NET_ADMIN",
+            "preferred leader",
+            "The last backup on replica 2 failed: <b>bucket</b> not found",
+        ] {
+            browser.shows(text, SHOWN).await;
+        }
+        assert_eq!(browser.run("return document.querySelectorAll('.hero.good').length").await, 0);
+        capture(&browser, name).await;
+    }
+    open_page(&browser, "#/cluster").await;
+    let picture =
+        "const picture = document.querySelector('.distances'); picture.scrollIntoView(); return picture.ariaLabel";
+    let expected = "Replica 1 to replica 2: 0.8 ms. Replica 1 to replica 3: 160 ms. Replica 2 to replica 3: 160 ms";
+    assert_eq!(browser.run(picture).await, expected);
+    capture(&browser, "round-trips").await;
+    browser.press("Remove").await;
+    browser.shows("Warning: machines depend on replica 1", SHOWN).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn settings_are_saved_reset_and_imported() {
+    let settings = crate::support::Settings { config: "taildrop: {enabled: false}\n".into(), ..Default::default() };
+    let cluster = Cluster::start_with(1, settings).await;
+    let browser = signed_in(&cluster, 1, "admin").await;
+    let control = |key: &str| format!("[id='setting-{key}']");
+    let element = |key: &str| format!("document.querySelector({:?})", control(key));
+    let save = async |key: &str| browser.run(&format!("{}.form.requestSubmit()", element(key))).await;
+    let has_source = async |key: &str, source: &str| {
+        browser.until(&format!("{}.parentElement.innerText.includes({source:?})", element(key)), SHOWN).await;
+    };
+    browser.press("Cluster").await;
+    browser.press("Turn on scheduled backups").await;
+    browser.until("document.querySelector('.target label')?.innerText === 'cluster.backup.directory'", SHOWN).await;
+    capture(&browser, "settings-backups").await;
+
+    // One invalid value changes nothing, and the input is kept.
+    browser.fill(&control("dns.search_domains"), "corp.example\nlab.example").await;
+    browser.fill(&control("dns.nameservers.split"), "corp.example: [not an address]").await;
+    browser.fill(&control("devices.approval"), "true").await;
+    save("dns.search_domains").await;
+    let error = format!("{}.form.querySelector('.problem').innerText", element("dns.search_domains"));
+    browser.until(&format!("{error}.includes('not an address')"), SHOWN).await;
+    capture(&browser, "settings-error").await;
+    assert!(!cluster.cli(1, "settings get dns.search_domains").contains("corp.example"));
+
+    browser.fill(&control("dns.nameservers.split"), "corp.example: [192.0.2.53]").await;
+    save("dns.search_domains").await;
+    has_source("dns.search_domains", "set in the cluster").await;
+    assert!(cluster.cli(1, "settings get dns.search_domains").contains("lab.example"));
+    assert!(cluster.cli(1, "settings get dns.nameservers.split").contains("192.0.2.53"));
+
+    // A change from elsewhere appears, and leaves the unsaved input of another form alone.
+    cluster.cli(1, "settings set node.expiry 30d");
+    browser.until(&format!("{}.value === '30d'", element("node.expiry")), SHOWN).await;
+    save("devices.approval").await;
+    has_source("devices.approval", "set in the cluster").await;
+    assert_eq!(cluster.cli(1, "settings get devices.approval"), "true");
+
+    browser.run("document.querySelector('[aria-label=\"Reset devices.approval\"]').click()").await;
+    browser.press("Reset").await;
+    has_source("devices.approval", "default").await;
+    assert_eq!(cluster.cli(1, "settings get devices.approval"), "false");
+
+    has_source("taildrop.enabled", "from the configuration file").await;
+    browser.press("Import them").await;
+    browser.shows("Import the settings?", SHOWN).await;
+    browser.press("Import").await;
+    has_source("taildrop.enabled", "set in the cluster").await;
+
+    let network_admin = signed_in(&cluster, 1, "network-admin").await;
+    open_page(&network_admin, "#/settings").await;
+    for (key, is_disabled) in [("dns.search_domains", false), ("devices.approval", true)] {
+        assert_eq!(network_admin.run(&format!("return {}.disabled", element(key))).await, is_disabled, "{key}");
+    }
 }

@@ -65,6 +65,19 @@ impl Chromium {
         self.command("POST", "/url", json!({ "url": url })).await;
     }
 
+    pub async fn reload(&self) {
+        self.command("POST", "/refresh", json!({})).await;
+    }
+
+    /// Waits until a JavaScript expression is true.
+    pub async fn until(&self, condition: &str, within: Duration) {
+        let deadline = Instant::now() + within;
+        while self.run(&format!("return Boolean({condition})")).await != true {
+            assert!(Instant::now() < deadline, "{condition} stays false: {}", self.text().await);
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
     /// Runs a function's body in the page, and gives what it returns.
     pub async fn run(&self, script: &str) -> Value {
         self.command("POST", "/execute/sync", json!({ "script": script, "args": [] })).await

@@ -1,5 +1,5 @@
 import { ask, get } from "./api.js";
-import { button, copyable, h, show } from "./dom.js";
+import { copyable, h, show, writeButton } from "./dom.js";
 import { addPeer } from "./wireguard.js";
 
 /** What a machine may do beside connecting, by the flag for it. */
@@ -76,7 +76,7 @@ export default async function add(app) {
   owner.dispatchEvent(new Event("change"));
   const reusable = h("input", { type: "checkbox", id: "reusable" });
   const ephemeral = h("input", { type: "checkbox", id: "ephemeral" });
-  const create = button("Create a key", async () => {
+  const create = writeButton("Create a key", async () => {
     const isTagged = owner.value === "tags";
     const { preAuthKey } = await ask("POST", "/preauthkey", {
       user: isTagged ? undefined : owner.value, aclTags: isTagged ? tags.value.split(/[\s,]+/).filter(Boolean) : [], reusable: reusable.checked, ephemeral: ephemeral.checked,

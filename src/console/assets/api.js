@@ -9,6 +9,8 @@ export class ApiError extends Error {
   constructor(status, message) {
     super(message);
     this.status = status;
+    /** Whether the same request can succeed later. */
+    this.isTemporary = status === 0 || status === 503;
   }
 }
 
@@ -19,20 +21,11 @@ function changeId() {
 
 const ATTEMPTS = 4;
 
-/**
- * Whether the cluster can be asked: `offline` where no server answers, `read-only` where the one that does has no quorum.
- * @typedef {"connected" | "offline" | "read-only"} Connection
- */
+const TIMEOUT = 20000;
+/** A replica needs up to six seconds to find out that it has no quorum. */
+const PROBE_TIMEOUT = 8000;
 
-/** @type {Connection} */
-let connection = "connected";
-
-/** @param {Connection} now */
-function setConnection(now) {
-  if (connection === now) return;
-  connection = now;
-  document.dispatchEvent(new CustomEvent("connection", { detail: now }));
-}
+const NO_RESPONSE = "The server does not respond. The console reconnects automatically, and keeps what you typed.";
 
 /**
  * Asks the server. Where a replica fails, the browser finds another one behind the same name, so it is asked again;
@@ -48,41 +41,40 @@ export async function ask(method, path, body) {
   if (body !== undefined) headers["Content-Type"] = "application/json";
   if (method !== "GET") headers["Idempotency-Key"] = changeId();
   for (let attempt = 1; ; attempt += 1) {
-    const error = await once(method, path, headers, body).then((value) => ({ value }), (reason) => reason);
-    if ("value" in error) {
-      setConnection("connected");
-      return error.value;
-    }
-    const isTemporary = error instanceof ApiError && (error.status === 0 || error.status === 503);
-    if (!isTemporary || attempt === ATTEMPTS) {
-      if (isTemporary) setConnection(error.status === 0 ? "offline" : "read-only");
+    try {
+      return (await once(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) }, TIMEOUT)).answer;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
       if (error.status === 401) document.dispatchEvent(new CustomEvent("signed-out"));
-      throw error;
+      if (error.isTemporary) document.dispatchEvent(new CustomEvent("request-failed"));
+      if (!error.isTemporary || attempt === ATTEMPTS) throw error;
     }
     await new Promise((resolve) => { setTimeout(resolve, 400 * attempt); });
   }
 }
 
 /**
- * @param {string} method
- * @param {string} path
- * @param {Record<string, string>} headers
- * @param {unknown} body
+ * Returns the session, and the age of the replica's data if it has no quorum.
+ * @returns {Promise<{ session: import("./types").Session, staleSeconds: number | null }>}
  */
-async function once(method, path, headers, body) {
-  /** @type {Response} */
-  let response;
-  try {
-    response = await fetch(path.startsWith("/api/") ? path : `/api/v1${path}`, {
-      method, headers, cache: "no-store", signal: AbortSignal.timeout(20000),
-      body: body === undefined ? undefined : JSON.stringify(body),
-    });
-  } catch {
-    throw new ApiError(0, "No server answers. The console tries again by itself; what you typed is kept.");
-  }
-  const text = await response.text();
+export async function probeSession() {
+  const { answer, headers } = await once("/console/session", {}, PROBE_TIMEOUT);
+  const age = headers.get("X-Quorumscale-Stale-Age");
+  return { session: answer, staleSeconds: age === null ? null : Number(age) };
+}
+
+/**
+ * @param {string} path
+ * @param {RequestInit} request
+ * @param {number} timeout
+ */
+async function once(path, request, timeout) {
+  const noResponse = () => { throw new ApiError(0, NO_RESPONSE); };
+  const url = path.startsWith("/api/") ? path : `/api/v1${path}`;
+  const response = await fetch(url, { ...request, cache: "no-store", signal: AbortSignal.timeout(timeout) }).catch(noResponse);
+  const text = await response.text().catch(noResponse);
   const answer = parsed(text);
-  if (response.ok && answer !== null) return answer;
+  if (response.ok && answer !== null) return { answer, headers: response.headers };
   throw refused(response, text);
 }
 
@@ -100,6 +92,8 @@ function parsed(text) {
  */
 function refused(response, text) {
   const answer = parsed(text);
+  // The error page of a load balancer that has no healthy replica.
+  if (answer === null && [502, 503, 504].includes(response.status)) return new ApiError(0, NO_RESPONSE);
   return new ApiError(response.status, answer?.message || answer?.detail || text.trim() || `The server answers ${response.status}.`);
 }
 
@@ -132,6 +126,22 @@ export function onChange(listener) {
   return () => { listeners.delete(listener); };
 }
 
+/** The index of the event that stands for all changes that were missed. */
+const MISSED = "0";
+
+/** Makes the page load its data again, because it may have missed changes. */
+export function resync() {
+  tell({ index: MISSED, kinds: ["cluster", "login", "node", "policy", "settings", "user"], nodes: null });
+}
+
+/**
+ * Calls `reload` after an interruption. Pages that follow changes with `onChange` do not need this.
+ * @param {() => Promise<unknown>} reload
+ */
+export function onResync(reload) {
+  return onChange((change) => { if (change.index === MISSED) reload().catch(() => {}); });
+}
+
 /** No event for so long: the replica is gone, though its connection may not be. */
 const SILENCE = 25000;
 
@@ -141,16 +151,14 @@ let isWatching = false;
 export async function watch() {
   if (isWatching) return;
   isWatching = true;
-  for (let pause = 500; ; pause = Math.min(pause * 2, 10000)) {
+  for (let pause = 500; ; pause = Math.min(pause * 2, 4000)) {
     const abort = new AbortController();
     let timer = setTimeout(() => abort.abort(), SILENCE);
     try {
       const response = await fetch("/api/v1/events", { signal: abort.signal, cache: "no-store" });
       if (response.status === 401) { isWatching = false; document.dispatchEvent(new CustomEvent("signed-out")); return; }
       if (!response.ok || !response.body) throw new ApiError(response.status, "There is no stream of changes.");
-      setConnection("connected");
-      // What changed while nobody listened.
-      tell({ index: "0", kinds: ["cluster", "login", "node", "policy", "settings", "user"], nodes: null });
+      resync();
       pause = 250;
       let text = "";
       const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
@@ -167,9 +175,8 @@ export async function watch() {
           if (change.kinds.length) tell(change);
         }
       }
-    } catch (error) {
-      // Another attempt follows. A server that refuses the stream is there.
-      if (!(error instanceof ApiError)) setConnection("offline");
+    } catch {
+      document.dispatchEvent(new CustomEvent("request-failed"));
     }
     clearTimeout(timer);
     await new Promise((resolve) => { setTimeout(resolve, pause); });

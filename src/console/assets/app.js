@@ -1,9 +1,11 @@
 // The frame: who is signed in, where one is, and whether a server answers.
 
 import { ApiError, ask, get, onChange, roleName, watch } from "./api.js";
-import { badge, button, h, notify, show } from "./dom.js";
-import { remember, trouble } from "./replicas.js";
+import { check, isReadable, monitor, onCheck } from "./connection.js";
+import { badge, button, h, notify, setReadOnly, show } from "./dom.js";
+import { banner, readOnlyReason, remember, updateBanner } from "./replicas.js";
 import { rememberPage, resume, signIn } from "./signin.js";
+import { unknownStatus } from "./status.js";
 
 /** @typedef {import("./types").App} App */
 /** @typedef {import("./types").Session} Session */
@@ -19,6 +21,7 @@ const PAGES = /** @type {const} */ ([
   ["keys", "Keys", () => import("./keys.js")],
   ["network", "DNS and relays", () => import("./network.js")],
   ["cluster", "Cluster", () => import("./cluster.js")],
+  ["settings", "Settings", () => import("./settings.js")],
   ["audit", "Audit log", () => import("./audit.js")],
 ]);
 
@@ -28,7 +31,8 @@ const MEMBER_PAGES = ["machines", "add", "approve", "keys"];
 /** How often the cluster is looked at while somebody reads a page. */
 const LOOK = 15000;
 
-const banner = h("div", { id: "banner", role: "status", hidden: true });
+const header = h("header");
+const menu = h("nav", { id: "menu", "aria-label": "Pages" });
 const content = h("main", { id: "content", tabindex: "-1" });
 
 /** @type {(() => void)[]} */
@@ -37,6 +41,12 @@ let cleanUps = [];
 let session = null;
 /** Counts pages, so that one that loads slowly does not replace a later one. */
 let turn = 0;
+/** Whether the browser may have a session. It cannot be verified during an outage. */
+let isSignedIn = false;
+/** Whether the page could not be loaded because of an outage, and is loaded again after it. */
+let isWaiting = false;
+/** Whether a module could not be loaded during an outage. Browsers do not retry that until the document is reloaded. */
+let mustReload = false;
 
 /** The pages of whoever is signed in. */
 function pages() {
@@ -54,12 +64,33 @@ async function start() {
       return signedOut(error instanceof Error ? error.message : String(error));
     }
   }
+  session = null;
   try {
-    session = await get("/console/session");
+    isSignedIn = true;
+    await check();
   } catch (error) {
     if (error instanceof ApiError && error.status === 401) return signedOut(link ? error.message : "");
     return fail(error, start);
   }
+}
+
+onCheck((now, before) => {
+  if (!isSignedIn) return;
+  updateBanner(now);
+  setReadOnly(readOnlyReason(now));
+  document.body.classList.toggle("stale", now.state !== "connected");
+  if (now.session && (now.session.id !== session?.id || now.session.role !== session.role)) void enter(now.session);
+  else if (now.session && isWaiting) void open();
+  else if (!now.session && (!banner.isConnected || (isWaiting && now.state !== before.state))) showOutage();
+});
+
+/**
+ * Draws the console for a new session or role, so that it offers only what is allowed.
+ * @param {Session} current
+ */
+async function enter(current) {
+  if (current.id === session?.id) notify(`Your role is now ${roleName(current.role)}.`);
+  session = current;
   resume();
   frame();
   void watch();
@@ -69,6 +100,7 @@ async function start() {
 
 /** @param {string} problem */
 function signedOut(problem) {
+  isSignedIn = false;
   session = null;
   turn += 1;
   leave();
@@ -77,27 +109,30 @@ function signedOut(problem) {
 
 function frame() {
   const links = pages().map(([path, name]) => h("a", { href: `#/${path}` }, session?.role === "member" && path === "machines" ? "My machines" : name));
-  const menu = h("nav", { id: "menu", "aria-label": "Pages" }, links);
+  show(menu, links);
   const toggle = h("button", { type: "button", id: "toggle", "aria-expanded": "false", "aria-controls": "menu" }, "Menu");
   toggle.addEventListener("click", () => {
     toggle.setAttribute("aria-expanded", String(menu.classList.toggle("open")));
   });
-  menu.addEventListener("click", () => { menu.classList.remove("open"); toggle.setAttribute("aria-expanded", "false"); });
+  menu.onclick = () => { menu.classList.remove("open"); toggle.setAttribute("aria-expanded", "false"); };
   const out = button("Sign out", async () => {
     await ask("DELETE", "/console/session");
     await signedOut("");
   });
+  show(header, h("strong", {}, "Quorumscale"), toggle, h("span", { class: "who" }, session?.owner),
+    session?.role !== "admin" && badge(session?.isOutage ? "read-only" : roleName(session?.role ?? "")), out);
+  // Open dialogs stay when the session changes.
+  if (content.isConnected) return;
   show(document.body,
     h("a", { class: "skip", href: "#content", onclick: (/** @type {Event} */ event) => { event.preventDefault(); content.focus(); } }, "Skip to the content"),
-    h("header", {}, h("strong", {}, "Quorumscale"), toggle,
-      h("span", { class: "who" }, session?.owner), session?.role !== "admin" && badge(roleName(session?.role ?? "")), out),
-    menu, banner, content);
+    header, menu, banner, content);
 }
 
 async function open() {
   if (!session) return;
   leave();
   turn += 1;
+  isWaiting = false;
   const mine = turn;
   const [name, ...path] = location.hash.replace(/^#\/?/, "").split("/").map(decodeURIComponent);
   const [place, title, load] = pages().find(([page]) => page === name) ?? pages()[0] ?? PAGES[0];
@@ -106,12 +141,17 @@ async function open() {
     const isHere = link.getAttribute("href") === `#/${place}`;
     if (isHere) link.setAttribute("aria-current", "page"); else link.removeAttribute("aria-current");
   }
+  if (!isReadable()) { showOutage(); return; }
+  if (mustReload) { location.reload(); return; }
   show(content, h("p", { class: "loading", role: "status" }, "Loading…"));
   /** @type {(() => void)[]} */
   const own = [];
   /** @type {App} */
   const app = {
-    canWrite: session.role === "admin", canChangeNetwork: ["admin", "network-admin"].includes(session.role), isMember: session.role === "member", session, path: place === name ? path : [],
+    // An outage session shows an admin's controls, disabled.
+    canWrite: session.role === "admin" || Boolean(session.isOutage),
+    canChangeNetwork: ["admin", "network-admin"].includes(session.role) || Boolean(session.isOutage),
+    isMember: session.role === "member", session, path: place === name ? path : [],
     onLeave: (cleanUp) => { own.push(cleanUp); },
   };
   try {
@@ -121,14 +161,28 @@ async function open() {
     show(content, page);
     content.focus({ preventScroll: true });
     scrollTo(0, 0);
+    content.querySelector(".target")?.scrollIntoView({ block: "center" });
   } catch (error) {
     own.forEach((cleanUp) => cleanUp());
-    if (mine === turn) fail(error, open);
+    if (!(error instanceof ApiError) || error.isTemporary) await check().catch(() => {});
+    mustReload ||= !(error instanceof ApiError) && !isReadable();
+    if (mine !== turn) return;
+    if (isReadable()) fail(error, open); else showOutage();
+    isWaiting ||= error instanceof ApiError && error.isTemporary;
   }
 }
 
 function leave() {
   for (const cleanUp of cleanUps.splice(0)) cleanUp();
+}
+
+/** Replaces the page with the next steps until it can be loaded again. */
+function showOutage() {
+  isWaiting = true;
+  const title = h("h1", {}, content.isConnected ? "This page is unavailable" : "Quorumscale");
+  if (session?.role === "member") show(content, title, h("p", {}, "The server is having an outage. Your machines keep their connections, and this page reloads automatically."));
+  else if (content.isConnected) show(content, title, unknownStatus());
+  else show(document.body, h("main", { class: "alone roomy" }, title, banner, unknownStatus()));
 }
 
 /**
@@ -139,7 +193,7 @@ function fail(error, again) {
   const text = error instanceof Error ? error.message : String(error);
   const isAlone = !content.isConnected;
   const words = [h("h1", {}, "This did not work"), h("p", { role: "alert" }, text), button("Try again", again, { class: "main" })];
-  if (isAlone) show(document.body, h("main", { class: "alone" }, banner, words)); else show(content, words);
+  if (isAlone) show(document.body, h("main", { class: "alone" }, words)); else show(content, words);
 }
 
 addEventListener("hashchange", () => {
@@ -148,20 +202,15 @@ addEventListener("hashchange", () => {
   else rememberPage();
 });
 document.addEventListener("signed-out", () => {
-  if (session) {
-    notify("You were signed out. What you typed is kept on this device.", true);
-    void signedOut("Sign in again to go on.");
-  }
-});
-document.addEventListener("connection", (event) => {
-  const now = /** @type {CustomEvent<import("./api.js").Connection>} */ (event).detail;
-  banner.hidden = now === "connected";
-  if (now !== "connected") show(banner, trouble(now));
+  if (!isSignedIn) return;
+  const wasSignedIn = session !== null;
+  void signedOut(wasSignedIn ? "Your session has ended. Sign in again to continue." : "");
+  if (wasSignedIn) notify("You were signed out. What you typed is kept on this device.", true);
 });
 
-/** Finds out that there is no quorum before somebody has typed something, where the other replicas are, and what waits. */
+/** Loads the addresses of the other replicas, and the number of pending approvals. */
 async function look() {
-  if (!session || session.role === "member") return;
+  if (!session || session.role === "member" || !isReadable()) return;
   const { pending, urls } = await get("/cluster");
   remember(urls);
   const link = document.querySelector('#menu a[href="#/approve"]');
@@ -169,19 +218,6 @@ async function look() {
 }
 setInterval(() => { if (!document.hidden) look().catch(() => {}); }, LOOK);
 
-/** Redraws the console when the user's role has changed, so that it offers only what is allowed. */
-async function followRole() {
-  if (!session) return;
-  const current = await get("/console/session");
-  if (!session || current.role === session.role) return;
-  session = current;
-  notify(`Your role is now ${roleName(current.role)}.`);
-  frame();
-  await open();
-}
-
-onChange((change) => {
-  if (change.kinds.includes("login")) look().catch(() => {});
-  if (change.kinds.includes("user")) followRole().catch(() => {});
-});
+onChange((change) => { if (change.kinds.includes("login")) look().catch(() => {}); });
+monitor(() => isSignedIn);
 void start();

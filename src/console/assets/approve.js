@@ -1,5 +1,6 @@
 import { ask, get, onChange } from "./api.js";
-import { badge, button, form, h, notify, show, when } from "./dom.js";
+import { badge, form, h, notify, show, when, writeButton } from "./dom.js";
+import { settingLink } from "./status.js";
 
 /** @typedef {import("./types").Pending} Pending */
 /** @typedef {import("./types").User} User */
@@ -11,14 +12,16 @@ export default async function approve(app) {
   const place = h("div");
   const id = app.path[0] ?? "";
   const draw = async () => {
-    const [{ pending }, { users }] = await Promise.all([get(`/auth${id && `?authId=${encodeURIComponent(id)}`}`), get("/user")]);
+    const logins = app.session.isOutage ? { pending: [] } : get(`/auth${id && `?authId=${encodeURIComponent(id)}`}`);
+    const [{ pending }, { users }] = await Promise.all([logins, get("/user")]);
     const chosen = id ? pending.filter((/** @type {Pending} */ one) => one.authId === id) : pending;
     /** @type {import("./types").Machine[]} */
     const waiting = id || !app.canWrite ? [] : (await get("/approvals")).nodes;
     show(place, h("h1", {}, "Approve"),
       chosen.map((/** @type {Pending} */ one) => card(app, one, users, draw)),
       waiting.map((node) => deviceCard(node, draw)),
-      chosen.length + waiting.length === 0 && h("div", { class: "empty" }, nothing(app), h("p", {}, h("a", { href: "#/add" }, "Add a machine"))));
+      chosen.length + waiting.length === 0 && h("div", { class: "empty" }, nothing(app), h("p", {}, h("a", { href: "#/add" }, "Add a machine"))),
+      app.canWrite && !id && h("p", { class: "soft" }, settingLink("devices.approval", "Device approval"), " makes new machines wait here even after a successful login."));
   };
   await draw();
   // A new login is no change of what others see, so it is looked for.
@@ -30,6 +33,7 @@ export default async function approve(app) {
 
 /** @param {import("./types").App} app */
 function nothing(app) {
+  if (app.session.isOutage) return h("p", {}, "An outage session cannot view pending logins.");
   if (app.path[0]) return h("p", {}, "This login was decided or has expired. Start it again on the machine.");
   return h("p", {}, app.isMember ? "Open the address that your new machine shows: it leads back here, and asks whether the machine is yours." : "Nothing waits for a decision.");
 }
@@ -42,12 +46,12 @@ function nothing(app) {
  */
 function card(app, one, users, draw) {
   const isLogin = one.kind === "login";
-  const reject = app.canWrite && button("Reject", async () => {
+  const reject = app.canWrite && writeButton("Reject", async () => {
     await ask("POST", "/auth/reject", { authId: one.authId });
     notify(`${one.name || "The machine"} is turned away.`);
     await draw();
   });
-  const allow = button(app.isMember ? "It is mine: approve" : "Approve", async () => {
+  const allow = writeButton(app.isMember ? "It is mine: approve" : "Approve", async () => {
     if (!isLogin) {
       await ask("POST", "/auth/approve", { authId: one.authId });
       notify(`The session to ${one.destination} goes on.`);
@@ -114,7 +118,7 @@ function deviceCard(node, draw) {
     h("h2", {}, h("a", { href: `#/machines/${node.id}` }, node.givenName)),
     h("p", {}, `It has logged in as ${node.tags.join(", ") || node.user?.name}, and has no access yet.`),
     h("p", { class: "soft" }, "Joined ", when(node.createdAt)),
-    h("div", { class: "actions" }, button("Give access", async () => {
+    h("div", { class: "actions" }, writeButton("Give access", async () => {
       await ask("POST", `/node/${node.id}/approve`, {});
       notify(`${node.givenName} is approved.`);
       await draw();

@@ -1,10 +1,10 @@
-import { get } from "./api.js";
+import { get, onResync } from "./api.js";
 import { button, h, show, table, when } from "./dom.js";
 
 const PAGE = 100;
 
 /** @type {import("./types").Page} */
-export default async function audit() {
+export default async function audit(app) {
   const place = h("div");
   const by = h("input", { type: "search", placeholder: "Who", "aria-label": "Who" });
   const action = h("input", { type: "search", placeholder: "Action, such as node.delete", "aria-label": "Action" });
@@ -22,6 +22,7 @@ export default async function audit() {
       answer.records.length === PAGE && button("Show older", () => load(records.at(-1)?.id ?? "")));
   };
   await load("");
+  app.onLeave(onResync(() => load("")));
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
   for (const input of [by, action, subject]) {

@@ -1,69 +1,109 @@
-import { ask, download, get, onChange } from "./api.js";
-import { badge, button, confirm, copyable, form, h, notify, reveal, show, size, table, when } from "./dom.js";
+import { ask, download, get } from "./api.js";
+import { distances } from "./distances.js";
+import { badge, confirm, form, h, notify, reveal, show, size, table, when, writeButton } from "./dom.js";
+import { downSince, eventTable, loadEvents } from "./events.js";
+import {
+  backupFailures, clientAccess, followStatus, hasQuorum, healthBadge, recoverySteps, roleBadges, sentence, settingLink, singlePointOfFailure, unknownStatus, verdict,
+} from "./status.js";
 
 /** @typedef {import("./types").Member} Member */
 /** @typedef {import("./types").ClusterStatus} ClusterStatus */
+/** @typedef {import("./types").ClusterEvents} ClusterEvents */
 
-const BACKUPS = `cluster:
-  backup:
-    directory: /var/lib/quorumscale/backups
-    key_path: /etc/quorumscale/backup.key`;
+const RECENT_EVENTS = 10;
 
 /** @type {import("./types").Page} */
 export default async function cluster(app) {
+  if (app.path[0] === "events") return allEvents(app);
   const place = h("div");
   const invitations = h("div");
   const scheduled = h("div");
-  const draw = async () => {
-    /** @type {[ClusterStatus, { invitations: import("./types").Invitation[] }]} */
-    const [status, invited] = await Promise.all([get("/cluster"), get("/cluster/invitation?stale=true")]);
-    show(place,
-      h("p", {}, outlook(status)),
-      status.warnings.map((warning) => h("p", { class: "problem" }, warning)),
-      table(["Replica", "State", "Machines", "Behind", "Version", ""], status.members.map((member) => [
-        [`${member.id} `, h("span", { class: "soft" }, member.address)],
-        [badge(member.role, member.id === status.leader ? "good" : ""), member.healthy ? badge("healthy", "good") : badge("not healthy", "bad"),
-          member.problems.map((problem) => h("p", { class: "problem" }, problem.text))],
-        String(member.clients ?? "-"), member.lag ? `${member.lag} entries` : "-", member.version || "-",
-        app.canWrite && actions(member, status, draw),
-      ]), "There are no replicas."));
+  /** @returns {Promise<[ClusterEvents, { invitations: import("./types").Invitation[] }]>} */
+  const load = () => Promise.all([loadEvents(RECENT_EVENTS), get("/cluster/invitation?stale=true")]);
+  const draw = () => refresh();
+  const refresh = await followStatus(app, load, (found) => {
+    if (!found) {
+      show(place, unknownStatus());
+      show(invitations);
+      show(scheduled, h("p", { class: "soft" }, "Their status is unknown."));
+      return;
+    }
+    const [status, [events, invited]] = found;
+    show(place, summary(app, status, events, draw));
     const open = invited.invitations.filter((one) => one.replica === null && new Date(one.expiration).getTime() > Date.now());
     show(invitations, open.length > 0 && table(["Invitation", "Expires", ""], open.map((one) => [
       [one.id, one.replaces !== null && ` instead of replica ${one.replaces}`], when(one.expiration),
-      app.canWrite && button("Revoke", async () => { await ask("DELETE", `/cluster/invitation/${one.id}`); notify(`Nobody joins with the invitation ${one.id} any more.`); await draw(); }),
+      app.canWrite && writeButton("Revoke", async () => { await ask("DELETE", `/cluster/invitation/${one.id}`); notify(`Nobody joins with the invitation ${one.id} any more.`); await draw(); }),
     ]), ""));
-    const last = status.backup?.last;
-    show(scheduled, status.backup
-      ? h("p", {}, last ? ["The last good one was saved ", when(last.time), ` on replica ${last.replica}: ${last.path}, ${size(last.size)}.`] : "They are scheduled, and none is finished yet.")
-      : [h("p", {}, "No replica saves backups by itself. Make a key on one of the servers, and copy it to the others and to a safe place:"), copyable("quorumscale generate secret > backup.key"),
-        h("p", {}, "Then add this to the configuration file of each replica, and restart them one after the other:"), copyable(BACKUPS)]);
-  };
-  await draw();
-  const timer = setInterval(() => { if (!document.hidden && !document.querySelector("dialog")) draw().catch(() => {}); }, 5000);
-  const stop = onChange((change) => { if (change.kinds.includes("cluster")) draw().catch(() => {}); });
-  app.onLeave(() => { clearInterval(timer); stop(); });
+    show(scheduled, scheduledBackups(status));
+  });
   const result = h("div", { role: "status" });
   return h("div", {}, h("h1", {}, "Cluster"), place,
     h("h2", {}, "Add a replica"),
     h("p", {}, "Invite a machine on which this release is installed. It copies everything, and votes when it has it."),
-    app.canWrite && button("Invite a machine", () => invite(undefined, draw), { class: "main" }), invitations,
+    app.canWrite && writeButton("Invite a machine", () => invite(undefined, draw), { class: "main" }), invitations,
     h("h2", {}, "Backup"),
-    app.canWrite && [h("p", {}, "A backup has everything, the server's private keys included. The file is encrypted with a passphrase."), button("Download a backup", save)],
+    app.canWrite && [h("p", {}, "A backup has everything, the server's private keys included. The file is encrypted with a passphrase."), writeButton("Download a backup", save)],
     h("h3", {}, "Scheduled backups"), scheduled,
     h("h2", {}, "Compare the replicas"),
     h("p", {}, "Reads all records of every replica and compares them. The replicas also do this by themselves."),
-    button("Compare now", async () => {
+    writeButton("Compare now", async () => {
       const answer = await get("/cluster/verify");
       show(result, h("p", {}, answer.equal ? badge("All replicas have the same records.", "good") : badge("The replicas differ.", "bad")),
         answer.replicas.filter((/** @type {any} */ one) => one.problem || one.differs.length).map((/** @type {any} */ one) => h("p", { class: "problem" }, `Replica ${one.id}: ${one.problem ?? one.differs.join(", ")}`)));
     }), result);
 }
 
+/** @param {import("./types").App} app */
+async function allEvents(app) {
+  const place = h("div");
+  await followStatus(app, () => loadEvents(), (found) => show(place, found ? eventTable(found[1]) : unknownStatus()));
+  return h("div", {}, h("p", {}, h("a", { href: "#/cluster" }, "Cluster")), h("h1", {}, "Cluster events"), place);
+}
+
+/**
+ * Returns what `quorumscale cluster status` shows, and the latest events.
+ * @param {import("./types").App} app
+ * @param {ClusterStatus} status
+ * @param {ClusterEvents} events
+ * @param {() => Promise<void>} draw
+ */
+function summary(app, status, events, draw) {
+  const rows = status.members.map((member) => [
+    [`${member.id} `, h("span", { class: "soft" }, member.address)],
+    [healthBadge(member), roleBadges(status, member), (member.role === "learner" || (member.role === "follower" && member.healthy)) && badge(member.role),
+      !member.healthy && downSince(events, member.id), member.problems.map((problem) => h("p", { class: "problem" }, problem.text))],
+    ...[member.term, member.applied, member.lag, member.clients].map((number) => String(number ?? "-")),
+    [member.version || "-", member.secret && h("div", { class: "soft" }, `secret ${member.secret}`)],
+    app.canWrite && actions(member, status, draw),
+  ]);
+  return [
+    verdict(status, outlook(status)),
+    singlePointOfFailure(status),
+    h("div", { class: "current" }, table(["Replica", "State", "Term", "Applied", "Lag", "Machines", "Version", ""], rows, "There are no replicas.")),
+    status.warnings.map((warning) => h("p", { class: "problem" }, warning)),
+    !hasQuorum(status) && !status.outside && recoverySteps(status),
+    h("dl", {}, clientAccess(status),
+      h("dt", {}, "Preferred leader"), h("dd", {}, settingLink("cluster.preferred_leader", status.preferred_leader ? `replica ${status.preferred_leader}` : "automatic")),
+      h("dt", {}, "Reported by"), h("dd", {}, `replica ${status.answered_by}`)),
+    distances(status),
+    h("h2", {}, "Events"), eventTable(events),
+    events.events.length === RECENT_EVENTS && h("p", {}, h("a", { href: "#/cluster/events" }, "Show all events")),
+  ];
+}
+
 /** @param {ClusterStatus} status */
-function outlook({ has_quorum: hasQuorum, failures_tolerated: more }) {
-  if (!hasQuorum) return "Read-only: no quorum. Start the replicas that are down.";
-  if (more === 0) return "Nothing can be changed as soon as one more replica fails.";
-  return `${more} more ${more === 1 ? "replica" : "replicas"} may fail, and everything can still be changed.`;
+function outlook({ failures_tolerated: more }) {
+  return more === 0 ? "It cannot tolerate the failure of a replica." : `It tolerates the failure of ${more} ${more === 1 ? "replica" : "replicas"}.`;
+}
+
+/** @param {ClusterStatus} status */
+function scheduledBackups(status) {
+  const link = (/** @type {string} */ text) => settingLink("cluster.backup.directory", text);
+  if (!status.backup) return h("p", {}, "No replica saves backups automatically. ", link("Turn on scheduled backups"), ".");
+  const { last } = status.backup;
+  return [h("p", {}, last ? ["The last good one was saved ", when(last.time), ` on replica ${last.replica}: ${last.path}, ${size(last.size)}. `] : "They are scheduled, and none is finished yet. ",
+    link("Change the schedule")), backupFailures(status)];
 }
 
 /**
@@ -73,13 +113,13 @@ function outlook({ has_quorum: hasQuorum, failures_tolerated: more }) {
  */
 function actions(member, status, draw) {
   return h("div", { class: "actions" },
-    member.role === "learner" && button("Promote", async () => { await ask("POST", `/cluster/member/${member.id}/promote`); notify(`Replica ${member.id} is a voter now.`); await draw(); }),
-    member.role === "follower" && member.healthy && button("Make leader", async () => { await ask("POST", "/cluster/leader", { id: String(member.id) }); notify(`Replica ${member.id} leads now.`); await draw(); }),
-    !member.healthy && button("Replace", () => invite(member, draw)),
-    status.members.length > 1 && button("Remove", async () => {
+    member.role === "learner" && writeButton("Promote", async () => { await ask("POST", `/cluster/member/${member.id}/promote`); notify(`Replica ${member.id} is a voter now.`); await draw(); }),
+    member.role === "follower" && member.healthy && writeButton("Make leader", async () => { await ask("POST", "/cluster/leader", { id: String(member.id) }); notify(`Replica ${member.id} leads now.`); await draw(); }),
+    !member.healthy && writeButton("Replace", () => invite(member, draw, accessWarning(status, member.id))),
+    status.members.length > 1 && writeButton("Remove", async () => {
       const rest = status.members.length - 1;
       const text = `It is removed for good: its number cannot be used again, and its machines move to the other replicas. The cluster then has ${rest} ${rest === 1 ? "replica" : "replicas"}.`;
-      if (await confirm({ title: `Remove replica ${member.id}?`, text, action: `Remove replica ${member.id}` })) {
+      if (await confirm({ title: `Remove replica ${member.id}?`, text: text + accessWarning(status, member.id), action: `Remove replica ${member.id}` })) {
         await ask("DELETE", `/cluster/member/${member.id}`);
         await draw();
       }
@@ -87,11 +127,25 @@ function actions(member, status, draw) {
 }
 
 /**
+ * Returns a warning for the confirmation of a removal, if machines depend on that replica.
+ * @param {ClusterStatus} status
+ * @param {number} id
+ */
+function accessWarning({ client_access: access }, id) {
+  if (access?.single_point_of_failure && access.depends_on.includes(id)) {
+    return ` Warning: machines depend on replica ${id}. Without it, those that restart may be locked out. ${sentence(access.single_point_of_failure)}`;
+  }
+  const candidates = access?.virtual_ip_candidates ?? [];
+  return candidates.includes(id) && candidates.length < 3 ? " Warning: fewer than two of the remaining replicas can hold the virtual IP." : "";
+}
+
+/**
  * @param {Member | undefined} dead Whose place the new replica takes, if any.
  * @param {() => Promise<void>} draw
+ * @param {string} [warning]
  */
-async function invite(dead, draw) {
-  if (dead && !await confirm({ title: `Replace replica ${dead.id}?`, text: `A new machine takes its place, and replica ${dead.id} is removed for good when the new one joins. Do this when its machine is lost; else start it again.`, action: `Replace replica ${dead.id}` })) return;
+async function invite(dead, draw, warning = "") {
+  if (dead && !await confirm({ title: `Replace replica ${dead.id}?`, text: `A new machine takes its place, and replica ${dead.id} is removed for good when the new one joins. Do this when its machine is lost; otherwise start it again.${warning}`, action: `Replace replica ${dead.id}` })) return;
   const { token, expiration } = await ask("POST", "/cluster/invitation", dead ? { replaces: String(dead.id) } : { oneMore: true });
   await reveal("Run this on the new machine", `sudo quorumscale join ${token}`,
     h("p", {}, "It is good for one machine, and expires ", when(expiration), ". Whoever has it can join the cluster."));

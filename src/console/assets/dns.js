@@ -1,7 +1,7 @@
 // The parts of the page "DNS and relays" that can be changed: records and name servers.
 
 import { ask } from "./api.js";
-import { badge, button, confirm, form, h, table } from "./dom.js";
+import { badge, confirm, form, h, table, writeButton } from "./dom.js";
 
 /** @typedef {import("./types").Dns} Dns */
 
@@ -21,7 +21,7 @@ export function records(dns, canWrite, draw) {
     await ask("POST", "/dns/records", { name, type, value, public: isPublic === "true", anyDomain: anyDomain === "true" });
     await draw();
   });
-  return [h("h2", {}, "Records"), canWrite && button("Add a record", add),
+  return [h("h2", {}, "Records"), canWrite && writeButton("Add a record", add),
     table(["Name", "Type", "Value", "From", ""], dns.records.map(({ name, type, value, source, warning, public: isPublic }) => [
       [name, " ", isPublic && badge("public", "warn")], type, [value, warning && h("div", { class: "soft" }, warning)], origin(source),
       canWrite && source === "cluster" && remove(name, `It no longer has the ${type} record ${value}.`, `/dns/records?${new URLSearchParams({ name, type, value })}`, draw),
@@ -42,7 +42,7 @@ export function nameservers(dns, canWrite, draw) {
     await ask("POST", "/dns/nameservers", { address, domain, useWithExitNode: withExitNode === "true" });
     await draw();
   });
-  return [h("h2", {}, "Name servers"), canWrite && button("Add a name server", add),
+  return [h("h2", {}, "Name servers"), canWrite && writeButton("Add a name server", add),
     table(["Domain", "Address", "From", ""], dns.nameservers.map(({ domain, address, source, useWithExitNode }) => [
       domain || "all", [address, " ", useWithExitNode && badge("also with an exit node")], origin(source),
       canWrite && source === "cluster" && remove(address, `Machines no longer ask it for ${domain || "any domain"}.`, `/dns/nameservers?${new URLSearchParams({ domain, address })}`, draw),
@@ -54,13 +54,14 @@ export function nameservers(dns, canWrite, draw) {
  * @param {() => Promise<void>} draw
  */
 export function changeDomain(dns, draw) {
-  const hint = `Names in ${dns.baseDomain} stop working at once. Set dns.base_domain in the replicas' files, too.`;
-  return button("Change the domain", () => form("Change the domain of all machines", [{ name: "domain", label: "New domain", hint, required: true }],
+  const hint = `Names in ${dns.baseDomain} stop working at once.`;
+  return writeButton("Change the domain", () => form("Change the domain of all machines", [{ name: "domain", label: "New domain", hint, required: true }],
     "Rename all machines", async (values) => { await ask("PUT", "/dns/domain", values); await draw(); }));
 }
 
 /** @param {string} source */
 function origin(source) {
+  if (source === "settings") return h("a", { href: "#/settings/dns.nameservers.global" }, "settings");
   return source === "file" ? "configuration file" : source;
 }
 
@@ -71,7 +72,7 @@ function origin(source) {
  * @param {() => Promise<void>} draw
  */
 export function remove(name, text, path, draw) {
-  return button("Remove", async () => {
+  return writeButton("Remove", async () => {
     if (!await confirm({ title: `Remove ${name}?`, text, action: `Remove ${name}` })) return;
     await ask("DELETE", path);
     await draw();

@@ -104,6 +104,40 @@ export function button(label, action, props = {}) {
   return element;
 }
 
+/** Why nothing can be changed; empty while changes are possible. */
+let readOnlyReason = "";
+
+/**
+ * Marks a control that needs a quorum, so that it is disabled during an outage.
+ * @param {HTMLButtonElement} control
+ */
+export function writing(control) {
+  control.dataset.writes = "";
+  control.disabled = Boolean(readOnlyReason);
+  control.title = readOnlyReason;
+  return control;
+}
+
+/**
+ * Creates a button that changes something.
+ * @param {string} label
+ * @param {() => unknown} action
+ * @param {Props} [props]
+ */
+export function writeButton(label, action, props = {}) {
+  return writing(button(label, action, props));
+}
+
+/**
+ * Disables the controls that change something, or enables them if the reason is empty.
+ * @param {string} reason
+ */
+export function setReadOnly(reason) {
+  if (reason === readOnlyReason) return;
+  readOnlyReason = reason;
+  for (const control of document.querySelectorAll("[data-writes]")) writing(/** @type {HTMLButtonElement} */ (control));
+}
+
 /**
  * A text with a button that copies it.
  * @param {string} text
@@ -178,7 +212,7 @@ export function form(title, fields, action, submit) {
       ? h("label", { class: "check" }, inputs[n], " ", field.label, field.hint && h("small", {}, ` ${field.hint}`))
       : [h("label", { for: `field-${field.name}` }, field.label), inputs[n], field.hint && h("small", {}, field.hint)])), problem, h("div", { class: "actions" },
       h("button", { type: "button", onclick: () => close(undefined) }, "Cancel"),
-      h("button", { type: "submit", class: "main" }, action)));
+      writing(h("button", { type: "submit", class: "main" }, action))));
     element.addEventListener("submit", async (event) => {
       event.preventDefault();
       const values = Object.fromEntries(inputs.map((input) => [input.name,
@@ -277,4 +311,9 @@ export function table(heads, rows, empty) {
  */
 export function badge(text, kind = "") {
   return h("span", { class: `badge ${kind}` }, text);
+}
+
+/** Returns the badge of an online machine, which reads "was online" while the data is stale. */
+export function onlineBadge() {
+  return h("span", { class: "badge good" }, h("span", { class: "if-stale" }, "was "), "online");
 }

@@ -1,23 +1,23 @@
-import { ask, get, roleName } from "./api.js";
-import { badge, button, confirm, form, h, notify, reveal, show, table, when } from "./dom.js";
+import { ask, get, onResync, roleName } from "./api.js";
+import { badge, confirm, form, h, notify, reveal, show, table, when, writeButton } from "./dom.js";
 
 const DAY = 86400000;
 
 /** @type {import("./types").Page} */
 export default async function keys(app) {
-  if (app.isMember) return ownKeys();
+  if (app.isMember) return ownKeys(app);
   const place = h("div");
   const draw = async () => {
     const [{ preAuthKeys }, { apiKeys }, { sessions }, oauth, { users }] = await Promise.all([
       get("/preauthkey"), get("/apikey"), get("/console/sessions"), get("/api/v2/tailnet/-/keys"), get("/user")]);
     const clients = oauth.keys.filter((/** @type {import("./types").OauthClient} */ key) => key.keyType === "client");
     /** @param {string} what @param {string} text @param {() => Promise<unknown>} action */
-    const remove = (what, text, action) => app.canWrite && button("Delete", async () => {
+    const remove = (what, text, action) => app.canWrite && writeButton("Delete", async () => {
       if (await confirm({ title: `Delete ${what}?`, text, action: "Delete" })) { await action(); notify(`${what} is deleted.`); await draw(); }
     }, { class: "danger" });
     show(place,
       h("section", {}, h("h2", {}, "Auth keys"), h("p", { class: "soft" }, "With one of these a machine joins without a login."),
-        app.canWrite && button("Create an auth key", () => createAuthKey(users, draw)),
+        app.canWrite && writeButton("Create an auth key", () => createAuthKey(users, draw)),
         table(["Auth key", "Joins as", "Use", "Expires", ""], preAuthKeys.map((/** @type {import("./types").AuthKey} */ key) => [
           key.key, key.aclTags.length ? key.aclTags.join(", ") : key.user?.name,
           usage(key), expiry(key.expiration),
@@ -26,29 +26,33 @@ export default async function keys(app) {
             remove(`the key ${key.id}`, "Machines that joined with it stay.", () => ask("DELETE", `/preauthkey?id=${key.id}`))),
         ]), "There are no auth keys.")),
       h("section", {}, h("h2", {}, "API keys"), h("p", { class: "soft" }, "For scripts, and for the command line on other machines."),
-        app.canWrite && button("Create an API key", () => create(draw)),
+        app.canWrite && writeButton("Create an API key", () => create(draw)),
         table(["API key", "Role", "Owner", "Last used", "Expires", ""], apiKeys.map((/** @type {import("./types").ApiKey} */ key) => [
           key.prefix, roleName(key.role), [key.owner, key.user && h("div", { class: "soft" }, `depends on user ${key.user}`)], when(key.lastSeen), expiry(key.expiration),
           remove(`the API key ${key.prefix}`, "Scripts that use it stop working, and console sessions that were opened with it end.", () => ask("DELETE", `/apikey/?id=${key.id}`)),
         ]), "There are no API keys.")),
       h("section", {}, h("h2", {}, "OAuth clients"), h("p", { class: "soft" }, "For programs that get short-lived tokens, such as Terraform's provider and the Kubernetes operator for Tailscale."),
-        app.canWrite && button("Create an OAuth client", () => createClient(draw)),
+        app.canWrite && writeButton("Create an OAuth client", () => createClient(draw)),
         table(["Id", "Description", "Scopes", "Tags", ""], clients.map((/** @type {import("./types").OauthClient} */ client) => [
           client.id, client.description, (client.scopes ?? []).join(", "), (client.tags ?? []).join(", "),
           remove(`the OAuth client ${client.id}`, "Its tokens stop working at once.", () => ask("DELETE", `/api/v2/tailnet/-/keys/${client.id}`)),
         ]), "There are no OAuth clients.")),
       h("section", {}, h("h2", {}, "Signed in to this console"),
         table(["Who", "Role", "Since", "Until", ""], sessions.map((/** @type {import("./types").Session} */ session) => [
-          [session.owner, session.id === app.session.id && badge("you"), session.isLink && badge("unused link")], roleName(session.role), when(session.createdAt), when(session.expiration),
-          app.canWrite && session.id !== app.session.id && button("End", async () => { await ask("DELETE", `/console/sessions/${session.id}`); await draw(); }),
+          [session.owner, session.id === app.session.id && badge("you"), session.isLink && badge("unused link"), session.isOutage && badge("outage, this replica only")], roleName(session.role), when(session.createdAt), when(session.expiration),
+          app.canWrite && session.id !== app.session.id && writeButton("End", async () => { await ask("DELETE", `/console/sessions/${session.id}`); await draw(); }),
         ]), "Nobody is signed in.")));
   };
   await draw();
+  app.onLeave(onResync(draw));
   return h("div", {}, h("h1", {}, "Keys"), place);
 }
 
-/** The page of a member: the auth keys that add machines as this user. */
-async function ownKeys() {
+/**
+ * The page of a member: the auth keys that add machines as this user.
+ * @param {import("./types").App} app
+ */
+async function ownKeys(app) {
   const place = h("div");
   const draw = async () => {
     /** @type {{ preAuthKeys: import("./types").AuthKey[] }} */
@@ -58,6 +62,7 @@ async function ownKeys() {
     ]), "You have no auth keys."));
   };
   await draw();
+  app.onLeave(onResync(draw));
   return h("div", {}, h("h1", {}, "Keys"),
     h("p", { class: "soft" }, "Anyone with one of these keys can add a machine as you. Create one under ", h("a", { href: "#/add" }, "Add a machine"), "."), place);
 }
@@ -77,7 +82,7 @@ function usage(key) {
  * @param {() => Promise<void>} draw
  */
 function expireButton(key, draw) {
-  return button("Expire", async () => {
+  return writeButton("Expire", async () => {
     await ask("POST", "/preauthkey/expire", { id: key.id });
     notify(`Auth key ${key.key} has expired. Machines that joined with it stay.`);
     await draw();

@@ -1,5 +1,5 @@
 import { ask, get, onChange } from "./api.js";
-import { badge, button, confirm, dialog, form, h, notify, show, table, when } from "./dom.js";
+import { badge, button, confirm, dialog, form, h, notify, onlineBadge, show, table, when, writeButton } from "./dom.js";
 import { isExpired, owner, pendingRoutes } from "./machines.js";
 import { peerConfig } from "./wireguard.js";
 
@@ -44,30 +44,30 @@ function view(app, node, connection, device, draw) {
   const isExit = node.availableRoutes.some((route) => EXIT.includes(route));
   return [
     h("p", {}, h("a", { href: "#/machines" }, "All machines")),
-    h("h1", {}, node.givenName, " ", node.online ? badge("online", "good") : badge(node.wireguard ? "WireGuard" : "offline"), isExpired(node) && badge("expired", "bad"),
+    h("h1", {}, node.givenName, " ", node.online ? onlineBadge() : badge(node.wireguard ? "WireGuard" : "offline"), isExpired(node) && badge("expired", "bad"),
       node.user?.disabled && badge("user disabled", "bad"), node.awaitsApproval && badge("needs approval", "warn")),
     h("div", { class: "bar" },
-      app.canWrite && node.awaitsApproval && button("Give access", change(`${node.givenName} is approved.`, () => ask("POST", `${path}/approve`, {})), { class: "main" }),
-      mayManage && button("Rename", () => form(`Rename ${node.givenName}`, [{ name: "name", label: "New name", value: node.givenName, hint: "Letters, digits and dashes. Other machines find it by this name.", required: true }],
+      app.canWrite && node.awaitsApproval && writeButton("Give access", change(`${node.givenName} is approved.`, () => ask("POST", `${path}/approve`, {})), { class: "main" }),
+      mayManage && writeButton("Rename", () => form(`Rename ${node.givenName}`, [{ name: "name", label: "New name", value: node.givenName, hint: "Letters, digits and dashes. Other machines find it by this name.", required: true }],
         "Rename", async ({ name }) => { await ask("POST", `${path}/rename/${encodeURIComponent(name ?? "")}`); await draw(); })),
-      app.canWrite && button("Tags", () => form(`Tags of ${node.givenName}`, [{ name: "tags", label: "Tags, separated by spaces", value: node.tags.join(" "), hint: "Such as tag:server. The policy must define them. A machine with tags no longer belongs to a user." }],
+      app.canWrite && writeButton("Tags", () => form(`Tags of ${node.givenName}`, [{ name: "tags", label: "Tags, separated by spaces", value: node.tags.join(" "), hint: "Such as tag:server. The policy must define them. A machine with tags no longer belongs to a user." }],
         "Save", async ({ tags }) => { await ask("POST", `${path}/tags`, { tags: (tags ?? "").split(/[\s,]+/).filter(Boolean) }); await draw(); })),
-      app.canChangeNetwork && button("Addresses", () => form(`Addresses of ${node.givenName}`, [
+      app.canChangeNetwork && writeButton("Addresses", () => form(`Addresses of ${node.givenName}`, [
         { name: "ipv4", label: "IPv4", value: node.ipAddresses.find((address) => !address.includes(":")) ?? "", hint: "Open connections to the old address end." },
         { name: "ipv6", label: "IPv6", value: node.ipAddresses.find((address) => address.includes(":")) ?? "" },
       ], "Save", async (values) => { await ask("POST", `${path}/ip`, values); await draw(); })),
-      app.canWrite && button("Login expiry", () => expiry(node, draw)),
-      app.canWrite && !node.awaitsApproval && button("Revoke access", async () => {
+      app.canWrite && writeButton("Login expiry", () => expiry(node, draw)),
+      app.canWrite && !node.awaitsApproval && writeButton("Revoke access", async () => {
         if (await confirm({ title: `Revoke the access of ${node.givenName}?`, text: "It stays logged in, and reaches nobody until an administrator approves it again.", action: `Revoke ${node.givenName}` })) {
           await change(`${node.givenName} has no access.`, () => ask("POST", `${path}/approve`, { revoke: true }))();
         }
       }),
-      mayManage && !node.wireguard && button("Log out", async () => {
+      mayManage && !node.wireguard && writeButton("Log out", async () => {
         if (await confirm({ title: `Log out ${node.givenName}?`, text: "It loses its connection until somebody logs it in again. Its name and address are kept.", action: `Log out ${node.givenName}` })) {
           await change(`${node.givenName} is logged out.`, () => ask("POST", `${path}/expire`, {}))();
         }
       }),
-      mayManage && button("Delete", async () => {
+      mayManage && writeButton("Delete", async () => {
         if (await confirm({ title: `Delete ${node.givenName}?`, text: `It loses its connection and its address ${node.ipAddresses[0]}. To come back it has to be approved again.`, action: `Delete ${node.givenName}` })) {
           await ask("DELETE", path);
           location.hash = "#/machines";
@@ -80,7 +80,7 @@ function view(app, node, connection, device, draw) {
       ...fact("Home relay", connection.relay ? connection.relay.name || `region ${connection.relay.region}` : "none yet"),
       ...fact("Endpoints", connection.endpoints.join(", ") || "none yet"),
       ...(connection.messages.length ? fact("Its user is told", connection.messages.map((message) => h("div", {}, message))) : []),
-      ...fact("Last seen", node.online ? "now" : when(node.lastSeen)), ...fact("Joined", when(node.createdAt)),
+      ...fact("Last seen", node.online ? onlineBadge() : when(node.lastSeen)), ...fact("Joined", when(node.createdAt)),
       ...fact("Login expires", when(node.expiry))),
     h("h2", {}, "Routes"),
     table(["Route", "State", ""], node.availableRoutes.map((route) => {
@@ -91,10 +91,10 @@ function view(app, node, connection, device, draw) {
       return [EXIT.includes(route) ? `${route} (exit node)` : route,
         badge(isApproved ? (node.subnetRoutes.includes(route) ? "in use" : "approved, another router is in use") : "waits for approval", isApproved ? "good" : "warn"),
         app.canChangeNetwork && (isApproved
-          ? button("Withdraw", change("The route is withdrawn.", () => approve(rest)))
-          : button("Approve", change("The route is approved.", () => approve([...rest, ...these])), { class: "main" }))];
+          ? writeButton("Withdraw", change("The route is withdrawn.", () => approve(rest)))
+          : writeButton("Approve", change("The route is approved.", () => approve([...rest, ...these])), { class: "main" }))];
     }), "This machine offers no routes."),
-    app.canChangeNetwork && pendingRoutes(node).length > 1 && button("Approve all", change("All routes are approved.", () => approve([...new Set([...node.approvedRoutes, ...node.availableRoutes])]))),
+    app.canChangeNetwork && pendingRoutes(node).length > 1 && writeButton("Approve all", change("All routes are approved.", () => approve([...new Set([...node.approvedRoutes, ...node.availableRoutes])]))),
     isExit && h("p", { class: "soft" }, "An exit node lets others reach the internet through it."),
   ];
 }

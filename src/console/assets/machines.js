@@ -1,5 +1,5 @@
 import { get, onChange } from "./api.js";
-import { badge, h, show, when } from "./dom.js";
+import { badge, h, onlineBadge, show, when } from "./dom.js";
 import detail from "./machine.js";
 
 /** @typedef {import("./types").Machine} Machine */
@@ -172,5 +172,5 @@ function line(node, place) {
       isExpired(node) && badge("expired", "bad"), node.awaitsApproval && badge("needs approval", "warn"), routes > 0 && badge(routes === 1 ? "1 route to approve" : `${routes} routes to approve`, "warn")),
     h("td", {}, node.tags.length ? node.tags.map((tag) => badge(tag)) : node.user?.name),
     h("td", {}, node.ipAddresses[0]),
-    h("td", {}, node.online ? badge("online", "good") : node.wireguard ? badge("WireGuard") : when(node.lastSeen)));
+    h("td", {}, node.online ? onlineBadge() : node.wireguard ? badge("WireGuard") : when(node.lastSeen)));
 }

@@ -1,6 +1,7 @@
 import { ask, get, onChange } from "./api.js";
 import { changeDomain, nameservers, records, remove } from "./dns.js";
-import { badge, button, form, h, show, table } from "./dom.js";
+import { badge, form, h, show, table, writeButton } from "./dom.js";
+import { settingLink } from "./status.js";
 
 /** @typedef {import("./types").NetworkSettings} NetworkSettings */
 
@@ -8,7 +9,7 @@ import { badge, button, form, h, show, table } from "./dom.js";
 const SETTINGS = /** @type {const} */ ([
   ["dns.base_domain", "Domain of the machines", "none: machines have no names in DNS"],
   ["dns.magic_dns", "MagicDNS", ""],
-  ["dns.override_local_dns", "Name servers of the file replace the machines' own", ""],
+  ["dns.override_local_dns", "Configured name servers replace the machines' own", ""],
   ["dns.search_domains", "Search domains", "none beside the domain of the machines"],
   ["prefixes.v4", "IPv4 addresses", "none"],
   ["prefixes.v6", "IPv6 addresses", "none"],
@@ -44,13 +45,13 @@ async function view(canWrite, draw) {
     h("h2", {}, "Settings"),
     canWrite && changeDomain(dns, draw),
     table(["Setting", "Value", "From"], known, "The cluster has no settings yet."),
-    h("p", { class: "soft" }, "To change a setting of a file, change it in the files of all replicas and restart them one after the other."),
+    h("p", { class: "soft" }, "Change these and the other DNS options under ", settingLink("dns.magic_dns", "Settings"), "."),
     await reserved(canWrite, draw),
     h("h2", {}, "Relays"),
-    h("p", { class: "soft" }, "They carry traffic between machines that cannot reach each other directly, and cannot read it."),
+    h("p", { class: "soft" }, "They carry traffic between machines that cannot reach each other directly, and cannot read it. ", settingLink("derp.urls", "Add a relay map"), "."),
     table(["Region", "Relays", "From"], found.relays.map((region) => [
       [region.name || region.code, " ", badge(String(region.id))], region.relays.map((relay) => h("div", {}, relay)),
-      region.replica === null ? `derp.urls or derp.paths, ${file}` : `replica ${region.replica}`,
+      region.replica !== null ? `replica ${region.replica}` : region.from === "file" ? `derp.urls or derp.paths, ${file}` : settingLink("derp.urls", "settings"),
     ]), "There are no relays: machines that cannot reach each other directly do not connect."));
 }
 
@@ -62,7 +63,7 @@ async function reserved(canWrite, draw) {
   /** @type {{ reservations: { prefix: string, comment: string }[] }} */
   const { reservations } = await get("/reservations");
   return [h("h2", {}, "Reserved addresses"),
-    canWrite && button("Reserve addresses", () => form("Reserve addresses", [
+    canWrite && writeButton("Reserve addresses", () => form("Reserve addresses", [
       { name: "prefix", label: "Address or prefix", hint: "Such as 100.64.8.0/24. New machines do not get them, and you can assign them.", required: true },
       { name: "comment", label: "Comment" },
     ], "Save the reservation", async (values) => { await ask("POST", "/reservations", values); await draw(); })),

@@ -1,5 +1,5 @@
-import { get, onChange } from "./api.js";
 import { badge, count, h, show, size, when } from "./dom.js";
+import { backupFailures, clientAccess, followStatus, hasQuorum, healthBadge, isHealthy, roleBadges, settingLink, singlePointOfFailure, unknownStatus, verdict } from "./status.js";
 
 /** @typedef {import("./types").ClusterStatus} ClusterStatus */
 /** @typedef {import("./types").Children} Children */
@@ -11,36 +11,32 @@ const CERTIFICATE_LATE = 14 * DAY;
 /** @type {import("./types").Page} */
 export default async function overview(app) {
   const place = h("div");
-  const draw = async () => show(place, ...view(await get("/cluster")));
-  await draw();
-  const timer = setInterval(() => { if (!document.hidden) draw().catch(() => {}); }, 10000);
-  const stop = onChange((change) => { if (change.kinds.some((kind) => kind !== "node")) draw().catch(() => {}); });
-  app.onLeave(() => { clearInterval(timer); stop(); });
-  return place;
+  await followStatus(app, async () => null, (found) => show(place, found ? view(found[0]) : unknownStatus()));
+  return h("div", {}, h("h1", {}, "Overview"), place);
 }
 
 /** @param {ClusterStatus} status */
 function view(status) {
-  const well = status.members.filter((member) => member.healthy).length;
-  const [kind, words] = health(status, well);
+  const healthy = status.members.filter(isHealthy).length;
   return [
-    h("h1", {}, "Overview"),
-    h("section", { class: `hero ${kind}`, role: "status" }, h("strong", {}, words), h("p", {}, nextStep(status, well))),
+    verdict(status, nextStep(status)),
+    !hasQuorum(status) && h("p", {}, h("a", { href: "#/cluster" }, "Show the recovery steps")),
+    singlePointOfFailure(status),
     h("div", { class: "tiles" },
-      tile("#/machines", `${status.nodes_online} of ${status.nodes}`, "machines online"),
+      tile("#/machines", `${status.nodes_online} of ${status.nodes}`, hasQuorum(status) ? "machines online" : "machines were online before the outage"),
       tile("#/approve", String(status.pending), status.pending === 1 ? "waits for approval" : "wait for approval"),
-      tile("#/cluster", `${well} of ${status.members.length}`, "replicas healthy"),
+      tile("#/cluster", `${healthy} of ${status.members.length}`, "replicas healthy"),
       tile("#/cluster", String(status.failures_tolerated), status.failures_tolerated === 1 ? "more replica may fail" : "more replicas may fail")),
     h("dl", {},
-      h("dt", {}, "Last good backup"), h("dd", {}, backup(status)),
+      h("dt", {}, "Last good backup"), h("dd", {}, backup(status), backupFailures(status)),
       h("dt", {}, "Certificate"), h("dd", {}, certificate(status)),
       h("dt", {}, "Version"), h("dd", {}, versions(status)),
-      h("dt", {}, "Address for machines"), h("dd", {}, status.server_url)),
+      clientAccess(status)),
     h("h2", {}, "Replicas"),
-    h("div", { class: "replicas" }, status.members.map((member) => h("article", { class: member.healthy ? "replica" : "replica bad" },
-      h("h3", {}, `Replica ${member.id} `, member.id === status.leader && badge("leader"), badge(member.healthy ? "healthy" : "not healthy", member.healthy ? "good" : "bad")),
+    h("div", { class: "replicas current" }, status.members.map((member) => h("article", { class: member.healthy ? "replica" : "replica bad" },
+      h("h3", {}, `Replica ${member.id} `, roleBadges(status, member), healthBadge(member)),
       h("p", {}, member.address),
-      h("p", { class: "soft" }, member.clients === null ? "It does not answer." : `${count(member.clients, "machine")} connected`),
+      h("p", { class: "soft" }, member.clients === null ? "It does not respond." : `${count(member.clients, "machine")} connected`),
       member.problems.map((problem) => h("p", { class: "problem" }, problem.text))))),
     status.warnings.length > 0 && h("h2", {}, "Warnings"),
     status.warnings.map((warning) => h("p", { class: "problem" }, warning)),
@@ -52,7 +48,7 @@ function view(status) {
  * @returns {Children}
  */
 function backup({ backup: scheduled }) {
-  const how = h("a", { href: "#/cluster" }, "Turn on scheduled backups");
+  const how = settingLink("cluster.backup.directory", "Turn on scheduled backups");
   if (!scheduled) return [badge("none", "warn"), " No replica saves backups. ", how];
   if (!scheduled.last) return [badge("none yet", "warn"), " Backups are scheduled, and none is finished."];
   const { age_seconds: age, time, replica, path, size: bytes } = scheduled.last;
@@ -77,34 +73,15 @@ function versions({ members }) {
 }
 
 /**
+ * Returns a suggestion for a healthy cluster.
  * @param {ClusterStatus} status
- * @param {number} well
- * @returns {[string, string]}
- */
-function health(status, well) {
-  if (!status.has_quorum) return ["bad", "Read-only: no quorum"];
-  if (status.writes_refused || status.outside) return ["bad", "Nothing can be changed"];
-  if (well < status.members.length) return ["warn", status.failures_tolerated > 0 ? "A replica needs attention" : "The next failure stops the cluster"];
-  return ["good", "The cluster is healthy"];
-}
-
-/**
- * @param {ClusterStatus} status
- * @param {number} well
  * @returns {Children}
  */
-function nextStep(status, well) {
-  if (status.outside) return status.outside;
-  if (!status.has_quorum) return "Start the replicas that are down. Machines keep the connections that they have.";
-  if (status.writes_refused) return status.writes_refused;
-  const down = status.members.find((member) => !member.healthy);
-  if (well < status.members.length && down) {
-    return [`Look after replica ${down.id} (${down.address}): ${down.problems[0]?.text ?? "start it again, or replace its machine"}. `, h("a", { href: "#/cluster" }, "Replace it")];
-  }
+function nextStep(status) {
   if (status.pending > 0) return h("a", { href: "#/approve" }, status.pending === 1 ? "A machine waits for your approval." : `${status.pending} machines wait for your approval.`);
   if (status.nodes === 0) return h("a", { href: "#/add" }, "Add your first machine.");
   if (status.members.length < 3) return h("a", { href: "#/cluster" }, "Add replicas, so that the cluster survives the loss of a machine.");
-  if (!status.backup) return h("a", { href: "#/cluster" }, "Turn on scheduled backups.");
+  if (!status.backup) return settingLink("cluster.backup.directory", "Turn on scheduled backups.");
   return `${status.failures_tolerated} more of ${status.members.length} replicas may fail.`;
 }
 

@@ -1,5 +1,5 @@
-import { ApiError, ask, get, onChange } from "./api.js";
-import { badge, button, confirm, count, dialog, h, notify, show, table, when } from "./dom.js";
+import { ApiError, ask, get, onChange, onResync } from "./api.js";
+import { badge, button, confirm, count, dialog, h, notify, show, table, when, writeButton } from "./dom.js";
 import { diagram } from "./diagram.js";
 import { lineDiff } from "./diff.js";
 import { DRAFT } from "./replicas.js";
@@ -19,11 +19,17 @@ export default async function policy(app) {
   const [name] = app.path;
   const bar = h("nav", { class: "tabs", "aria-label": "Access policy" }, tabs.map(([path, label]) =>
     h("a", { href: `#/policy${path && `/${path}`}`, "aria-current": (name ?? "") === path ? "page" : null }, label)));
-  const saved = await current();
-  if (name === "diagram") show(place, diagram(saved));
-  else if (name === "tests") show(place, await tests());
-  else if (name === "history") await history(app, place);
-  else show(place, editor(app, saved));
+  const draw = async () => {
+    if (name === "diagram") show(place, diagram(await current()));
+    else if (name === "tests") show(place, await tests());
+    else await history(app, place);
+  };
+  if (["diagram", "tests", "history"].includes(name ?? "")) {
+    await draw();
+    app.onLeave(onResync(draw));
+  } else {
+    show(place, editor(app, await current()));
+  }
   return h("div", { class: "full" }, h("h1", {}, "Access policy"), bar, place);
 }
 
@@ -85,6 +91,7 @@ function editor(app, before) {
     text.dataset.leave = event.key === "Escape" ? "yes" : "";
   });
   app.onLeave(() => clearTimeout(timer));
+  app.onLeave(onResync(check));
   app.onLeave(onChange(async (change) => {
     if (!change.kinds.includes("policy")) return;
     const now = await current().catch(() => saved);
@@ -93,7 +100,7 @@ function editor(app, before) {
     saved = now;
     draw();
   }));
-  const save = button("Review and save", async () => {
+  const save = writeButton("Review and save", async () => {
     if (!(await check())) return;
     if (!(await review("Save this policy?", "Save", saved, text.value))) return;
     await ask("PUT", "/policy", { policy: text.value });
@@ -188,7 +195,7 @@ async function history(app, place) {
           changes(diff.split("\n").slice(2).map((/** @type {string} */ line) => ({ kind: line[0] ?? " ", text: line.slice(1) }))),
           h("div", { class: "actions" }, h("button", { type: "button", onclick: () => close() }, "Close"))]);
       }),
-      app.canChangeNetwork && !one.inForce && button("Restore", async () => {
+      app.canChangeNetwork && !one.inForce && writeButton("Restore", async () => {
         const [now, { policy: old }] = await Promise.all([current(), get(`/policy/history/${one.version}`)]);
         if (await review(`Restore version ${one.version}?`, "Restore", now, old)) {
           await ask("POST", "/policy/rollback", { version: one.version });

@@ -1,18 +1,97 @@
-// What is shown while the cluster cannot be changed, with the way to the other replicas.
+// The banner that is shown while the cluster cannot be changed, with links to the replicas that respond.
 
-import { button, copyable, h, notify } from "./dom.js";
+import { button, h, notify, show, when } from "./dom.js";
 
 /** @typedef {{ id: number, url: string }} Replica */
+/** @typedef {import("./types").Reachability} Reachability */
 
-/** Kept on this device: when a replica is gone, it can no longer be asked for the others. */
+/** Stored in the browser, because a replica that is down cannot list the others. */
 const KNOWN = "replicas";
 
 /** What was typed into the policy editor and not saved. */
 export const DRAFT = "policy-draft";
 
+const PROBE_TIMEOUT = 1500;
+
+const HEADLINES = {
+  "offline": "No connection to the cluster.",
+  "no-quorum": "Read-only: no quorum.",
+  "stale": "Read-only: no quorum.",
+  "connected": "Read-only session.",
+};
+
+const summary = h("p");
+// The age changes every few seconds, which screen readers should not announce.
+const age = h("span", { "aria-live": "off" });
+const alternatives = h("div");
+export const banner = h("div", { id: "banner", role: "status", hidden: true }, summary, alternatives);
+
+let shownSummary = "";
+let shownAlternatives = "";
+let probes = 0;
+
 /** @param {Replica[]} urls */
 export function remember(urls) {
   localStorage.setItem(KNOWN, JSON.stringify(urls));
+}
+
+/**
+ * Returns why nothing can be changed, or an empty string.
+ * @param {Reachability} now
+ */
+export function readOnlyReason({ state, session }) {
+  if (state === "offline") return "Changes are disabled: there is no connection to the cluster.";
+  if (state !== "connected") return "Changes are disabled: the cluster has no quorum.";
+  return session?.isOutage ? "Changes are disabled: this is a read-only outage session." : "";
+}
+
+/** @param {Reachability} now */
+export function updateBanner(now) {
+  banner.hidden = !readOnlyReason(now);
+  banner.className = now.state === "connected" ? "" : "bad";
+  show(age, now.asOf !== null && when(new Date(now.asOf).toISOString()));
+  const key = `${now.state} ${now.asOf === null}`;
+  if (key !== shownSummary) show(summary, h("strong", {}, HEADLINES[now.state]), " ", explanation(now));
+  shownSummary = key;
+  void offerOthers(now.state !== "connected");
+}
+
+/**
+ * @param {Reachability} now
+ * @returns {import("./types").Children}
+ */
+function explanation({ state, asOf }) {
+  const command = h("code", {}, "quorumscale console");
+  const frozen = asOf !== null && ["This page is out of date: it was last current ", age, ". "];
+  if (state === "offline") return [frozen, "The console reconnects automatically."];
+  if (state === "no-quorum") return [frozen, "Run ", command, " on a surviving replica for a read-only session."];
+  if (state === "stale") return ["This replica's data was last current ", age, ". Changes are disabled. ", h("a", { href: "#/cluster" }, "Recovery steps")];
+  return ["The data is current. To make changes, run ", command, " again and open the new link."];
+}
+
+/** @param {boolean} isWanted */
+async function offerOthers(isWanted) {
+  probes += 1;
+  const mine = probes;
+  const links = isWanted ? await responding() : [];
+  const draft = localStorage.getItem(DRAFT);
+  const key = JSON.stringify([links, location.hash, draft]);
+  if (mine !== probes || key === shownAlternatives) return;
+  shownAlternatives = key;
+  show(alternatives, links.length > 0 && [
+    h("p", {}, "Try another replica: ", links.map(({ id, url }) => [h("a", { href: `${url}/console/${location.hash}` }, `replica ${id}`), " "]),
+      "(you have to sign in again there)"),
+    draft !== null && button("Copy your unsaved policy", async () => {
+      await navigator.clipboard.writeText(draft).then(() => notify("Your text is copied."), () => notify("This browser does not let the console copy. Select the text in the policy editor.", true));
+    })]);
+}
+
+/** Returns the other replicas that this browser can reach right now. */
+async function responding() {
+  const probed = others().map((replica) => fetch(`${replica.url}/livez`, {
+    mode: "no-cors", credentials: "omit", cache: "no-store", signal: AbortSignal.timeout(PROBE_TIMEOUT),
+  }).then(() => [replica], () => []));
+  return (await Promise.all(probed)).flat();
 }
 
 /** @returns {Replica[]} */
@@ -23,27 +102,4 @@ function others() {
   } catch {
     return [];
   }
-}
-
-const WORDS = {
-  "offline": "No connection to the cluster. What you see may be old; the console reconnects by itself.",
-  "read-only": "Read-only: no quorum. Nothing can be changed until most of the replicas run and reach each other again.",
-};
-
-/**
- * @param {"offline" | "read-only"} connection
- * @returns {import("./types").Children}
- */
-export function trouble(connection) {
-  const links = others();
-  const draft = localStorage.getItem(DRAFT);
-  return [
-    h("p", {}, h("strong", {}, WORDS[connection])),
-    links.length > 0 && h("p", {}, "Try another replica: ", links.map(({ id, url }) => [h("a", { href: `${url}/console/${location.hash}` }, `replica ${id}`), " "])),
-    links.length > 0 && h("details", {}, h("summary", {}, "You have to sign in there"),
-      h("p", {}, "Each address has a sign-in of its own. Open the link that this prints on the machine of that replica, or use an API key:"), copyable("quorumscale console")),
-    draft !== null && links.length > 0 && button("Copy your unsaved policy", async () => {
-      await navigator.clipboard.writeText(draft).then(() => notify("Your text is copied."), () => notify("This browser does not let the console copy. Select the text in the policy editor.", true));
-    }),
-  ];
 }

@@ -1,12 +1,14 @@
 // Who has no session: the ways to get one.
 
 import { ask, get } from "./api.js";
-import { h, show } from "./dom.js";
+import { copyable, h, show } from "./dom.js";
 
 /** Where somebody was going who had to sign in first, also in another tab and by way of the provider. */
 const WANTED = "wanted-page";
 /** As long as a login waits that a link may be about. */
 const WANTED_FOR = 15 * 60 * 1000;
+
+const QUORUM_INTERVAL = 3000;
 
 /** Remembers the page that was asked for. */
 export function rememberPage() {
@@ -46,16 +48,24 @@ export async function signIn(problem, start) {
     }
   });
   const provider = h("div");
+  const outage = h("section", { class: "hero bad", role: "status", hidden: true }, h("strong", {}, "No quorum"),
+    h("p", {}, "API keys and single sign-on do not work until a majority of the replicas is running. For a read-only session, run this on a surviving replica and open the link:"),
+    copyable("quorumscale console"));
   const isWaiting = /^#\/approve\/./.test(location.hash);
   show(document.body, h("main", { class: "alone" },
     h("h1", {}, "Quorumscale"),
     isWaiting && h("p", {}, "Sign in to let the machine in."),
-    provider,
+    outage, provider,
     h("section", { class: "card" },
       h("p", {}, "Run ", h("code", {}, "quorumscale console"), " on one of the servers and open the link that it prints. Or sign in with an API key."),
       form)));
   // Older releases do not know the question, and have no provider here.
   const ways = await get("/console/signin").catch(() => ({ provider: false }));
+  outage.hidden = ways.quorum !== false;
+  const timer = setInterval(() => {
+    if (!outage.isConnected) clearInterval(timer);
+    else get("/console/signin").then(({ quorum }) => { outage.hidden = quorum !== false; }, () => {});
+  }, QUORUM_INTERVAL);
   if (ways.provider) {
     show(provider, h("a", { class: "action main wide", href: "/console/login" }, "Sign in with single sign-on"));
   } else {

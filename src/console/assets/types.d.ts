@@ -28,17 +28,38 @@ export interface Pending {
 }
 
 export interface Member {
-  id: number; address: string; role: string; applied: number | null; lag: number | null; clients: number | null;
-  version: string; healthy: boolean; problems: { kind: string; text: string }[];
+  id: number; address: string; role: string; term: number | null; applied: number | null; lag: number | null; clients: number | null;
+  version: string; secret: string; healthy: boolean; problems: { kind: string; text: string }[];
+  round_trips?: { to: number; microseconds: number }[];
 }
 
 export interface ClusterStatus {
   cluster_id: string; answered_by: number; leader: number | null; has_quorum: boolean; failures_tolerated: number;
   members: Member[]; warnings: string[]; writes_refused: string | null; outside: string | null;
-  backup: { interval_seconds: number; last: Backup | null } | null;
+  backup: { interval_seconds: number; last: Backup | null; failures?: { replica: number; reason: string }[] } | null;
+  client_access?: ClientAccess | null; preferred_leader?: number | null; unstable?: string | null;
   server_url: string; has_tls: boolean; certificate_end: string | null; nodes: number; nodes_online: number; pending: number;
   urls: { id: number; url: string }[];
 }
+
+export interface ClientAccess {
+  server_url: string; virtual_ip: string | null; virtual_ip_holder: number | null; virtual_ip_candidates: number[]; virtual_ip_problems: string[];
+  single_point_of_failure: string | null; depends_on: number[];
+}
+
+export interface ClusterEvent { time: string; kind: string; replica: number | null; text: string; observed_by: number; ongoing: boolean; replicated: boolean }
+
+export interface ClusterEvents { faults: ClusterEvent[]; events: ClusterEvent[] }
+
+export interface Setting {
+  key: string; section: string; type: "boolean" | "text" | "number" | "duration" | "choice" | "list" | "yaml"; choices?: string[];
+  description: string; default: string; value: unknown; display: string; source: "cluster" | "file" | "environment" | "default";
+  overridden: string | null; secret: boolean;
+  /** Whether the session may change it. */
+  editable: boolean;
+}
+
+export interface Settings { version: number; settings: Setting[]; warnings: string[] }
 
 export interface Backup { replica: number; time: string; age_seconds: number; size: number; path: string }
 
@@ -58,7 +79,16 @@ export interface Dns {
 
 export interface OauthClient { id: string; keyType: string; description?: string; scopes?: string[]; tags?: string[] }
 
-export interface Session { id: string; owner: string; role: string; isLink: boolean; createdAt: string; expiration: string }
+export interface Session { id: string; owner: string; role: string; isLink: boolean; isOutage?: boolean; createdAt: string; expiration: string }
+
+/** The result of a check of the connection. */
+export interface Reachability {
+  /** `stale`: there is no quorum, but an outage session can read this replica's data. */
+  state: "connected" | "stale" | "no-quorum" | "offline";
+  /** When the data was last current, by the browser's clock. */
+  asOf: number | null;
+  session: Session | null;
+}
 
 export interface AuthKey {
   id: string; key: string; reusable: boolean; preapproved?: boolean; ephemeral: boolean; used: boolean; expiration: string | null;

@@ -1,5 +1,5 @@
 import { ask, get, onChange } from "./api.js";
-import { badge, button, confirm, form, h, notify, show, table, when } from "./dom.js";
+import { badge, confirm, form, h, notify, show, table, when, writeButton } from "./dom.js";
 
 /** @type {import("./types").Page} */
 export default async function people(app) {
@@ -14,16 +14,16 @@ export default async function people(app) {
     show(place, table(["Name", "Person", "Role and groups", "Machines", "Created", ""], users.map((/** @type {import("./types").User} */ user) => [
       user.name, [user.displayName, user.email].filter(Boolean).join(", "), roleAndGroups(access.get(user.id)), String(counts.get(user.id) ?? 0), when(user.createdAt),
       app.canWrite && h("div", { class: "actions" },
-        !user.provider && button("Role", () => form(`Role of ${user.name}`, [{
+        !user.provider && writeButton("Role", () => form(`Role of ${user.name}`, [{
           name: "role", label: "Role", options: ["member", "auditor", "network-admin", "admin"], value: access.get(user.id)?.role ?? "member", hint: "Policies name it like autogroup:admin.",
         }], "Save", async (values) => { await ask("PUT", `/roles/${user.id}`, values); await draw(); })),
-        button("Rename", () => form(`Rename ${user.name}`, [{ name: "name", label: "New name", value: user.name, hint: "Policies that name this user have to be changed, too.", required: true }],
+        writeButton("Rename", () => form(`Rename ${user.name}`, [{ name: "name", label: "New name", value: user.name, hint: "Policies that name this user have to be changed, too.", required: true }],
           "Rename", async ({ name }) => { await ask("POST", `/user/${user.id}/rename/${encodeURIComponent(name ?? "")}`); await draw(); })),
-        user.disabled ? button("Enable", async () => {
+        user.disabled ? writeButton("Enable", async () => {
           await ask("POST", `/user/${user.id}/enable`);
           notify(`${user.name} is enabled.`);
           await draw();
-        }) : button("Disable", async () => {
+        }) : writeButton("Disable", async () => {
           const text = "Their machines, auth keys and console sessions lose access, as do the API keys that they created in the console. Tagged machines are not affected.";
           if (await confirm({ title: `Disable ${user.name}?`, text, action: `Disable ${user.name}` })) {
             await ask("POST", `/user/${user.id}/disable`);
@@ -31,7 +31,7 @@ export default async function people(app) {
             await draw();
           }
         }),
-        button("Delete", async () => {
+        writeButton("Delete", async () => {
           if (await confirm({ title: `Delete ${user.name}?`, text: "The user's keys are deleted, too. A user who still has machines cannot be deleted.", action: `Delete ${user.name}` })) {
             await ask("DELETE", `/user/${user.id}`);
             notify(`${user.name} is deleted.`);
@@ -43,7 +43,7 @@ export default async function people(app) {
   await draw();
   app.onLeave(onChange((change) => { if (change.kinds.includes("user")) draw().catch(() => {}); }));
   return h("div", {}, h("h1", {}, "Users"),
-    app.canWrite && button("Create a user", () => form("Create a user", [
+    app.canWrite && writeButton("Create a user", () => form("Create a user", [
       { name: "name", label: "Name", hint: "As commands and the policy call this person: alice", required: true },
       { name: "displayName", label: "Full name" }, { name: "email", label: "E-mail address", type: "email" },
     ], "Create", async (values) => { await ask("POST", "/user", values); await draw(); }), { class: "main" }),

@@ -1,13 +1,13 @@
 // Plain WireGuard peers: the form that adds one, and its part of a machine's page.
 
 import { ask, get } from "./api.js";
-import { button, copyable, form, h } from "./dom.js";
+import { copyable, form, h, writeButton } from "./dom.js";
 
 /** @param {string | undefined} text */
 const words = (text) => (text ?? "").split(/[\s,]+/).filter(Boolean);
 
 export function addPeer() {
-  return button("Add a WireGuard peer", () => form("Add a WireGuard peer", [
+  return writeButton("Add a WireGuard peer", () => form("Add a WireGuard peer", [
     { name: "name", label: "Name", required: true },
     { name: "owner", label: "User or tags", hint: "alice, or tag:vpn", required: true },
     { name: "publicKey", label: "Public key", required: true },

@@ -1,1 +1,19 @@
-//! Runs the commands of `docs/outages.md`.
+//! Runs the commands of the page on outages.
+
+use super::page::Page;
+use crate::support::Cluster;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn outages() {
+    let mut cluster = Cluster::start(3).await;
+    let mut page = Page::open("docs/outages.md").with(&cluster);
+    page.sees("quorumscale cluster events", "Replica is a voter").await;
+    cluster.kill(2);
+    cluster.kill(3);
+    page.sees("quorumscale cluster events", "The quorum was lost").await;
+    page.up_to("quorumscale audit list").await;
+    cluster.start_replica(2);
+    cluster.start_replica(3);
+    page.sees("quorumscale cluster events", "The quorum was restored").await;
+    page.finish().await;
+}

@@ -1,0 +1,198 @@
+// The tailnet-wide settings. The forms are generated from the API's description of each setting.
+
+import { ask, get, onChange } from "./api.js";
+import { badge, confirm, h, notify, show, writeButton, writing } from "./dom.js";
+
+/** @typedef {import("./types").Setting} Setting */
+/** @typedef {import("./types").Settings} Settings */
+/** @typedef {import("./types").App} App */
+/** @typedef {HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement} Control */
+
+const SOURCES = { cluster: "set in the cluster", file: "from the configuration file", environment: "from the environment", default: "default" };
+
+/** `#/settings/KEY` scrolls to one setting. */
+/** @type {import("./types").Page} */
+export default async function settings(app) {
+  const notices = h("div");
+  const forms = h("div", { class: "settings" });
+  /** @type {Map<string, ReturnType<typeof section>>} */
+  const sections = new Map();
+  /** @param {Settings} found */
+  const draw = (found) => {
+    const hasFileValues = found.settings.some(({ source }) => source === "file");
+    show(notices, found.warnings.map((warning) => h("p", { class: "problem" }, warning)),
+      app.canWrite && hasFileValues && h("div", { class: "bar" }, "Some values come from this replica's configuration file.",
+        writeButton("Import them into the cluster", () => importFile(draw))));
+    for (const name of new Set(found.settings.map((setting) => setting.section))) {
+      const own = found.settings.filter((setting) => setting.section === name);
+      const form = sections.get(name) ?? section(app, name, own.some(({ editable }) => editable));
+      if (!sections.has(name)) forms.append(form.element);
+      sections.set(name, form);
+      form.update(own);
+    }
+  };
+  draw(await get("/settings"));
+  app.onLeave(onChange((change) => { if (change.kinds.includes("settings")) get("/settings").then(draw, () => {}); }));
+  const links = [...sections].map(([name, { element }]) => h("button", { type: "button", onclick: () => element.scrollIntoView() }, name));
+  return h("div", {}, h("h1", {}, "Settings"),
+    h("p", {}, "Changes apply to all replicas and machines immediately. A value that is set in the cluster overrides the configuration files."),
+    notices, h("nav", { class: "tabs", "aria-label": "Sections" }, links), forms);
+}
+
+/** @param {(found: Settings) => void} draw */
+async function importFile(draw) {
+  /** @type {{ replica: number, imported: string[], warnings: string[] }} */
+  const { replica, imported, warnings } = await ask("POST", "/settings/import", { dryRun: true });
+  if (!imported.length) { notify(["There is nothing to import.", ...warnings].join(" ")); return; }
+  const text = [`These values from the file of replica ${replica} will be stored in the cluster and override the files of all replicas: ${imported.join(", ")}.`, ...warnings].join(" ");
+  if (!await confirm({ title: "Import the settings?", text, action: "Import" })) return;
+  await ask("POST", "/settings/import", {});
+  draw(await get("/settings"));
+  notify("The settings were imported.");
+}
+
+/**
+ * Creates the form of one section. Its changes are saved together, because settings can depend on each other.
+ * @param {App} app
+ * @param {string} name
+ * @param {boolean} isEditable
+ */
+function section(app, name, isEditable) {
+  /** @type {Map<string, ReturnType<typeof field>>} */
+  const fields = new Map();
+  const list = h("div");
+  const problem = h("p", { class: "problem", role: "alert" });
+  const remarks = h("div", { role: "status" });
+  /** @param {Record<string, unknown>} values */
+  const save = async (values) => {
+    try {
+      /** @type {Settings} */
+      const found = await ask("PATCH", "/settings", { values });
+      for (const key of Object.keys(values)) fields.get(key)?.discard();
+      update(found.settings.filter((setting) => setting.section === name));
+      report("");
+      show(remarks, found.warnings.map((warning) => h("p", { class: "remark" }, warning)));
+      notify(`Saved ${Object.keys(values).join(", ")}.`);
+    } catch (error) {
+      report(error instanceof Error ? error.message : String(error));
+    }
+  };
+  /** @param {string} text */
+  const report = (text) => {
+    problem.textContent = text;
+    show(remarks);
+    for (const [key, { control }] of fields) control.ariaInvalid = text.includes(key) ? "true" : null;
+    if (text) problem.scrollIntoView({ block: "nearest" });
+  };
+  const actions = (isEditable || app.canWrite) && h("div", { class: "actions" }, writing(h("button", { class: "main" }, "Save")));
+  const element = h("form", { class: "card", "aria-label": name }, h("h2", {}, name), list, problem, remarks, actions);
+  element.addEventListener("submit", (event) => {
+    event.preventDefault();
+    const edited = [...fields].filter(([, one]) => one.isEdited());
+    if (edited.length) void save(Object.fromEntries(edited.map(([key, one]) => [key, one.value()])));
+    else report("Nothing has changed.");
+  });
+  /** @param {Setting[]} all */
+  const update = (all) => {
+    for (const setting of all) {
+      const one = fields.get(setting.key) ?? field(app, setting, () => save({ [setting.key]: null }));
+      if (!fields.has(setting.key)) list.append(one.element);
+      fields.set(setting.key, one);
+      one.update(setting);
+    }
+  };
+  return { element, update };
+}
+
+/**
+ * Creates the row of one setting. An update does not overwrite what the user has typed.
+ * @param {App} app
+ * @param {Setting} definition
+ * @param {() => Promise<void>} unset
+ */
+function field(app, definition, unset) {
+  const { key, description, editable } = definition;
+  const control = controlFor(definition, { id: `setting-${key}`, "aria-describedby": `about-${key}`, disabled: !editable, autocomplete: "off", spellcheck: "false" });
+  const origin = h("div", { class: "actions" });
+  let stored = control.value;
+  const reset = async () => {
+    const text = "The value is removed from the cluster. Each replica then uses its configuration file, or the default.";
+    if (await confirm({ title: `Reset ${key}?`, text, action: "Reset" })) await unset();
+  };
+  return {
+    control,
+    element: h("div", { class: app.path[0] === key ? "setting target" : "setting" },
+      h("div", {}, h("label", { for: control.id }, key), h("p", { id: `about-${key}`, class: "soft" }, withCode(description))), h("div", {}, control, origin)),
+    isEdited: () => control.value !== stored,
+    value: () => parse(definition, control.value),
+    discard: () => { control.value = stored; },
+    /** @param {Setting} setting */
+    update(setting) {
+      const wasEdited = control.value !== stored;
+      const typed = control.value;
+      control.value = format(setting);
+      // The browser normalizes some values.
+      stored = control.value;
+      if (wasEdited) control.value = typed;
+      if (control instanceof HTMLTextAreaElement) control.rows = Math.min(12, Math.max(2, control.value.split("\n").length + 1));
+      if (!(control instanceof HTMLSelectElement)) control.placeholder = placeholder(setting);
+      show(origin, badge(SOURCES[setting.source], setting.source === "file" || setting.source === "environment" ? "warn" : ""),
+        setting.overridden !== null && h("small", {}, `Overrides the file's value: ${setting.overridden}.`),
+        setting.source !== "default" && setting.default && h("small", {}, `Default: ${setting.default}`),
+        editable && setting.source === "cluster" && writeButton("Reset", reset, { "aria-label": `Reset ${key}` }));
+    },
+  };
+}
+
+/**
+ * @param {Setting} setting
+ * @param {Record<string, unknown>} props
+ * @returns {Control}
+ */
+function controlFor({ type, choices = [], secret }, props) {
+  if (type === "boolean") return h("select", props, h("option", { value: "true" }, "on"), h("option", { value: "false" }, "off"));
+  if (type === "choice") return h("select", props, choices.map((choice) => h("option", {}, choice)));
+  if (type === "list" || type === "yaml") return h("textarea", props);
+  return h("input", secret ? { ...props, type: "password", autocomplete: "new-password" } : { ...props, inputmode: type === "number" ? "numeric" : null });
+}
+
+/**
+ * Returns the text of a setting's control.
+ * @param {Setting} setting
+ */
+function format({ type, value, secret, default: fallback }) {
+  if (secret) return "";
+  if (value === null) return type === "boolean" || type === "choice" ? fallback : "";
+  if (type === "list" && Array.isArray(value)) return value.join("\n");
+  return typeof value === "object" ? JSON.stringify(value, null, 2) : String(value);
+}
+
+/**
+ * Returns the value for the API. The server validates it, so text that is not a number is sent as it is.
+ * @param {Setting} setting
+ * @param {string} text
+ */
+function parse({ type, secret }, text) {
+  if (type === "boolean") return text === "true";
+  if (type === "list") return text.split("\n").map((line) => line.trim()).filter(Boolean);
+  if (type !== "text" && !text.trim()) return null;
+  if (type === "number" && /^\d{1,15}$/.test(text.trim())) return Number(text);
+  return secret || type === "yaml" ? text : text.trim();
+}
+
+/** @param {Setting} setting */
+function placeholder({ type, secret, source, display, default: fallback }) {
+  if (secret) return source === "default" ? "Not set" : "Hidden. Type a new value to replace it.";
+  // Such as the path of a file that holds the value.
+  if (source !== "default" && display.startsWith("(")) return display;
+  if (type === "list") return "One per line";
+  return type === "yaml" ? "YAML or JSON" : fallback;
+}
+
+/**
+ * Renders the parts of a description that are in backticks as code.
+ * @param {string} text
+ */
+function withCode(text) {
+  return text.split("`").map((part, n) => (n % 2 ? h("code", {}, part) : part));
+}
