@@ -1,6 +1,7 @@
 //! A cluster of server processes on this machine.
 
 use super::disk::Disk;
+use super::distance::{Distance, Distances};
 use super::failing_disk::FailingDisk;
 use super::http::request;
 use super::network::Network;
@@ -42,6 +43,8 @@ pub struct Settings {
     pub cluster_config: String,
     /// Each replica has network namespaces of its own: needs root. See [`Network`].
     pub network: bool,
+    /// The initial distance between the replicas: see [`Distances`]. Cannot be combined with `network`.
+    pub distance: Option<Distance>,
     /// Each replica's data has a small disk of its own: needs root. See [`super::Disk`].
     pub disks: bool,
     /// Each replica has a clock of its own: needs libfaketime.
@@ -56,6 +59,13 @@ pub struct Settings {
     pub release: Option<std::path::PathBuf>,
 }
 
+impl Settings {
+    /// Returns the port at which replicas connect to each other.
+    pub(super) fn advertised_port(&self) -> u16 {
+        if self.distance.is_some() { super::distance::PORT } else { 7946 }
+    }
+}
+
 pub struct Cluster {
     replicas: Vec<Replica>,
     /// The replicas that formed it, with their peer addresses.
@@ -66,6 +76,7 @@ pub struct Cluster {
     settings: Settings,
     // After the replicas: they are dropped first.
     network: Option<Network>,
+    distances: Option<Distances>,
     dir: TempDir,
     _share: Share,
 }
@@ -83,12 +94,14 @@ impl Cluster {
         };
         raise_file_limit();
         let network = settings.network.then(|| Network::new().unwrap_or_else(|e| panic!("a network: {e}")));
+        assert!(!settings.network || settings.distance.is_none(), "the delaying proxies only work on loopback");
         let loopback = free_network();
         let mut cluster = Cluster {
             replicas: Vec::new(),
             founders: (1..=size).map(|id| (id, addresses(network.as_ref(), loopback, id).1)).collect(),
             loopback,
             network,
+            distances: settings.distance.map(Distances::new),
             secret: hex::encode(rand::random::<[u8; 32]>()),
             settings,
             dir: tempfile::Builder::new().prefix("quorumscale-").tempdir().expect("a directory"),
@@ -118,6 +131,9 @@ impl Cluster {
         if let Some(network) = &self.network {
             network.attach(id).unwrap_or_else(|e| panic!("a network for replica {id}: {e}"));
             replica.runner = Some(network.command(id));
+        }
+        if let Some(distances) = &self.distances {
+            distances.add(id, peer);
         }
         if self.settings.disks {
             replica.mount_disk().unwrap_or_else(|e| panic!("a disk for replica {id}: {e}"));
@@ -154,7 +170,12 @@ impl Cluster {
 
     /// Where peers reach it.
     pub fn peer_address(&self, id: u64) -> String {
-        format!("{}:7946", self.replica(id).peer)
+        format!("{}:{}", self.replica(id).peer, self.settings.advertised_port())
+    }
+
+    /// Returns the proxies between the replicas. Requires [`Settings::distance`].
+    pub fn distances(&self) -> &Distances {
+        self.distances.as_ref().expect("a cluster with distances")
     }
 
     /// What is done to packets; needs [`Settings::network`].
@@ -185,6 +206,9 @@ impl Cluster {
 
     pub fn start_replica(&mut self, id: u64) {
         self.replica_mut(id).start();
+        if let Some(distances) = &self.distances {
+            distances.started(id, self.replica(id).process_id());
+        }
     }
 
     /// Restarts a replica with the binary under test, and waits until the cluster is healthy.

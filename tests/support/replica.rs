@@ -85,13 +85,16 @@ impl Replica {
         let Replica { id, address, peer, .. } = self;
         let Settings { config, cluster_config, insecure_relay, .. } = settings;
         let config = config.replace("ADDRESS", &address.to_string());
-        let peers: String =
-            peers.iter().map(|(id, address)| format!("    - {{ id: {id}, address: \"{address}:7946\" }}\n")).collect();
+        let port = settings.advertised_port();
+        let peers: String = peers
+            .iter()
+            .map(|(id, address)| format!("    - {{ id: {id}, address: \"{address}:{port}\" }}\n"))
+            .collect();
         let cluster = format!(
             "cluster:\n\
              \x20 id: {id}\n\
              \x20 listen_addr: {peer}:7946\n\
-             \x20 advertise_addr: {peer}:7946\n\
+             \x20 advertise_addr: {peer}:{port}\n\
              \x20 secret_path: secret\n\
              \x20 client_addresses: [{address}]\n\
              {cluster_config}\
