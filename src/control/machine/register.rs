@@ -96,6 +96,10 @@ impl Registrar {
         if logs_out {
             return self.log_out(peer, &request.node_key).await;
         }
+        let is_new = self.cluster.view().node_by_key(&request.node_key).is_none();
+        if is_new && request.auth_key.is_none() && request.followup.is_none() {
+            return self.start_first_login(peer, request, asked).await;
+        }
         if request.auth_key.is_none()
             && let Some(answer) = self.known(peer, &request.node_key, asked).await?
         {
@@ -382,6 +386,22 @@ impl Registrar {
                 None => Ok(RegisterResponse { machine_authorized: true, ..RegisterResponse::default() }),
             },
             other => Err(RegisterError::Unavailable(format!("unexpected outcome of a registration: {other:?}"))),
+        }
+    }
+
+    /// Starts a login for a node key that is unknown here. The key may have just been registered on another replica.
+    /// The write brings this replica up to date, so checking afterwards saves a round trip to the leader.
+    async fn start_first_login(
+        &self,
+        peer: &ClientMachine,
+        request: RegisterRequest,
+        asked: Option<Time>,
+    ) -> Result<RegisterResponse, RegisterError> {
+        let node_key = request.node_key;
+        match self.start_login(peer, request).await {
+            Ok(response) if self.cluster.view().node_by_key(&node_key).is_none() => Ok(response),
+            Err(error @ RegisterError::Unavailable(_)) => Err(error),
+            started => self.known(peer, &node_key, asked).await?.map_or(started, Ok),
         }
     }
 
