@@ -1,6 +1,7 @@
 //! Group commit: items that arrive at about the same time are sent in one batch.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
@@ -12,6 +13,8 @@ const MAX_BYTES: usize = 1 << 20;
 const MANY: usize = 3;
 /// A batch that was taken longer ago than this says nothing about how many items arrive now.
 const RECENT: Duration = Duration::from_millis(100);
+/// How long a pipelined batch delays the next one.
+const PIPELINE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The size of batches, and how long they wait for more items.
 #[derive(Clone, Copy, Debug)]
@@ -37,6 +40,7 @@ pub struct Batcher<T, R> {
 
 struct Queue<T, R> {
     limits: BatchLimits,
+    pipelined: AtomicBool,
     content: Mutex<Content<T, R>>,
 }
 
@@ -58,7 +62,13 @@ impl<T: Send + 'static, R: Send + 'static> Batcher<T, R> {
     /// Returns a batcher without items.
     pub fn new(limits: BatchLimits) -> Self {
         let content = Content { items: VecDeque::new(), workers: 0, last: None };
-        Self { queue: Arc::new(Queue { limits, content: Mutex::new(content) }) }
+        Self { queue: Arc::new(Queue { limits, pipelined: AtomicBool::new(false), content: Mutex::new(content) }) }
+    }
+
+    /// Sets whether a batch stops counting as in flight after a few milliseconds. That suits batches that spend their
+    /// time crossing a long distance. Pipelined batches may overtake each other.
+    pub fn set_pipelined(&self, pipelined: bool) {
+        self.queue.pipelined.store(pipelined, Ordering::Relaxed);
     }
 
     /// Adds an item with a size of `bytes` and returns the answer to it. Items are sent in the
@@ -116,17 +126,26 @@ struct Worker<T, R> {
     is_counted: bool,
 }
 
-impl<T, R> Worker<T, R> {
-    async fn work<F: Future<Output = Vec<R>>>(mut self, run: impl Fn(Vec<T>) -> F) {
+impl<T, R: Send + 'static> Worker<T, R> {
+    async fn work<F: Future<Output = Vec<R>> + Send + 'static>(mut self, run: impl Fn(Vec<T>) -> F) {
         loop {
             let delay = self.queue.delay();
             if !delay.is_zero() {
                 tokio::time::sleep(delay).await;
             }
             let Some((items, answers)) = self.next_batch() else { return };
-            for (answer, result) in answers.into_iter().zip(run(items).await) {
-                // An error means that the caller no longer waits for the answer.
-                let _ = answer.send(result);
+            let results = run(items);
+            let batch = async move {
+                for (answer, result) in answers.into_iter().zip(results.await) {
+                    // An error means that the caller no longer waits for the answer.
+                    let _ = answer.send(result);
+                }
+            };
+            if self.queue.pipelined.load(Ordering::Relaxed) {
+                // The task continues after the timeout.
+                let _ = tokio::time::timeout(PIPELINE_INTERVAL, tokio::spawn(batch)).await;
+            } else {
+                batch.await;
             }
         }
     }
@@ -219,6 +238,22 @@ mod tests {
         }
         join_all(adding).await;
         assert_eq!(*batches.lock().unwrap(), [vec![0], vec![1], vec![2, 3, 4]]);
+    }
+
+    #[tokio::test]
+    async fn pipelined_batch_does_not_block_the_next() {
+        let (batcher, handle) = (Batcher::new(BatchLimits { items: 1, ..LIMITS }), Handle::current());
+        batcher.set_pipelined(true);
+        let all_in_flight = Arc::new(tokio::sync::Barrier::new(3));
+        let run = move |items: Vec<u32>| {
+            let all_in_flight = all_in_flight.clone();
+            async move {
+                all_in_flight.wait().await;
+                items
+            }
+        };
+        let all = join_all((0..3).map(|n| batcher.add(&handle, n, 1, run.clone())));
+        assert_eq!(tokio::time::timeout(Duration::from_secs(60), all).await.unwrap(), [Some(0), Some(1), Some(2)]);
     }
 
     #[tokio::test]

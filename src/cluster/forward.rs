@@ -51,6 +51,7 @@ impl Replica {
         let timeout_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
         let request = wire::ForwardRequest { proposal: proposal.to_vec(), timeout_ms };
         let to_leader = self.forwards.to(leader);
+        to_leader.set_pipelined(self.timing().is_distant);
         let links = self.links.clone();
         let run = move |requests| send(leader, links.client(leader, &address, ConnectionPurpose::Calls), requests);
         let call = to_leader.add(&self.handle, request, proposal.len(), run);

@@ -15,9 +15,9 @@ use std::cmp::Reverse;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// The timeout for all attempts together.
+/// The timeout for all attempts together, on a LAN.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout for a successor to answer that it is alive.
+/// The timeout for a successor to answer that it is alive, on a LAN.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Replica {
@@ -72,24 +72,26 @@ impl Replica {
     /// Makes the first of these voters the leader, or the next one if it does not take over.
     /// Returns the new leader.
     pub async fn hand_to(&self, successors: &[ReplicaId]) -> Result<ReplicaId, String> {
-        let begun = Instant::now();
+        let (begun, timing) = (Instant::now(), self.timing());
+        let time_limit = timing.allow(TRANSFER_TIMEOUT, 8);
+        self.elections.record_transfer(self.metrics().current_term + 1);
         for next in successors.iter().cycle() {
             if self.raft.trigger().transfer_leader(next.0).await.is_err() {
                 return Err("this replica is stopping".into());
             }
             let is_replaced = |m: &Metrics| m.current_leader.is_some_and(|leader| leader != self.id.0);
-            let wait = self.raft.wait(Some(self.options.election_timeout.start));
+            let wait = self.raft.wait(Some(timing.allow(timing.election_delay.start, 4)));
             let replaced = wait.metrics(is_replaced, "another replica leads").await;
             if let Some(leader) = replaced.ok().and_then(|metrics| metrics.current_leader) {
                 return Ok(ReplicaId(leader));
             }
-            if begun.elapsed() >= TRANSFER_TIMEOUT {
+            if begun.elapsed() >= time_limit {
                 break;
             }
         }
         match successors.first() {
             Some(first) if self.says_that_it_leads(*first).await => Ok(*first),
-            Some(first) => Err(format!("replica {first} did not take over within {TRANSFER_TIMEOUT:?}: try again")),
+            Some(first) => Err(format!("replica {first} did not take over within {time_limit:.1?}: try again")),
             None => Err("no other voter answers".into()),
         }
     }
@@ -105,7 +107,8 @@ impl Replica {
     /// Returns whether a replica answers now.
     async fn is_there(&self, id: ReplicaId) -> bool {
         let Some(address) = self.address(id) else { return false };
-        timeout(PROBE_TIMEOUT, self.ask_member(id, &address)).await.is_ok_and(|answer| answer.is_ok())
+        let time_limit = self.timing().allow(PROBE_TIMEOUT, 3);
+        timeout(time_limit, self.ask_member(id, &address)).await.is_ok_and(|answer| answer.is_ok())
     }
 
     /// Asks the new leader itself: if it cannot reach this replica, Raft here does not learn about
@@ -116,7 +119,7 @@ impl Replica {
     }
 
     /// Returns whether a member reported that it stops, and has not started again since.
-    fn is_leaving(&self, id: ReplicaId) -> bool {
+    pub fn is_leaving(&self, id: ReplicaId) -> bool {
         self.feed.view().replica(id).is_some_and(|replica| replica.standing == Standing::Leaving)
     }
 }

@@ -11,15 +11,19 @@ mod bootstrap;
 mod client_access;
 mod clock_skew;
 mod compat;
+mod confirm_leadership;
 #[cfg(test)]
 mod disaster_tests;
 mod disk_latency;
 mod disk_space;
+mod election;
+mod election_history;
 mod error_code;
 mod errors;
 mod fatal;
 mod feed;
 mod forward;
+mod freshness;
 mod initial_state;
 mod integrity;
 pub mod invite;
@@ -33,6 +37,7 @@ mod optimistic_write;
 mod options;
 mod peer;
 mod peer_monitor;
+mod placement;
 mod propose;
 mod read;
 pub mod recover;
@@ -40,6 +45,7 @@ mod replica;
 mod replica_comparison;
 mod report;
 mod request_context;
+mod round_trips;
 mod scrub;
 mod secret;
 mod secret_rotation;
@@ -53,6 +59,7 @@ mod store;
 mod test_cluster;
 #[cfg(test)]
 mod tests;
+mod timing;
 mod types;
 mod verify;
 mod wire;
@@ -153,6 +160,18 @@ impl Cluster {
     /// Returns a view that contains every write that any replica acknowledged before the call.
     pub async fn linearizable(&self) -> Result<Arc<State>, Unavailable> {
         self.replica.linearizable().await
+    }
+
+    /// Returns this replica's view if it passes `check`, and otherwise a linearizable one. This saves a round trip
+    /// before a write that repeats the check, and never rejects a request because this replica is behind.
+    pub async fn view_for_write(&self, check: impl FnOnce(&State) -> bool) -> Result<Arc<State>, Unavailable> {
+        let view = self.view();
+        if check(&view) { Ok(view) } else { self.linearizable().await }
+    }
+
+    /// Returns true if [`Cluster::view`] is known to contain every write that was acknowledged more than `max_age` ago.
+    pub fn is_fresh(&self, max_age: std::time::Duration) -> bool {
+        self.replica.freshness.is_within(max_age)
     }
 
     /// Applies a command. When this returns, [`Cluster::view`] on this replica contains the change.
@@ -263,7 +282,7 @@ impl Cluster {
         self.replica.derive(label, input)
     }
 
-    /// Asks every replica for its status, and returns the answers that arrive within a second.
+    /// Asks every replica for its status, and returns the answers that arrive within a second and three round trips.
     pub async fn status(&self) -> ClusterStatus {
         self.replica.status().await
     }
@@ -306,6 +325,11 @@ impl Cluster {
     /// Transfers leadership to another voter. With `None`, the most up-to-date one takes over.
     pub async fn transfer_leader(&self, to: Option<ReplicaId>) -> Result<ReplicaId, MembershipError> {
         self.replica.change(MembershipChange::Transfer(to)).await
+    }
+
+    /// Sets the replica that should lead whenever it is healthy.
+    pub fn set_preferred_leader(&self, id: Option<ReplicaId>) {
+        *self.replica.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner) = id;
     }
 
     /// Switches to the secret in `cluster.secret_path`, if all replicas accept it in addition to

@@ -33,6 +33,8 @@ pub struct Options {
     pub autopilot: super::Autopilot,
     /// The lower bound has to be greater than `heartbeat_interval`.
     pub election_timeout: Range<Duration>,
+    /// Whether `election_timeout` applies as it is. Otherwise it is extended according to the round-trip times.
+    pub fixed_election_timeout: bool,
     /// The number of log entries between two snapshots.
     pub snapshot_every: u64,
     /// The number of log entries before a snapshot that are kept for slow followers.
@@ -64,7 +66,7 @@ impl Options {
     /// The default interval between a leader's heartbeats.
     pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);
     /// The default time after which a follower without a leader starts an election, in addition to
-    /// the lease that the follower gave its leader. The lease is as long as the upper bound here.
+    /// the lease that the follower gave its leader. On a LAN, the lease is as long as the upper bound here.
     pub const ELECTION_TIMEOUT: Range<Duration> = Duration::from_millis(300)..Duration::from_millis(450);
 }
 
@@ -74,4 +76,11 @@ pub struct ConfiguredTiming {
     pub heartbeat_interval: Option<Duration>,
     pub election_timeout_min: Option<Duration>,
     pub election_timeout_max: Option<Duration>,
+}
+
+impl ConfiguredTiming {
+    /// Returns true if either bound of the election timeout is set.
+    pub fn fixes_election_timeout(&self) -> bool {
+        self.election_timeout_min.is_some() || self.election_timeout_max.is_some()
+    }
 }

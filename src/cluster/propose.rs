@@ -35,7 +35,8 @@ pub const PROPOSAL_LIMIT: usize = 32 << 20;
 /// Limits for the batches of writes that a leader appends to its log. One batch is in flight at a
 /// time, and the next has everything that arrives in the meantime. So the busier the leader is, the
 /// more writes share one disk sync. When many batches follow each other, the next one waits for
-/// more writes, because a batch costs all replicas together as much as two registrations.
+/// more writes, because a batch costs all replicas together as much as two registrations. Between
+/// regions, batches are pipelined.
 pub const BATCHES: BatchLimits = BatchLimits {
     in_flight: 1,
     items: 256,
@@ -119,7 +120,8 @@ impl Replica {
             }
             // Without a quorum, the proposal is not sent to the last leader: it might never answer,
             // and the outcome would be unknown for a write that can be refused now.
-            let leader = hint.take().or_else(|| self.leader()).filter(|_| !self.peers.quorum.is_lost());
+            let known = self.leader();
+            let leader = hint.take().or(known).filter(|_| !self.peers.quorum.is_lost());
             let attempt = match leader {
                 None => WriteAttempt::NotLeader(None),
                 Some(leader) if leader == self.id => {
@@ -147,7 +149,23 @@ impl Replica {
             if !in_doubt && self.peers.quorum.should_give_up(begun) {
                 return Err(Unavailable::NoQuorum.into());
             }
-            backoff.pause().await;
+            self.pause_before_retry(&mut backoff, known).await;
+        }
+    }
+
+    /// Waits before the next attempt, but only until there is a leader other than `tried`.
+    pub async fn pause_before_retry(&self, backoff: &mut Backoff, tried: Option<ReplicaId>) {
+        let mut changes = self.raft.server_metrics();
+        let new_leader = async {
+            while self.leader().is_none_or(|leader| Some(leader) == tried) {
+                if changes.changed().await.is_err() {
+                    std::future::pending::<()>().await;
+                }
+            }
+        };
+        tokio::select! {
+            () = backoff.pause() => {}
+            () = new_leader => {}
         }
     }
 
@@ -163,6 +181,10 @@ impl Replica {
         if let Err(Unavailable::Mixed { replica, release, command }) = self.check_known(&proposal.command) {
             return Ok(WriteAttempt::Unknown(wire::Mixed { replica: replica.0, release, command }));
         }
+        // A write that no quorum receives would have an unknown outcome.
+        if self.has_lease_expired() {
+            return Ok(WriteAttempt::NotLeader(None));
+        }
         self.settle_format(&mut proposal);
         proposal.time = self.stamp();
         proposal.deadline = proposal.time + time_limit;
@@ -170,6 +192,7 @@ impl Replica {
         let bytes = logged.0.len();
         // Proposals that arrive while a batch is written to the disks form the next batch.
         let raft = self.raft.clone();
+        self.writes.set_pipelined(self.timing().is_distant);
         let write = self.writes.add(&self.handle, logged, bytes, move |batch| write_raft(raft.clone(), batch));
         let error = match tokio::time::timeout(time_limit.min(ATTEMPT_TIMEOUT), write).await {
             Err(_) | Ok(None) => return Ok(WriteAttempt::InDoubt),

@@ -1,14 +1,18 @@
 //! Linearizable reads. The leader confirms with a quorum that it leads, and returns a log id. A
 //! state that is applied up to this log id contains every write that was acknowledged before.
+//!
+//! A follower's request counts as its own confirmation. With three voters, that completes the quorum, and the read takes
+//! a single round trip.
 
 use super::Unavailable;
+use super::freshness::Moment;
 use super::peer::ConnectionPurpose;
 use super::propose::Backoff;
 use super::replica::{Replica, ReplicaStopped};
-use super::types::LogId;
+use super::types::{LogId, Vote};
 use super::wire;
 use crate::state::{ReplicaId, State};
-use openraft::ReadPolicy;
+use openraft::LinearizerOption;
 use openraft::errors::{LinearizableReadError, RaftError};
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,46 +63,66 @@ impl Replica {
     }
 
     async fn read(&self) -> Result<Arc<State>, Unavailable> {
-        let begun = Instant::now();
+        let (begun, started) = (Instant::now(), Moment::now());
         let deadline = begun + READ_TIMEOUT;
         let mut backoff = Backoff::new();
         loop {
-            let position = match self.leader().filter(|_| !self.peers.quorum.is_lost()) {
+            let known = self.leader();
+            let position = match known.filter(|_| !self.peers.quorum.is_lost()) {
                 None => None,
                 Some(leader) if leader == self.id => {
-                    let position = self.read_position_here().await.map_err(|ReplicaStopped| Unavailable::Stopping)?;
+                    let position =
+                        self.read_position_here(None).await.map_err(|ReplicaStopped| Unavailable::Stopping)?;
                     position.ok().map(ReadPosition::Id)
                 }
                 Some(leader) => self.read_position_at(leader).await,
             };
             if let Some(position) = position {
                 self.applied_up_to(position, deadline).await.map_err(|()| Unavailable::Behind(self.id))?;
+                self.freshness.record(started);
                 return Ok(self.feed.view());
             }
             if self.peers.quorum.should_give_up(begun) || Instant::now() >= deadline {
                 return Err(Unavailable::NoQuorum);
             }
-            backoff.pause().await;
+            self.pause_before_retry(&mut backoff, known).await;
         }
     }
 
-    /// Returns the log id to wait for if this replica leads, and otherwise the leader.
-    pub async fn read_position_here(&self) -> Result<Result<LogId, Option<ReplicaId>>, ReplicaStopped> {
-        let read = self.raft.get_read_linearizer(ReadPolicy::ReadIndex);
-        match tokio::time::timeout(ATTEMPT_TIMEOUT, read).await {
-            Ok(Ok(linearizer)) => Ok(Ok(*linearizer.read_log_id().log_id())),
-            Ok(Err(RaftError::Fatal(_))) => Err(ReplicaStopped),
-            Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to)))) => {
-                Ok(Err(to.leader_id.map(ReplicaId)))
-            }
-            Ok(Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)))) | Err(_) => Ok(Err(None)),
+    /// Returns the log id to wait for if this replica leads, and otherwise the leader. `witness` is the follower that
+    /// reads, and its vote after the read began.
+    pub async fn read_position_here(
+        &self,
+        witness: Option<(ReplicaId, Vote)>,
+    ) -> Result<Result<LogId, Option<ReplicaId>>, ReplicaStopped> {
+        // Confirmations would work as heartbeats, and keep the followers from electing another leader.
+        if self.has_lease_expired() {
+            return Ok(Err(None));
         }
+        let read = async {
+            // This only provides the log id. openraft's lease is not trusted as a confirmation.
+            let id = match self.raft.get_read_linearizer(LinearizerOption::new(None, true)).await {
+                Ok(linearizer) => *linearizer.read_log_id().log_id(),
+                Err(RaftError::Fatal(_)) => return Err(ReplicaStopped),
+                Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
+                    return Ok(Err(to.leader_id.map(ReplicaId)));
+                }
+                Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => return Ok(Err(None)),
+            };
+            // The id is always that of an entry from the leader's current term.
+            let vote = Vote::new_committed(id.leader_id.term, id.leader_id.node_id);
+            let witness = witness.filter(|(_, theirs)| theirs.leader_id() == vote.leader_id()).map(|(id, _)| id);
+            Ok(if self.confirm_leadership(vote, witness).await { Ok(id) } else { Err(None) })
+        };
+        tokio::time::timeout(ATTEMPT_TIMEOUT, read).await.unwrap_or(Ok(Err(None)))
     }
 
     async fn read_position_at(&self, leader: ReplicaId) -> Option<ReadPosition> {
         let address = self.address(leader)?;
+        let vote = self.voter_state().await.ok()?.vote;
+        let request = wire::ReadIndexRequest { vote: Some((&vote).into()) };
         let mut client = self.links.client(leader, &address, ConnectionPurpose::Calls);
-        let call = tokio::time::timeout(ATTEMPT_TIMEOUT, client.read_index(wire::ReadIndexRequest {}));
+        let call = tokio::time::timeout(self.timing().allow(ATTEMPT_TIMEOUT, 2), client.read_index(request));
         let answer = tokio::select! {
             answer = call => answer.ok()?.ok()?.into_inner(),
             () = self.replaced(leader) => return None,

@@ -3,10 +3,13 @@
 use super::RequestContext;
 use super::backup::ScheduledBackups;
 use super::clock_skew::PeerClocks;
+use super::confirm_leadership::Confirmations;
 use super::disk_latency::SyncLatency;
 use super::disk_space::DiskSpace;
+use super::election_history::ElectionHistory;
 use super::feed::Feed;
 use super::forward::Forwarder;
+use super::freshness::Freshness;
 use super::integrity::Integrity;
 use super::keys::{self, Keyring};
 use super::meters::METERS;
@@ -31,9 +34,9 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
-/// How long a stopping replica tries to inform the others.
+/// How long a stopping replica tries to inform the others, on a LAN.
 const LEAVE_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long a stopping leader waits for another replica to take over.
+/// How long a stopping leader waits for another replica to take over, on a LAN.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the tasks of the runtime may take to end.
 const RUNTIME_TIMEOUT: Duration = Duration::from_secs(2);
@@ -61,6 +64,10 @@ pub struct Replica {
     pub in_flight: Semaphore,
     pub writes: ProposalBatcher,
     pub forwards: Forwarder,
+    pub confirmations: Confirmations,
+    pub freshness: Freshness,
+    pub elections: ElectionHistory,
+    pub preferred_leader: Mutex<Option<ReplicaId>>,
     /// The latest time that was set on a proposal, as [`Time`].
     pub clock: AtomicI64,
     /// Whether this replica's log is known to have entries.
@@ -164,6 +171,10 @@ impl Replica {
             in_flight: Semaphore::new(super::propose::IN_FLIGHT),
             writes: ProposalBatcher::new(super::propose::BATCHES),
             forwards: Forwarder::default(),
+            confirmations: Confirmations::default(),
+            freshness: Freshness::default(),
+            elections: ElectionHistory::default(),
+            preferred_leader: Mutex::default(),
             clock: AtomicI64::new(0),
             has_data: AtomicBool::new(false),
             clocks: PeerClocks::default(),
@@ -275,7 +286,8 @@ impl Replica {
         }
         let standing = Standing::Leaving;
         let tell = Command::SetStanding { replica: self.id, incarnation: self.incarnation, standing };
-        match tokio::time::timeout(LEAVE_TIMEOUT, self.write(RequestContext::default(), tell)).await {
+        let time_limit = self.timing().allow(LEAVE_TIMEOUT, 3);
+        match tokio::time::timeout(time_limit, self.write(RequestContext::default(), tell)).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => tracing::info!("stopping without telling the others first: {error}"),
             Err(_) => tracing::info!("stopping without telling the others first: no answer in time"),
@@ -323,7 +335,7 @@ impl Replica {
         if metrics.state != ServerState::Leader || voters < 2 || !self.majority_answers(&metrics) {
             return;
         }
-        match tokio::time::timeout(HANDOVER_TIMEOUT, self.transfer(None)).await {
+        match tokio::time::timeout(self.timing().allow(HANDOVER_TIMEOUT, 2), self.transfer(None)).await {
             Ok(Ok(Ok(to))) => tracing::info!("replica {to} leads now"),
             Ok(Ok(Err(_))) => {}
             Ok(Err(reason)) => tracing::warn!("stopping without handing leadership over: {reason}"),
@@ -339,6 +351,10 @@ impl Replica {
         loop {
             let term_and_leader = term_and_leader(&metrics.borrow_watched());
             if let Some((term, leader)) = term_and_leader.filter(|_| term_and_leader != last) {
+                // A restarted replica first reports the leader that it remembers, which may be several terms old.
+                if last.is_some() && self.peers.quorum.was_ever_there() {
+                    self.elections.record_leader(term);
+                }
                 last = term_and_leader;
                 METERS.leader_changes.increment(1);
                 tracing::info!("replica {leader} leads (term {term})");

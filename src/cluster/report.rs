@@ -5,7 +5,7 @@ use super::peer_monitor::{PeerAnswer, PeerAnswers};
 use super::replica::Replica;
 use super::types::{RaftInstant, age};
 use super::wire;
-use super::{ClusterStatus, MemberStatus};
+use super::{ClusterStatus, MemberStatus, RoundTrip};
 use super::{Problem, ProblemKind};
 use crate::state::{COMMAND_FORMAT, ReplicaId};
 use openraft::ServerState;
@@ -17,7 +17,7 @@ use std::sync::{Arc, PoisonError};
 /// How often all replicas are asked at most, until no election changes the leader in the meantime.
 const ROUNDS: usize = 3;
 /// How many log entries a healthy member may be behind.
-const HEALTHY_LAG: u64 = 1000;
+pub const HEALTHY_LAG: u64 = 1000;
 
 impl Replica {
     /// Returns the status of this replica.
@@ -60,7 +60,15 @@ impl Replica {
             time_ms: self.time_ms(),
             incarnation: self.incarnation,
             backups: self.backup_report(),
+            round_trips: self.links.round_trips.report(),
+            recent_elections: self.elections.recent(),
+            fixed_election_timeout: self.options.fixed_election_timeout,
+            preferred_leader: self.preferred_leader().unwrap_or(0),
         }
+    }
+
+    fn preferred_leader(&self) -> Option<u64> {
+        self.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner).map(|id| id.0)
     }
 
     /// Returns the id of the last entry in this replica's log.
@@ -109,6 +117,7 @@ impl Replica {
         for (id, (address, voter)) in &members {
             let mut member = describe(*id, address, *voter, leader, committed, answers.get(id));
             member.problems.extend(self.known_problems(*id, address));
+            member.round_trips.retain(|trip| members.contains_key(&ReplicaId(trip.to)));
             voters += usize::from(*voter);
             healthy_voters += usize::from(*voter && member.healthy);
             list.push(member);
@@ -127,8 +136,8 @@ impl Replica {
             backup: super::backup::status(answers, self.clocks.now()),
             members: list,
             client_access: self.client_access.lock().unwrap_or_else(PoisonError::into_inner).clone(),
-            preferred_leader: None,
-            unstable: None,
+            preferred_leader: self.preferred_leader(),
+            unstable: super::election_history::instability(answers),
         }
     }
 
@@ -155,6 +164,7 @@ impl Replica {
             answers.values().filter_map(|answer| answer.as_ref().err()).map(|none| none.text.clone()).collect();
         warnings.extend(two_secrets(answers));
         warnings.extend(mixed_releases(members));
+        warnings.extend(self.preferred_leader().and_then(|id| preferred_leader_warning(id, members)));
         for member in members {
             warnings.extend(member.problems.iter().map(|problem| format!("replica {}: {}", member.id, problem.text)));
         }
@@ -171,6 +181,16 @@ impl Replica {
 fn refusal(leader: &wire::StatusResponse) -> Option<String> {
     let refuses = |kind: &str| matches!(ProblemKind::named(kind), ProblemKind::NoMajority | ProblemKind::DiskLow);
     leader.problems.iter().find(|problem| refuses(&problem.kind)).map(|problem| problem.text.clone())
+}
+
+/// Returns a warning if the preferred leader cannot be elected.
+fn preferred_leader_warning(id: u64, members: &[MemberStatus]) -> Option<String> {
+    let remedy = match members.iter().find(|member| member.id == id) {
+        Some(member) if member.role == "learner" => format!("run \"cluster promote {id}\", or choose a voter"),
+        None if !members.is_empty() => "choose a voter, or run \"settings unset cluster.preferred_leader\"".into(),
+        _ => return None,
+    };
+    Some(format!("cluster.preferred_leader has no effect because replica {id} is not a voter: {remedy}"))
 }
 
 /// Returns a warning about replicas that accept two secrets, and the next step.
@@ -231,6 +251,7 @@ fn describe(
     let serves = !problems.iter().any(|problem| problem.kind.serves_nobody());
     // Without a quorum there is no leader to follow.
     let follows = answer.is_some_and(|answer| leader.is_none_or(|leader| answer.leader == leader && serves));
+    let round_trips = answer.iter().flat_map(|answer| &answer.round_trips);
     MemberStatus {
         id: id.0,
         address: address.to_owned(),
@@ -243,6 +264,6 @@ fn describe(
         secret: answer.map(|answer| answer.secret.clone()).unwrap_or_default(),
         healthy: follows && lag.is_some_and(|lag| lag <= HEALTHY_LAG),
         problems,
-        round_trips: Vec::new(),
+        round_trips: round_trips.map(|trip| RoundTrip { to: trip.to, microseconds: trip.typical_us }).collect(),
     }
 }

@@ -11,6 +11,7 @@ use super::peer_monitor::was_removed;
 use super::replica::{OwnRuntime, Replica, ReplicaParts, ShutdownHandles};
 use super::secret::Secrets;
 use super::store::{StateMachine, Store};
+use super::timing::Timing;
 use super::types::Raft;
 use super::{Options, StartError};
 use crate::supervisor::{supervised, supervised_until};
@@ -90,7 +91,7 @@ pub async fn build(
     (store, machine, feed): (&Store, StateMachine, Arc<Feed>),
 ) -> Result<Arc<Replica>, StartError> {
     let config = Arc::new(raft_config(&options)?);
-    let network = RaftNetwork { links: links.clone(), own: options.id.0 };
+    let network = RaftNetwork::new(links.clone(), options.id);
     let record_checker = machine.record_checker();
     let raft = Raft::build(options.id.0, config, network, store.log(), machine).await;
     let raft = raft.map_err(|e| StartError::Raft(e.to_string(), options.data_dir.clone()))?;
@@ -116,7 +117,10 @@ pub async fn build(
 pub async fn run(replica: &Arc<Replica>) -> Result<(), StartError> {
     replica.raft.run();
     spawn(replica, replica.clone().follow_raft());
+    spawn(replica, replica.clone().send_heartbeats());
+    spawn(replica, replica.clone().run_election_timer());
     spawn(replica, replica.clone().follow_quorum());
+    spawn(replica, replica.clone().stay_fresh());
     spawn(replica, replica.clone().provide_keys());
     spawn(replica, replica.clone().follow_secret());
     spawn(replica, replica.clone().run_autopilot());
@@ -195,18 +199,24 @@ impl Replica {
     }
 }
 
+/// Returns openraft's configuration. Its timeouts are upper limits: see [`super::election`].
 fn raft_config(options: &Options) -> Result<Config, StartError> {
     let millis = |d: Duration| u64::try_from(d.as_millis()).unwrap_or(u64::MAX);
-    let election_max = millis(options.election_timeout.end);
+    if options.election_timeout.is_empty() || options.election_timeout.start <= options.heartbeat_interval {
+        let (heartbeat, election) = (options.heartbeat_interval, &options.election_timeout);
+        let text =
+            format!("the election timeout ({election:?}) must be a range above the heartbeat interval ({heartbeat:?})");
+        return Err(StartError::Config(text));
+    }
+    let longest = Timing::longest(options);
     let config = Config {
         cluster_name: "quorumscale".into(),
-        heartbeat_interval: millis(options.heartbeat_interval),
-        election_timeout_min: millis(options.election_timeout.start),
-        election_timeout_max: election_max,
+        enable_heartbeat: false,
+        // Only the deadline for the response to a heartbeat, or for opening a stream.
+        heartbeat_interval: millis(longest.follower_lease),
+        election_timeout_min: millis(longest.leader_lease),
+        election_timeout_max: millis(longest.leader_lease + longest.election_delay.end),
         enable_pre_vote: Some(true),
-        // Allows followers to replace a leader that can send but not receive. At least the lease
-        // and an election.
-        quorum_loss_probe_interval: Some((2 * election_max).max(1000)),
         // After a restart, this replica would lead with an older state than before, because applied
         // records are not synced to the disk.
         enable_leader_restore: Some(false),

@@ -78,6 +78,7 @@ impl Options {
             initial_state: InitialState::New,
             autopilot: Autopilot::default(),
             election_timeout: Self::ELECTION_TIMEOUT,
+            fixed_election_timeout: false,
             snapshot_every: Self::SNAPSHOT_INTERVAL,
             keep_log: Self::KEEP_LOG,
             compare_every: Self::COMPARE_INTERVAL,

@@ -29,10 +29,16 @@ pub(super) fn of(config: &Config) -> cluster::Options {
         backup: section.backup.clone(),
         autopilot: section.autopilot,
         election_timeout: section.election_timeout.clone(),
+        fixed_election_timeout: section.timing.fixes_election_timeout(),
     }
 }
 
 /// Passes changed settings on to the cluster.
-pub(super) async fn follow(_cluster: Cluster, _config: LiveConfig) {
-    std::future::pending().await
+pub(super) async fn follow(cluster: Cluster, mut config: LiveConfig) {
+    loop {
+        cluster.set_preferred_leader(config.borrow_and_update().cluster.preferred_leader.map(ReplicaId));
+        if config.changed().await.is_err() {
+            return;
+        }
+    }
 }

@@ -3,18 +3,23 @@
 use crate::cli::error::Error;
 use crate::cli::table::{Cell, Colour, Table, paint};
 use crate::cluster::{ClusterStatus, MemberStatus, Verification, VerifiedReplica};
+use std::collections::BTreeMap;
 
 /// Returns the status: a headline, the next steps if there is a problem, the replicas, and the
 /// warnings.
 pub(super) fn status(status: &ClusterStatus, colour: bool, program: &str) -> String {
     let (headline, shade) = headline(status);
     let mut text = paint(&headline, Some(shade).filter(|_| colour)) + "\n";
-    for step in next_steps(status, program) {
+    for step in next_steps(status, program).iter().chain(&status.unstable) {
         text += &format!("{step}\n");
     }
     if !status.members.is_empty() {
         text += "\n";
         text += &members(status).render(colour);
+    }
+    text += &round_trips(status);
+    if let Some(id) = status.preferred_leader {
+        text += &format!("\nPreferred leader: replica {id}\n");
     }
     if let Some(backup) = &status.backup {
         text += &format!("\n{}\n", super::backup_status::last_backup(backup));
@@ -44,8 +49,11 @@ fn headline(status: &ClusterStatus) -> (String, Colour) {
             format!("NO WRITES: leader {leader} takes none, reads go on; {well} of {total} {replicas} {are} well");
         return (headline, Colour::Red);
     }
-    let word = if well == total { "healthy" } else { "DEGRADED" };
-    let shade = if well == total { Colour::Green } else { Colour::Yellow };
+    let (word, shade) = match status.unstable {
+        Some(_) => ("UNSTABLE", Colour::Red),
+        None if well == total => ("healthy", Colour::Green),
+        None => ("DEGRADED", Colour::Yellow),
+    };
     let tolerates = tolerates(status.failures_tolerated);
     (format!("{word}: {well} of {total} {replicas}, leader {leader}, {tolerates}"), shade)
 }
@@ -108,6 +116,25 @@ pub(super) fn members(status: &ClusterStatus) -> Table {
         ]);
     }
     table
+}
+
+/// Returns a line with the round-trip time of each pair of replicas. If both measured it, the longer time is shown.
+fn round_trips(status: &ClusterStatus) -> String {
+    let mut pairs = BTreeMap::<(u64, u64), u64>::new();
+    for member in &status.members {
+        for trip in &member.round_trips {
+            let micros = pairs.entry((member.id.min(trip.to), member.id.max(trip.to))).or_default();
+            *micros = trip.microseconds.max(*micros);
+        }
+    }
+    if pairs.is_empty() {
+        return String::new();
+    }
+    let describe = |((one, other), micros): ((u64, u64), u64)| match micros {
+        ..10_000 => format!("{one}-{other}: {}.{} ms", micros / 1000, micros % 1000 / 100),
+        _ => format!("{one}-{other}: {} ms", micros / 1000),
+    };
+    format!("\nRound trips between replicas {}\n", pairs.into_iter().map(describe).collect::<Vec<_>>().join(", "))
 }
 
 /// Returns a headline, and each replica with its differences.

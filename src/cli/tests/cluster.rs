@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::cluster::{
-    BackupStatus, ClusterStatus, LastBackup, MemberStatus, Problem, ProblemKind, Verification, VerifiedReplica,
+    BackupStatus, ClusterStatus, LastBackup, MemberStatus, Problem, ProblemKind, RoundTrip, Verification,
+    VerifiedReplica,
 };
 
 fn member(id: u64, role: &str, healthy: bool) -> MemberStatus {
@@ -59,6 +60,26 @@ ID | ADDRESS        | ROLE     | HEALTH  | TERM | APPLIED | LAG | CLIENTS | VERS
 3  | 127.0.0.3:7946 | follower | healthy | 4    | 1197    | 2   | 10      | 0.1.0   | 0a1b2c3d
 ";
     assert_eq!(call("cluster status").at(&serving(&three(true))), prints(expected));
+}
+
+#[test]
+fn status_shows_round_trips_and_preferred_leader() {
+    let mut status = ClusterStatus { preferred_leader: Some(2), ..three(true) };
+    let trip = |to, microseconds| RoundTrip { to, microseconds };
+    status.members[0].round_trips = vec![trip(2, 420), trip(3, 158_200)];
+    status.members[2].round_trips = vec![trip(1, 161_900), trip(2, 160_000)];
+    let out = call("cluster status").at(&serving(&status)).out;
+    let expected =
+        "\nRound trips between replicas 1-2: 0.4 ms, 1-3: 161 ms, 2-3: 160 ms\n\nPreferred leader: replica 2\n";
+    assert!(out.contains(expected), "{out}");
+}
+
+#[test]
+fn unstable_cluster_is_not_reported_as_healthy() {
+    let status = ClusterStatus { unstable: Some("There were 4 leader elections.".into()), ..three(true) };
+    let out = call("cluster status").at(&serving(&status)).out;
+    let expected = "UNSTABLE: 3 of 3 replicas, leader 1, tolerates 1 failure\nThere were 4 leader elections.\n";
+    assert!(out.starts_with(expected), "{out}");
 }
 
 #[test]
@@ -162,7 +183,7 @@ fn the_status_in_json_is_the_apis() {
     assert_eq!((&json["leader"], &json["failures_tolerated"]), (&1.into(), &1.into()));
     let expected = serde_json::json!({
         "id": 2, "address": "127.0.0.2:7946", "role": "follower", "term": 4, "applied": 1198, "lag": 1, "clients": 10,
-        "version": "0.1.0", "secret": "0a1b2c3d", "healthy": true, "problems": []
+        "version": "0.1.0", "secret": "0a1b2c3d", "healthy": true, "problems": [], "round_trips": []
     });
     assert_eq!(json["members"][1], expected);
 }

@@ -4,6 +4,7 @@ use super::MESSAGE_LIMIT;
 use super::identity::Sender;
 use super::tls::{self, PeerTls};
 use crate::cluster::feed::Feed;
+use crate::cluster::round_trips::RoundTrips;
 use crate::cluster::wire::peer_client::PeerClient;
 use crate::state::ReplicaId;
 use arc_swap::ArcSwap;
@@ -74,6 +75,7 @@ type Peer = (ReplicaId, String);
 
 /// All connections of this replica.
 pub struct PeerConnections {
+    pub round_trips: RoundTrips,
     own: ReplicaId,
     dialer: Dialer,
     secret_path: PathBuf,
@@ -96,6 +98,7 @@ impl PeerConnections {
 
     fn over(dialer: Dialer, own: ReplicaId, secret_path: PathBuf, feed: Arc<Feed>) -> Self {
         Self {
+            round_trips: RoundTrips::default(),
             own,
             dialer,
             secret_path,

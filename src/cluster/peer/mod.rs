@@ -3,10 +3,9 @@
 //! [`tls`] proves that both replicas have the cluster's secret, and which replica each one is.
 //! [`identity`] adds the caller, the called replica and the cluster to every call, so that an
 //! address which now belongs to another replica is noticed. [`connections`] keeps the connections
-//! open. [`network`] implements openraft's network, and [`append_pipeline`] matches answers to its
-//! requests. [`listen`] and [`server`] handle incoming calls.
+//! open. [`network`] implements openraft's network, and [`voter_logs`] saves a new leader
+//! round trips. [`listen`] and [`server`] handle incoming calls.
 
-mod append_pipeline;
 mod connections;
 mod identity;
 #[cfg(test)]
@@ -15,6 +14,7 @@ mod listen;
 mod network;
 mod server;
 mod tls;
+mod voter_logs;
 
 pub use connections::{ConnectProblem, ConnectionPurpose, MemberClient, PeerConnections, never_sent};
 pub use identity::Checker;

@@ -1,11 +1,12 @@
 //! Implements openraft's network with gRPC calls.
 
-use super::append_pipeline::AppendPipeline;
 use super::connections::{ConnectionPurpose, MemberClient, PeerConnections};
 use super::identity::is_given_up;
+use super::voter_logs::VoterLogs;
 use crate::cluster::blocking::blocking;
 use crate::cluster::fatal::die;
 use crate::cluster::store::SnapshotFile;
+use crate::cluster::timing::response_timeout;
 use crate::cluster::types::{TypeConfig, Vote};
 use crate::cluster::wire::{self, AppendResult, TransferResult, WireError};
 use crate::state::ReplicaId;
@@ -22,13 +23,11 @@ use openraft::raft::{
 use openraft::{BasicNode, OptionalSend};
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tonic::{Code, Status};
 
-/// The shortest timeout for the first answer on a stream, because a connection may have to be made
-/// first.
-const SETUP_TIMEOUT: Duration = Duration::from_millis(500);
 /// The timeout for a follower's answer to an append. The follower's disk may be blocked for a
 /// second, and sending everything again would slow it down further.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -43,13 +42,26 @@ type Error = RPCError<TypeConfig>;
 
 /// Creates a [`RaftPeer`] for each replica and purpose.
 pub struct RaftNetwork {
-    pub links: Arc<PeerConnections>,
-    pub own: u64,
+    links: Arc<PeerConnections>,
+    own: u64,
+    voter_logs: VoterLogs,
 }
 
 impl RaftNetwork {
+    pub fn new(links: Arc<PeerConnections>, own: ReplicaId) -> Self {
+        Self { links, own: own.0, voter_logs: VoterLogs::default() }
+    }
+
     fn peer(&self, target: u64, node: &BasicNode, purpose: ConnectionPurpose) -> RaftPeer {
-        RaftPeer { links: self.links.clone(), purpose, address: node.addr.clone(), own: self.own, target, beats: None }
+        RaftPeer {
+            links: self.links.clone(),
+            purpose,
+            address: node.addr.clone(),
+            own: self.own,
+            target,
+            beats: None,
+            voter_logs: self.voter_logs.clone(),
+        }
     }
 }
 
@@ -79,6 +91,7 @@ pub struct RaftPeer {
     target: u64,
     /// The stream for heartbeats, while none is in progress.
     beats: Option<HeartbeatStream>,
+    voter_logs: VoterLogs,
 }
 
 /// A stream that stays open for heartbeats, which are sent one at a time. A separate call for each
@@ -92,9 +105,11 @@ struct HeartbeatStream {
 }
 
 impl RaftPeer {
-    async fn open_heartbeat_stream(&self) -> Result<HeartbeatStream, Error> {
+    /// Opens a stream with its first heartbeat, which would otherwise wait a round trip for the response's headers.
+    async fn open_heartbeat_stream(&self, first: wire::AppendRequest) -> Result<HeartbeatStream, Error> {
         let (requests, receiver) = mpsc::channel(1);
-        let call = self.client().append(tokio_stream::wrappers::ReceiverStream::new(receiver)).await;
+        let all = futures::stream::iter([first]).chain(tokio_stream::wrappers::ReceiverStream::new(receiver));
+        let call = self.client().append(all).await;
         Ok(HeartbeatStream {
             requests,
             answers: call.map_err(|status| error(&status))?.into_inner(),
@@ -102,15 +117,15 @@ impl RaftPeer {
         })
     }
 
-    /// Sends a heartbeat and returns its answer. If Raft cancels this because the answer is late,
+    /// Sends a heartbeat and returns its answer. If this is canceled because the answer is late,
     /// the stream is dropped, too: otherwise the late answer would be taken for that to the next
     /// heartbeat.
     async fn send_heartbeat(&mut self, request: AppendEntriesRequest<TypeConfig>) -> Result<AppendResult, Error> {
-        let mut beats = match self.beats.take() {
-            Some(beats) => beats,
-            None => self.open_heartbeat_stream().await?,
+        let request = wire::AppendRequest::from(&request);
+        let (sent, mut beats) = match self.beats.take() {
+            Some(beats) => (beats.requests.send(request).await, beats),
+            None => (Ok(()), self.open_heartbeat_stream(request).await?),
         };
-        let sent = beats.requests.send(wire::AppendRequest::from(&request)).await;
         // If the stream has ended, its last answer has the reason.
         let answer = beats.answers.message().await.map_err(|status| error(&status))?;
         let answer = answer.filter(|_| sent.is_ok()).ok_or_else(|| network("the stream ended without an answer"))?;
@@ -131,7 +146,7 @@ impl RaftPeer {
         self.links.client(target, moved.as_deref().unwrap_or(&self.address), self.purpose)
     }
 
-    /// Waits for an answer, for at most the time that Raft allows.
+    /// Waits for an answer, for at most `time_limit`.
     async fn bounded<T>(
         &self,
         action: RPCTypes,
@@ -163,8 +178,8 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
     /// earlier ones.
     fn stream_append<'s, S>(
         &'s mut self,
-        input: S,
-        option: RPCOption,
+        mut input: S,
+        _option: RPCOption,
     ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, Error>>, Error>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
@@ -173,24 +188,29 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
             // The first request is taken before the connection is made: Raft's back-off delays the
             // stream of requests, and would have no effect if the connection is refused before a
             // request is taken.
-            let pipeline = AppendPipeline::default();
-            let mut requests = pipeline.requests(input);
-            let Some(first) = requests.next().await else { return Ok(futures::stream::empty().boxed()) };
+            let Some(first) = input.next().await else { return Ok(futures::stream::empty().boxed()) };
+            let (own, target) = (self.own, self.target);
+            let time_limit = response_timeout(self.links.round_trips.to(ReplicaId(target)));
             if self.purpose == ConnectionPurpose::Heartbeat {
-                return Ok(futures::stream::iter([Ok(self.send_heartbeat(first).await?)]).boxed());
+                let late = |_| Timeout { action: RPCTypes::AppendEntries, id: own, target, timeout: time_limit };
+                let answer = tokio::time::timeout(time_limit, self.send_heartbeat(first)).await.map_err(late)??;
+                return Ok(futures::stream::iter([Ok(answer)]).boxed());
             }
-            let requests = futures::stream::iter([first]).chain(requests);
-            let time_limit = option.soft_ttl().max(SETUP_TIMEOUT);
-            let requests = requests.map(|request| wire::AppendRequest::from(&request));
+            if let Some(last) = self.voter_logs.already_has(target, &first) {
+                return Ok(futures::stream::iter([Ok(Ok(Some(last)))]).boxed());
+            }
+            let unanswered = Arc::new(AtomicUsize::new(0));
+            let sent = unanswered.clone();
+            let requests = futures::stream::iter([first]).chain(input).map(move |request| {
+                sent.fetch_add(1, Ordering::Relaxed);
+                wire::AppendRequest::from(&request)
+            });
             let mut client = self.client();
             let answers = self.bounded(RPCTypes::AppendEntries, time_limit, client.append(requests)).await?;
-            let state = Some((answers, pipeline));
-            let (own, target) = (self.own, self.target);
-            let answers = futures::stream::unfold(state, move |state| async move {
-                let (mut answers, pipeline) = state?;
-                pipeline.go_on();
-                match next_answer(&mut answers, &pipeline, own, target).await? {
-                    Ok(Ok(matching)) => Some((Ok(Ok(matching)), Some((answers, pipeline)))),
+            let answers = futures::stream::unfold(Some((answers, unanswered)), move |state| async move {
+                let (mut answers, unanswered) = state?;
+                match next_answer(&mut answers, &unanswered, own, target).await? {
+                    Ok(Ok(matching)) => Some((Ok(Ok(matching)), Some((answers, unanswered)))),
                     // Answers after a refusal or a failure are meaningless.
                     end => Some((end, None)),
                 }
@@ -207,7 +227,9 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
         let mut client = self.client();
         let call = client.vote(wire::VoteRequest::from(&request));
         let answer = self.bounded(RPCTypes::Vote, option.soft_ttl(), call).await?;
-        VoteResponse::try_from(&answer).map_err(malformed)
+        let response = VoteResponse::try_from(&answer).map_err(malformed)?;
+        self.voter_logs.record(self.target, &request, &response);
+        Ok(response)
     }
 
     async fn pre_vote(
@@ -260,22 +282,19 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
 /// because a stream is idle while there is nothing to replicate.
 async fn next_answer(
     answers: &mut tonic::Streaming<wire::AppendResponse>,
-    pipeline: &AppendPipeline,
+    unanswered: &AtomicUsize,
     own: u64,
     target: u64,
 ) -> Option<Result<AppendResult, Error>> {
     loop {
         match tokio::time::timeout(ANSWER_TIMEOUT, answers.message()).await {
             Ok(Ok(Some(message))) => {
-                let answer = AppendResult::try_from(&message).map_err(malformed);
-                let matching = answer.as_ref().ok().and_then(|appended| appended.as_ref().ok());
-                if pipeline.answer(matching) {
-                    return Some(answer);
-                }
+                unanswered.fetch_sub(1, Ordering::Relaxed);
+                return Some(AppendResult::try_from(&message).map_err(malformed));
             }
             Ok(Ok(None)) => return None,
             Ok(Err(status)) => return Some(Err(error(&status))),
-            Err(_) if !pipeline.has_pending() => {}
+            Err(_) if unanswered.load(Ordering::Relaxed) == 0 => {}
             Err(_) => {
                 let action = RPCTypes::AppendEntries;
                 return Some(Err(Timeout { action, id: own, target, timeout: ANSWER_TIMEOUT }.into()));

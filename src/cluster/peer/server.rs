@@ -78,7 +78,7 @@ impl peer_server::Peer for PeerService {
         let (caller, replica) = (caller(&request)?, self.replica()?);
         replica.admit(caller.id, caller.knows_us).await?;
         let request = VoteRequest::try_from(request.get_ref())?;
-        let answer = replica.raft.vote(request).await.map_err(|_| stopping())?;
+        let answer = replica.vote(request).await.map_err(|_| stopping())?;
         Ok(Response::new((&answer).into()))
     }
 
@@ -86,7 +86,7 @@ impl peer_server::Peer for PeerService {
         let (caller, replica) = (caller(&request)?, self.replica()?);
         replica.admit(caller.id, caller.knows_us).await?;
         let request = VoteRequest::try_from(request.get_ref())?;
-        let answer = replica.raft.pre_vote(request).await.map_err(|_| stopping())?;
+        let answer = replica.pre_vote(request).await.map_err(|_| stopping())?;
         Ok(Response::new((&answer).into()))
     }
 
@@ -95,7 +95,9 @@ impl peer_server::Peer for PeerService {
         request: Request<wire::TransferRequest>,
     ) -> Result<Response<wire::TransferResponse>, Status> {
         let request = TransferLeaderRequest::try_from(request.get_ref())?;
-        let answer = self.replica()?.raft.handle_transfer_leader(request).await.map_err(|_| stopping())?;
+        let replica = self.replica()?;
+        replica.elections.record_transfer(request.from_leader().leader_id().term.saturating_add(1));
+        let answer = replica.raft.handle_transfer_leader(request).await.map_err(|_| stopping())?;
         Ok(Response::new(wire::TransferResponse::from(&answer as &TransferResult)))
     }
 
@@ -134,10 +136,12 @@ impl peer_server::Peer for PeerService {
 
     async fn read_index(
         &self,
-        _request: Request<wire::ReadIndexRequest>,
+        request: Request<wire::ReadIndexRequest>,
     ) -> Result<Response<wire::ReadIndexResponse>, Status> {
         use wire::read_index_response::Result;
-        let (result, log_id) = match self.replica()?.read_position_here().await.map_err(|_| stopping())? {
+        let caller = caller(&request)?.id;
+        let witness = request.get_ref().vote.as_ref().map(|vote| (caller, vote.into()));
+        let (result, log_id) = match self.replica()?.read_position_here(witness).await.map_err(|_| stopping())? {
             Ok(id) => (Result::Index(id.index), Some((&id).into())),
             Err(leader) => (Result::NotLeader(wire::NotLeader::new(leader)), None),
         };

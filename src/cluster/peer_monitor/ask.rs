@@ -9,9 +9,9 @@ use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-/// The timeout for each member's answer.
+/// The timeout for each member's answer, on a LAN.
 const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often members are asked again that have not applied an index yet.
 const ASK_AGAIN: Duration = Duration::from_millis(20);
@@ -73,13 +73,18 @@ impl Replica {
         if id == self.id {
             return Ok(self.own_status(id).await);
         }
-        self.ask(id, address, ASK_TIMEOUT).await
+        // TCP needs two more round trips to connect, or to replace a lost packet.
+        self.ask(id, address, ASK_TIMEOUT + 3 * self.links.round_trips.to(id)).await
     }
 
-    /// Asks another replica, and stores the time of its clock.
+    /// Asks another replica, and stores the time of its clock and the round-trip time.
     pub async fn ask(&self, id: ReplicaId, address: &str, time_limit: Duration) -> PeerAnswer {
         let question = wire::StatusRequest { time_ms: self.time_ms() };
+        let sent = Instant::now();
         let answer = ask(&self.links, (id, address), question, time_limit).await?;
+        if id != self.id {
+            self.links.round_trips.record(id, sent.elapsed());
+        }
         self.note_clock(id, answer.time_ms);
         Ok(answer)
     }

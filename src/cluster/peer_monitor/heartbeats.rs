@@ -8,7 +8,7 @@ use crate::state::ReplicaId;
 use openraft::ServerState;
 use std::time::Duration;
 
-/// A member that answered the leader within this time is alive.
+/// A member that answered the leader within this time and four round trips is alive.
 const ALIVE: Duration = Duration::from_secs(2);
 
 impl Replica {
@@ -40,6 +40,7 @@ impl Replica {
         let heartbeat = metrics.heartbeat.as_ref().and_then(|h| h.get(&id.0).copied().flatten());
         let node = metrics.membership_config.membership().get_node(&id.0);
         let refuses = node.is_some_and(|node| self.links.problem(id, &node.addr) == Some(ConnectProblem::Refused));
-        id == self.id || (!refuses && heartbeat.is_some_and(|at| types::age(at) < ALIVE))
+        let max_age = ALIVE + 4 * self.links.round_trips.to(id);
+        id == self.id || (!refuses && heartbeat.is_some_and(|at| types::age(at) < max_age))
     }
 }

@@ -1,8 +1,8 @@
 //! Monitors the other replicas.
 //!
 //! Two tasks ask the other replicas for their status: [`Replica::follow_quorum`] asks the leader,
-//! and [`Replica::poll_continuously`] asks all members while there is no quorum or while this replica
-//! leads. Both use [`ask()`]. Small functions evaluate the answers, and the results are stored
+//! and [`Replica::poll_continuously`] asks all members. Both use [`ask()`], which also measures
+//! the round-trip times. Small functions evaluate the answers, and the results are stored
 //! here:
 //!
 //! | module | decides |
@@ -12,6 +12,7 @@
 //! | [`heartbeats`] | which members are alive, while this replica leads |
 //! | [`place`] | why this replica is not part of its cluster, and whether its data belongs to that cluster |
 //! | [`removal`] | whether this replica was removed |
+//! | [`standby`] | when to open the connections that this replica needs if it becomes the leader |
 
 mod ask;
 mod heartbeats;
@@ -19,14 +20,16 @@ mod place;
 mod quorum;
 mod reach;
 mod removal;
+mod standby;
 
 pub use ask::{NoAnswer, PeerAnswer, PeerAnswers, ask};
 pub use quorum::{Quorum, TIMEOUT};
 pub use removal::was_removed;
 
 use super::Problem;
-use super::membership::members;
+use super::placement::Placement;
 use super::replica::Replica;
+use standby::Standby;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -67,31 +70,31 @@ impl PeerMonitor {
 }
 
 impl Replica {
-    /// Asks all members while this replica has no quorum, to find the reason, and while it leads,
-    /// to find out whether they reach it. A removed replica also learns of its removal here,
-    /// because the leader no longer sends it anything.
+    /// Asks all members, to measure the round trips. Without a quorum, the answers show the reason. A leader learns
+    /// whether the others reach it, and whether another replica should lead. A removed replica learns of its removal
+    /// here, because the leader no longer sends it anything.
     pub async fn poll_continuously(self: Arc<Self>) {
+        let (mut placement, mut standby) = (Placement::default(), Standby::default());
         while !self.peers.quorum.is_removed() {
             let next = tokio::time::Instant::now() + ROUND;
-            let found = self.poll_members().await;
+            let answers = self.ask_all().await;
+            let found = self.evaluate(&answers).await;
             *self.peers.last.lock().unwrap_or_else(PoisonError::into_inner) = found;
+            self.place_leader(&mut placement, &answers).await;
+            standby.connect(&self, &answers).await;
             tokio::time::sleep_until(next).await;
         }
     }
 
-    async fn poll_members(&self) -> Findings {
+    async fn evaluate(&self, answers: &PeerAnswers) -> Findings {
         let (leads, has_quorum) = (*self.leads.borrow(), self.peers.quorum.is_there());
-        if (has_quorum && !leads) || members(self.metrics().membership_config.membership()).is_empty() {
-            return Findings::default();
-        }
-        let answers = self.ask_all().await;
         if answers.values().flatten().any(|answer| answer.caller_removed) {
             self.set_removed();
         }
         let before = self.peers.findings().missed_since;
         Findings {
-            cut_off: if has_quorum { None } else { self.find_cut_off(&answers).await },
-            missed_since: (leads && self.is_missed_by(&answers)).then(|| before.unwrap_or_else(Instant::now)),
+            cut_off: if has_quorum { None } else { self.find_cut_off(answers).await },
+            missed_since: (leads && self.is_missed_by(answers)).then(|| before.unwrap_or_else(Instant::now)),
         }
     }
 }

@@ -6,12 +6,12 @@ use crate::state::ReplicaId;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// How long a replica without news of a quorum still counts as connected. An election, or a restart
-/// of the leader, takes less.
+/// of the leader, takes less. Between regions, four round trips are added.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often a follower asks its leader. A leader does not need to ask.
@@ -20,12 +20,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const POLL_RETRY: Duration = Duration::from_millis(100);
 /// The shortest time for which a request is tried, even if no quorum was known before.
 const MIN_TIMEOUT: Duration = Duration::from_secs(1);
-/// The timeout for the leader's answer.
-const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// When this replica last had news of a quorum.
 pub struct Quorum {
-    heard: Mutex<Instant>,
+    contact: Mutex<Contact>,
     is_there: watch::Sender<bool>,
     /// Whether this replica was removed. It then has no quorum again.
     removed: AtomicBool,
@@ -34,11 +32,18 @@ pub struct Quorum {
     pub taken_away: AtomicBool,
 }
 
+struct Contact {
+    heard: Instant,
+    timeout: Duration,
+    /// Whether there has been any contact since the start.
+    established: bool,
+}
+
 /// Starts without a quorum, but does not count it as lost yet.
 impl Default for Quorum {
     fn default() -> Self {
         Self {
-            heard: Mutex::new(Instant::now()),
+            contact: Mutex::new(Contact { heard: Instant::now(), timeout: TIMEOUT, established: false }),
             is_there: watch::Sender::new(false),
             removed: AtomicBool::new(false),
             #[cfg(test)]
@@ -55,6 +60,11 @@ impl Quorum {
 
     pub fn is_there(&self) -> bool {
         *self.is_there.borrow()
+    }
+
+    /// Returns true if this process has been connected to a quorum at any time.
+    pub fn was_ever_there(&self) -> bool {
+        self.contact().established
     }
 
     pub fn is_removed(&self) -> bool {
@@ -74,7 +84,8 @@ impl Quorum {
         if self.taken_away.load(Ordering::Relaxed) {
             return true;
         }
-        self.heard.lock().unwrap_or_else(PoisonError::into_inner).elapsed() >= TIMEOUT
+        let contact = self.contact();
+        contact.heard.elapsed() >= contact.timeout
     }
 
     /// Returns whether a request that was started at `begun` and is not finished yet should be
@@ -94,11 +105,15 @@ impl Quorum {
         self.set(!taken_away);
     }
 
-    fn record_contact(&self, at: Instant) {
-        let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
-        *heard = (*heard).max(at);
-        let in_touch = heard.elapsed() < TIMEOUT;
-        drop(heard);
+    fn contact(&self) -> MutexGuard<'_, Contact> {
+        self.contact.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn record_contact(&self, at: Instant, timeout: Duration) {
+        let mut contact = self.contact();
+        *contact = Contact { heard: contact.heard.max(at), timeout, established: true };
+        let in_touch = contact.heard.elapsed() < timeout;
+        drop(contact);
         #[cfg(test)]
         let in_touch = in_touch && !self.taken_away.load(Ordering::Relaxed);
         if in_touch && !self.is_removed() {
@@ -131,7 +146,7 @@ impl Replica {
                 () = self.stopping.cancelled() => return,
                 heard = self.ask_leader() => heard,
             };
-            heard.into_iter().for_each(|at| self.peers.quorum.record_contact(at));
+            heard.into_iter().for_each(|at| self.peers.quorum.record_contact(at, self.timing().allow(TIMEOUT, 4)));
             if self.peers.quorum.is_lost() {
                 self.peers.quorum.set(false);
             }
@@ -194,7 +209,10 @@ impl Replica {
         let leader = ReplicaId(metrics.current_leader?);
         let address = self.address(leader)?;
         let asked = Instant::now();
-        let answer = self.ask(leader, &address, POLL_TIMEOUT).await.ok()?;
+        let answer = tokio::select! {
+            answer = self.ask_member(leader, &address) => answer.ok()?,
+            () = self.replaced(leader) => return None,
+        };
         if answer.caller_removed {
             self.set_removed();
             return None;

@@ -41,7 +41,7 @@ impl Replica {
     /// that it follows.
     async fn has_recent_leader_contact(&self) -> bool {
         let heard = self.raft.with_raft_state(|state| state.vote_last_modified()).await;
-        heard.ok().flatten().is_some_and(|at| at.elapsed() < LEADER_SILENCE)
+        heard.ok().flatten().is_some_and(|at| at.elapsed() < self.timing().allow(LEADER_SILENCE, 2))
     }
 
     /// Returns whether most of the other voters report that they cannot reach this leader, but

@@ -12,7 +12,7 @@
 //! which applies the committed log itself, checks the replica that ran. After the faults have
 //! ended, all replicas must become equal and healthy, and the `history` of the clients' requests
 //! and answers is checked. `wrong_histories` tests that this check finds errors. The `runner`
-//! starts the simulations, each in its own process.
+//! starts the simulations, each in its own process. A third of them have replicas in two or three regions.
 
 mod clients;
 pub mod disk;

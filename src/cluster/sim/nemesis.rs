@@ -1,6 +1,6 @@
 //! Chooses which faults happen, and when.
 
-use super::net::{MS, MachineId, Weather};
+use super::net::{Distance, MS, MachineId, Weather};
 use rand::RngExt;
 use rand::rngs::StdRng;
 use std::collections::BTreeSet;
@@ -117,6 +117,14 @@ impl Nemesis {
             // Some random directions are interrupted.
             _ => pairs().filter(|(a, b)| a != b && self.rng.random_bool(0.4)).collect(),
         }
+    }
+
+    /// Assigns the machines to regions. Returns the distance of each pair that is not in the same one.
+    pub fn geography(&mut self, machines: &[MachineId]) -> Vec<(MachineId, MachineId, Distance)> {
+        let regions = self.rng.random_range(1..=6_u64).saturating_sub(3).max(1);
+        let distance = Distance { round_trip: self.rng.random_range(20 * MS..=300 * MS), rough: true };
+        let pairs = machines.iter().flat_map(|a| machines.iter().map(move |b| (*a, *b, distance)));
+        pairs.filter(|(a, b, _)| a % regions != b % regions).collect()
     }
 
     fn bad_weather(&mut self) -> Weather {

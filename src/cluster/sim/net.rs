@@ -68,6 +68,27 @@ impl Weather {
     pub const FAIR: Self = Self { latency: (MS / 10, 3 * MS), lost_of: None };
 }
 
+/// The path between two machines. It delays messages in addition to the [`Weather`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Distance {
+    /// In nanoseconds.
+    pub round_trip: u64,
+    /// Whether the path has 20% jitter and loses 1% of its packets.
+    pub rough: bool,
+}
+
+impl Distance {
+    /// TCP retransmits a lost packet after a round trip and 200 ms, and doubles that time for each further loss.
+    fn delay(self, rng: &mut StdRng) -> u64 {
+        let one_way = self.round_trip / 2;
+        if !self.rough {
+            return one_way;
+        }
+        let losses = (0..6).take_while(|_| rng.random_bool(0.01)).count();
+        rng.random_range(one_way * 4 / 5..=one_way * 6 / 5) + (self.round_trip + 200 * MS) * ((1 << losses) - 1)
+    }
+}
+
 /// The network. Clones refer to the same network.
 #[derive(Clone)]
 pub struct Net(Arc<Mutex<State>>);
@@ -77,6 +98,7 @@ struct State {
     rng: StdRng,
     trace: Trace,
     weather: Weather,
+    distances: BTreeMap<(MachineId, MachineId), Distance>,
     presence: BTreeMap<MachineId, Presence>,
     /// The pairs of machines where no message gets from the first to the second.
     cuts: BTreeSet<(MachineId, MachineId)>,
@@ -131,6 +153,7 @@ impl Net {
             rng: StdRng::seed_from_u64(seed),
             trace,
             weather: Weather::FAIR,
+            distances: BTreeMap::new(),
             presence: BTreeMap::new(),
             cuts: BTreeSet::new(),
             calls: BTreeMap::new(),
@@ -150,6 +173,10 @@ impl Net {
 
     pub fn set_weather(&self, weather: Weather) {
         self.lock().weather = weather;
+    }
+
+    pub fn set_distance(&self, one: MachineId, other: MachineId, distance: Distance) {
+        self.lock().distances.extend([((one, other), distance), ((other, one), distance)]);
     }
 
     pub fn set_cuts(&self, cuts: BTreeSet<(MachineId, MachineId)>) {
@@ -262,6 +289,8 @@ impl State {
         let latency = self.rng.random_range(low..=high);
         let now = self.now;
         let Some(call) = self.calls.get_mut(&id) else { return };
+        let distance = self.distances.get(&(call.from, call.to)).copied().unwrap_or_default();
+        let latency = latency + distance.delay(&mut self.rng);
         let traffic = &mut call.lanes[lane as usize];
         if traffic.dead {
             return;

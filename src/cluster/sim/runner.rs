@@ -133,6 +133,19 @@ fn assert_found(fault: &str) {
     assert!(found.is_some(), "{TO_FIND} seeds do not notice a disk with this fault: {fault}");
 }
 
+/// Runs a scripted simulation in a new process, so that it is repeatable. `test` is the calling test's path.
+pub fn isolated(test: &str, scenario: fn()) {
+    if std::env::var_os("SIM_ISOLATED").is_some() {
+        return scenario();
+    }
+    let name = test.split_once("::").expect("the crate's name comes first").1;
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    let child = command.args(["--exact", name, "--nocapture"]).env("SIM_ISOLATED", "1").output().unwrap();
+    let output = String::from_utf8_lossy(&child.stdout) + String::from_utf8_lossy(&child.stderr);
+    println!("{output}");
+    assert!(child.status.success() && output.contains("1 passed"), "{name} failed");
+}
+
 /// A finished simulation.
 struct Run {
     good: bool,

@@ -1,5 +1,7 @@
 //! Runs a cluster with its clients and faults. Everything follows from one seed.
 
+mod regions;
+
 use super::clients::{self, Answer, Answers, Ask, Busy, Client, Knowledge};
 use super::disk::{self, SimDisk};
 use super::history::{self, Count, Operation};
@@ -63,6 +65,8 @@ pub struct Failure {
 /// The state of the simulation.
 struct World {
     dir: PathBuf,
+    /// Changes the options of each replica that starts.
+    configure: fn(&mut Options),
     now: u64,
     rng: StdRng,
     trace: Trace,
@@ -127,6 +131,7 @@ impl World {
         }
         Self {
             dir: plan.dir,
+            configure: |_| {},
             now: 0,
             net: Net::new(rng.random(), trace.clone()),
             nemesis: Nemesis::new(StdRng::seed_from_u64(rng.random())),
@@ -152,6 +157,10 @@ impl World {
     }
 
     fn live(&mut self) -> Result<Report, Violation> {
+        let machines: Vec<MachineId> = self.machines.keys().copied().collect();
+        for (one, other, distance) in self.nemesis.geography(&machines) {
+            self.net.set_distance(one, other, distance);
+        }
         for id in self.voters.clone() {
             self.start(id);
         }
@@ -272,7 +281,8 @@ impl World {
     }
 
     fn start(&mut self, id: MachineId) {
-        let options = self.options(id);
+        let mut options = self.options(id);
+        (self.configure)(&mut options);
         let machine = self.machines.get_mut(&id).expect("a machine of that number");
         if machine.process.is_some() || self.removed.contains(&id) {
             return;

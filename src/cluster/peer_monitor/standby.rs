@@ -1,0 +1,41 @@
+//! Opens the connections for log entries and heartbeats in advance. Between regions, their handshakes would add two
+//! round trips to a failover.
+
+use super::PeerAnswers;
+use crate::cluster::peer::ConnectionPurpose;
+use crate::cluster::replica::Replica;
+use crate::cluster::wire;
+use crate::state::ReplicaId;
+use futures::future::{join, join_all};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The replicas to which the connections are open, with their incarnations.
+#[derive(Default)]
+pub struct Standby(BTreeSet<(ReplicaId, u64)>);
+
+impl Standby {
+    /// Connects to each replica that has started, or has become reachable again, since the last call.
+    pub async fn connect(&mut self, replica: &Replica, answers: &PeerAnswers) {
+        let others = answers.iter().filter(|(id, _)| **id != replica.id && replica.timing().is_distant);
+        let runs: BTreeSet<_> =
+            others.filter_map(|(id, answer)| Some((*id, answer.as_ref().ok()?.incarnation))).collect();
+        let opened = join_all(runs.difference(&self.0).map(|run| open(replica, *run))).await;
+        self.0.retain(|run| runs.contains(run));
+        self.0.extend(opened.into_iter().flatten());
+    }
+}
+
+/// Returns `run` if both connections work.
+async fn open(replica: &Replica, run: (ReplicaId, u64)) -> Option<(ReplicaId, u64)> {
+    let address = replica.address(run.0)?;
+    let call = |purpose| {
+        let mut client = replica.links.client(run.0, &address, purpose);
+        let request = wire::StatusRequest { time_ms: replica.time_ms() };
+        async move { client.status(request).await.is_ok() }
+    };
+    let both = join(call(ConnectionPurpose::Log), call(ConnectionPurpose::Heartbeat));
+    (tokio::time::timeout(TIMEOUT, both).await.ok()? == (true, true)).then_some(run)
+}

@@ -1,0 +1,330 @@
+//! Tests replicas in different regions. Time is simulated, so these tests can assert on durations.
+
+use super::{Plan, World};
+use crate::cluster::sim::disk;
+use crate::cluster::sim::nemesis::Fault;
+use crate::cluster::sim::net::{Distance, MS, MachineId, Presence, Weather};
+use crate::cluster::sim::runner::isolated;
+use crate::cluster::tests::user;
+use crate::cluster::{Cluster, ClusterStatus, Options};
+use crate::state::ReplicaId;
+use futures::future::join_all;
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+const SECOND: u64 = 1000 * MS;
+
+macro_rules! scenario {
+    (fn $name:ident() $body:block) => {
+        #[test]
+        fn $name() {
+            isolated(concat!(module_path!(), "::", stringify!($name)), || $body);
+        }
+    };
+}
+
+scenario! { fn no_election_in_ten_minutes_at_300_ms() {
+    let mut regions = Regions::start(3, rough(300));
+    let term = regions.term();
+    for minute in 0..10 {
+        regions.write(regions.follower(), format!("user{minute}"));
+        regions.wait(60);
+    }
+    assert_eq!(regions.term(), term);
+    assert_eq!(regions.status().failures_tolerated, 1);
+}}
+
+scenario! { fn distance_can_change_without_an_election() {
+    let mut regions = Regions::start(3, exact(0));
+    let term = regions.term();
+    for millis in [300, 0, 110, 160] {
+        regions.set_all(rough(millis));
+        regions.wait(15);
+    }
+    assert_eq!(regions.term(), term);
+}}
+
+scenario! { fn failover_takes_a_second_on_a_lan() {
+    let times = Regions::start(3, exact(0)).failovers();
+    assert!(times.iter().all(|time| *time < 1000), "{times:?}");
+}}
+
+scenario! { fn failover_is_within_2500_ms_at_160_ms() {
+    let mut regions = Regions::start_with(3, exact(160), |options| options.snapshot_every = 50_000);
+    // The new leader must not need more round trips for a long log.
+    regions.run(regions.leader(), |cluster| async move {
+        let writes = (0..600).map(|n| cluster.write(user(&format!("filler{n}"))));
+        assert!(join_all(writes).await.iter().all(Result::is_ok));
+    });
+    let times = regions.failovers();
+    assert!(times.iter().all(|time| *time < 2300), "{times:?}");
+}}
+
+scenario! { fn quorum_survives_failover_at_300_ms() {
+    let times = Regions::start(3, rough(300)).failovers();
+    assert!(times.iter().all(|time| *time < 5000), "{times:?}");
+}}
+
+scenario! { fn follower_requests_take_at_most_two_round_trips() {
+    for (voters, read_trips) in [(3, 1.0), (5, 2.0)] {
+        let mut regions = Regions::start(voters, exact(160));
+        let (reads, writes, is_fresh) = regions.run(regions.follower(), |cluster| async move {
+            let cluster = &cluster;
+            let is_fresh = cluster.is_fresh(Duration::from_secs(1));
+            let reads = join_all((0..20).map(|n| overlapping(n, async move { cluster.linearizable().await.is_ok() })));
+            let write = |n| overlapping(n, async move { cluster.write(user(&format!("user{n}"))).await.is_ok() });
+            (reads.await, join_all((0..20).map(write)).await, is_fresh)
+        });
+        assert!(reads.iter().all(|trips| *trips < read_trips + 0.2), "{reads:?}");
+        assert!(writes.iter().all(|trips| *trips < 2.2), "{writes:?}");
+        assert!(is_fresh, "checking a credential needs no round trip");
+    }
+}}
+
+scenario! { fn one_of_a_close_pair_leads() {
+    let mut regions = Regions::start(3, rough(160));
+    let far = regions.leader();
+    regions.world.net.set_distance(far % 3 + 1, (far + 1) % 3 + 1, exact(2));
+    let term = regions.term();
+    regions.wait(20);
+    assert_ne!(regions.leader(), far);
+    regions.wait(130);
+    assert_eq!(regions.term(), term + 1);
+}}
+
+scenario! { fn preferred_leader_leads_while_healthy() {
+    let mut regions = Regions::start(3, exact(160));
+    let far = regions.follower();
+    regions.world.net.set_distance(far % 3 + 1, (far + 1) % 3 + 1, exact(2));
+    regions.prefer(far);
+    regions.wait(12);
+    assert_eq!(regions.leader(), far);
+    let term = regions.term();
+    regions.wait(70);
+    assert_eq!(regions.term(), term);
+
+    regions.world.inflict(Fault::Freeze(far));
+    regions.wait(10);
+    assert_ne!(regions.leader(), far);
+    regions.world.inflict(Fault::Thaw(far));
+    regions.wait(20);
+    assert_eq!(regions.leader(), far);
+
+    regions.prefer(9);
+    let warnings = regions.status().warnings;
+    assert!(warnings.iter().any(|warning| warning.contains("replica 9 is not a voter")), "{warnings:?}");
+}}
+
+scenario! { fn frequent_elections_are_reported_but_not_transfers() {
+    let mut regions = Regions::start(3, rough(300));
+    for _ in 0..4 {
+        let to = ReplicaId(regions.follower());
+        regions.run(regions.leader(), |cluster| async move { cluster.transfer_leader(Some(to)).await.unwrap() });
+        regions.wait(3);
+    }
+    assert_eq!(regions.status().unstable, None);
+    for _ in 0..3 {
+        let leader = regions.leader();
+        regions.world.inflict(Fault::Freeze(leader));
+        regions.wait(5);
+        regions.world.inflict(Fault::Thaw(leader));
+        regions.wait(5);
+    }
+    assert!(regions.status().unstable.unwrap().contains("3 leader elections"));
+    regions.wait(290);
+    assert_eq!(regions.status().unstable, None);
+}}
+
+scenario! { fn configured_election_timeout_wins() {
+    let mut regions = Regions::start_with(3, exact(160), |options| {
+        options.election_timeout = Duration::from_millis(2000)..Duration::from_millis(2100);
+        options.fixed_election_timeout = true;
+    });
+    let (term, killed) = (regions.term(), regions.world.now);
+    regions.world.end(regions.leader(), Presence::Off);
+    while regions.term() == term {
+        regions.world.step(killed + 10 * SECOND).unwrap();
+    }
+    // The lease and the delay, less the time since the last heartbeat, and a round trip for the pre-vote.
+    let elapsed = (regions.world.now - killed) / MS;
+    assert!((4000..4500).contains(&elapsed), "{elapsed} ms");
+}}
+
+scenario! { fn leader_that_cannot_receive_is_replaced() {
+    for millis in [0, 160] {
+        let mut regions = Regions::start(3, exact(millis));
+        let (deaf, follower) = (regions.leader(), regions.follower());
+        regions.world.inflict(Fault::Cut(1, (1..=3).map(|from| (from, deaf)).collect()));
+        regions.write(follower, "alice".into());
+        assert_ne!(regions.cluster(follower).replica.leader(), Some(ReplicaId(deaf)));
+    }
+}}
+
+scenario! { fn only_a_quorum_confirms_a_read() {
+    let mut regions = Regions::start(5, exact(160));
+    let (leader, witness) = (regions.leader(), regions.follower());
+    let vote = regions.cluster(leader).replica.metrics().vote;
+    let confirms = |regions: &mut Regions| {
+        let witness = Some(ReplicaId(witness));
+        regions.run(leader, |cluster| async move { cluster.replica.confirm_leadership(vote, witness).await })
+    };
+    assert!(confirms(&mut regions));
+
+    let majority = (1..=5).filter(|id| ![leader, witness].contains(id));
+    let cuts = majority.flat_map(|id| [(leader, id), (id, leader), (witness, id), (id, witness)]);
+    regions.world.inflict(Fault::Cut(1, cuts.collect()));
+    assert!(!confirms(&mut regions), "two of five are not a quorum");
+    regions.wait(3);
+    regions.world.inflict(Fault::Heal(1));
+    assert!(!confirms(&mut regions), "the majority has elected another leader");
+}}
+
+scenario! { fn replica_joins_from_a_snapshot_at_300_ms() {
+    let mut regions = Regions::start(3, rough(300));
+    let term = regions.term();
+    regions.run(regions.follower(), |cluster| async move {
+        let writes = (0..100).map(|n| cluster.write(user(&format!("user{n}"))));
+        assert!(join_all(writes).await.iter().all(Result::is_ok));
+    });
+    regions.world.start(4);
+    regions.wait(2);
+    regions.run(regions.follower(), |cluster| async move {
+        cluster.add(ReplicaId(4), super::address(4)).await.unwrap();
+        cluster.promote(ReplicaId(4)).await.unwrap();
+    });
+    regions.wait(5);
+    assert_eq!(regions.cluster(4).view().users().count(), 100);
+    assert!(regions.cluster(4).replica.metrics().snapshot.is_some());
+    assert_eq!(regions.term(), term);
+}}
+
+fn exact(millis: u64) -> Distance {
+    Distance { round_trip: millis * MS, rough: false }
+}
+
+fn rough(millis: u64) -> Distance {
+    Distance { rough: true, ..exact(millis) }
+}
+
+/// Starts the `n`th of several overlapping requests, and returns its duration in round trips of 160 ms.
+async fn overlapping(n: u64, request: impl Future<Output = bool>) -> f64 {
+    tokio::time::sleep(Duration::from_millis(37 * n)).await;
+    let started = Instant::now();
+    assert!(request.await);
+    started.elapsed().as_secs_f64() / 0.160
+}
+
+/// A simulated cluster without random faults.
+struct Regions {
+    world: World,
+    _dir: tempfile::TempDir,
+}
+
+impl Regions {
+    fn start(voters: u64, distance: Distance) -> Self {
+        Self::start_with(voters, distance, |_| {})
+    }
+
+    fn start_with(voters: u64, distance: Distance, configure: fn(&mut Options)) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let seed = std::env::var("SIM_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
+        let plan = Plan { seed, fault: disk::Fault::None, dir: dir.path().into(), print: false };
+        let world = World { voters: (1..=voters).collect(), configure, ..World::new(plan) };
+        let mut regions = Self { world, _dir: dir };
+        regions.set_all(distance);
+        regions.world.net.set_weather(Weather { latency: (MS / 10, MS / 2), lost_of: None });
+        for id in 1..=voters {
+            regions.world.machines[&id].disk.set_speed(Duration::from_millis(1), Duration::from_millis(1));
+            regions.world.start(id);
+        }
+        regions.settle();
+        regions
+    }
+
+    fn set_all(&self, distance: Distance) {
+        for one in self.world.machines.keys() {
+            self.world.machines.keys().for_each(|other| self.world.net.set_distance(*one, *other, distance));
+        }
+    }
+
+    fn settle(&mut self) {
+        self.world.until("all replicas are up to date", 30 * SECOND, World::is_whole).unwrap();
+        self.wait(5);
+    }
+
+    fn wait(&mut self, seconds: u64) {
+        let end = self.world.now + seconds * SECOND;
+        while self.world.now < end {
+            self.world.step(end).unwrap();
+        }
+    }
+
+    fn cluster(&self, id: MachineId) -> Cluster {
+        self.world.machines[&id].up().edges.expect("the replica serves clients").cluster
+    }
+
+    fn running(&self) -> impl Iterator<Item = Cluster> {
+        super::clients::serving(&self.world.machines).into_iter().map(|id| self.cluster(id))
+    }
+
+    fn leader(&self) -> MachineId {
+        self.running().find(Cluster::is_leader).expect("a leader").id().0
+    }
+
+    fn follower(&self) -> MachineId {
+        self.running().find(|cluster| !cluster.is_leader()).expect("a follower").id().0
+    }
+
+    fn term(&self) -> u64 {
+        self.running().map(|cluster| cluster.replica.metrics().current_term).max().expect("a replica")
+    }
+
+    fn prefer(&self, id: MachineId) {
+        self.running().for_each(|cluster| cluster.set_preferred_leader(Some(ReplicaId(id))));
+    }
+
+    fn status(&mut self) -> ClusterStatus {
+        self.run(self.follower(), |cluster| async move { cluster.status().await })
+    }
+
+    /// Runs a task on a replica, and returns its result.
+    fn run<F>(&mut self, id: MachineId, task: impl FnOnce(Cluster) -> F) -> F::Output
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let (task, (done, result)) = (task(self.cluster(id)), mpsc::channel());
+        let process = self.world.machines.get_mut(&id).and_then(|machine| machine.process.as_mut());
+        process.expect("the replica runs").spawn(async move { drop(done.send(task.await)) });
+        let deadline = self.world.now + 100 * SECOND;
+        loop {
+            self.world.step(deadline).unwrap();
+            match result.try_recv() {
+                Ok(result) => return result,
+                Err(error) => assert!(error == mpsc::TryRecvError::Empty && self.world.now < deadline, "{error}"),
+            }
+        }
+    }
+
+    fn write(&mut self, id: MachineId, name: String) {
+        self.run(id, |cluster| async move { cluster.write(user(&name)).await.unwrap() });
+    }
+
+    /// Kills the leader or cuts its power several times. Returns the milliseconds until a survivor's write succeeded.
+    fn failovers(&mut self) -> Vec<u64> {
+        let failover = |round: usize| {
+            let (leader, survivor, killed) = (self.leader(), self.follower(), self.world.now);
+            let mut quorum = self.cluster(survivor).quorum();
+            quorum.mark_unchanged();
+            self.world.end(leader, [Presence::NoProcess, Presence::Off][round % 2]);
+            self.write(survivor, format!("user{round}"));
+            let millis = (self.world.now - killed) / MS;
+            self.world.start(leader);
+            self.settle();
+            assert!(!quorum.has_changed().unwrap(), "the survivor kept its quorum");
+            millis
+        };
+        let times: Vec<u64> = (0..10).map(failover).collect();
+        println!("milliseconds until the next write: {times:?}");
+        times
+    }
+}
