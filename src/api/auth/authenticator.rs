@@ -15,9 +15,9 @@ use crate::state::{
     AdoptedKey, ApiKey, Authority, ConsoleSession, KeyHash, OauthClient, Refused, SecretHash, State, Time, key_parts,
 };
 use axum::http::StatusCode;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
-use tokio::sync::{Semaphore, watch};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, Semaphore, watch};
 
 /// The number of requests with unknown credentials that may query the leader at a time.
 const MAX_RECHECKS: usize = 16;
@@ -34,7 +34,8 @@ pub struct Authenticator {
     cluster: Cluster,
     quorum: watch::Receiver<bool>,
     rechecks: Arc<Semaphore>,
-    proven: Arc<FreshReads>,
+    /// Held during a read that proves this replica to be current, so that concurrent requests share it.
+    proving: Arc<Mutex<()>>,
     usage: KeyUsage,
 }
 
@@ -43,34 +44,13 @@ pub fn now(cluster: &Cluster, view: &State) -> Time {
     cluster.now().max(view.clock())
 }
 
-/// When a read began that proved this replica to be up to date.
-#[derive(Default)]
-struct FreshReads {
-    at: Mutex<Option<(Instant, SystemTime)>>,
-    one_at_a_time: tokio::sync::Mutex<()>,
-}
-
-impl FreshReads {
-    /// By both clocks: one stands still while the machine is suspended, the other can be set.
-    fn is_fresh(&self) -> bool {
-        let at = *self.at.lock().unwrap_or_else(PoisonError::into_inner);
-        at.is_some_and(|(instant, wall)| {
-            instant.elapsed() < FRESH && wall.elapsed().is_ok_and(|elapsed| elapsed < FRESH)
-        })
-    }
-
-    fn set(&self, at: (Instant, SystemTime)) {
-        *self.at.lock().unwrap_or_else(PoisonError::into_inner) = Some(at);
-    }
-}
-
 impl Authenticator {
     pub fn new(cluster: Cluster) -> Self {
         let rechecks = Arc::new(Semaphore::new(MAX_RECHECKS));
         Self {
             quorum: cluster.quorum(),
             rechecks,
-            proven: Arc::default(),
+            proving: Arc::default(),
             usage: KeyUsage::new(cluster.clone()),
             cluster,
         }
@@ -160,14 +140,12 @@ impl Authenticator {
         if !*self.quorum.borrow() {
             return Err(Unavailable::NoQuorum);
         }
-        if self.proven.is_fresh() {
+        if self.cluster.is_fresh(FRESH) {
             return Ok(());
         }
-        let _only_one = self.proven.one_at_a_time.lock().await;
-        if !self.proven.is_fresh() {
-            let begun = (Instant::now(), SystemTime::now());
+        let _only_one = self.proving.lock().await;
+        if !self.cluster.is_fresh(FRESH) {
             self.cluster.linearizable().await?;
-            self.proven.set(begun);
         }
         Ok(())
     }
