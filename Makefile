@@ -2,7 +2,8 @@
 # make down   stops them; their data stays in run/
 # make clean  stops them, and removes run/
 # make test   passes the tests
-# make check-all runs the suites that are too slow for CI: a rolling upgrade, Keycloak, and the policy limits
+# make check-all runs the suites that are too slow for CI: a rolling upgrade, long fault tests, MinIO,
+#             Keycloak, and the policy limits
 # make chaos  attacks three replicas for SECONDS=60 and looks for what was lost;
 #             also REPLICAS=5, SEED=n and DISTANCE=milliseconds between replicas
 # make abuse  floods a replica in every way that strangers have, while a client joins
@@ -44,6 +45,8 @@ test:
 check-all:
 	@tools/check test
 	@tools/upgrade-test
+	@tools/slow-test
+	@tools/minio-test
 	@tools/keycloak-test
 	@tools/build
 	@python3 benches/policy_limits.py target/release/quorumscale

@@ -143,9 +143,11 @@ unix_socket_permission: "0770"
 #   load_balancer: false
 #   # The ID of the replica that leads whenever it is healthy. Default: none.
 #   preferred_leader: 1
-#   # A follower that receives nothing from the leader for a random time between the two election
-#   # timeouts starts an election. Default: derived from the measured round-trip times.
+#   # How often the leader sends heartbeats. The default election timeouts scale with it.
 #   heartbeat_interval: 200ms
+#   # The bounds of the random delay before an election. A follower first waits for the upper bound.
+#   # Setting either key turns off the adjustment for distance. Default: 300ms and 450ms, plus two
+#   # measured round trips.
 #   election_timeout_min: 300ms
 #   election_timeout_max: 450ms
 #   autopilot:

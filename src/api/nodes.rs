@@ -214,7 +214,8 @@ async fn expire(
     Body(body): Body<ExpireNode>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
-    let view = options.cluster.linearizable().await?;
+    // A member's request depends on the node's current expiry.
+    let view = options.cluster.view_for_write(|view| principal.member().is_none() && view.node(id).is_some()).await?;
     let node = view.node(id).ok_or_else(|| ApiError::write_node("expiring node", id, Refused::NodeNotFound.into()))?;
     let expiry = match (body.disable_expiry || query.disable_expiry, body.expiry.or(query.expiry)) {
         (true, Some(_)) => return Err(ApiError::bad_request("cannot set both disable_expiry and expiry")),
@@ -251,7 +252,7 @@ async fn approve(
     Body(body): Body<Approval>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
-    let _ = NodeAnswer::of(&*options.cluster.linearizable().await?, id)?;
+    let _ = NodeAnswer::of(&*options.cluster.view_for_write(|view| view.node(id).is_some()).await?, id)?;
     write(&options, once, "approving node", id, Command::SetNodeApproval { id, approved: !body.revoke }).await
 }
 
@@ -308,7 +309,7 @@ pub async fn approve_routes(
 ) -> Result<Json<NodeAnswer>, ApiError> {
     const ACTION: &str = "setting approved routes";
     let id = node_id(&node)?;
-    if options.cluster.linearizable().await?.node(id).is_none() {
+    if options.cluster.view_for_write(|view| view.node(id).is_some()).await?.node(id).is_none() {
         return Err(ApiError::write_node(ACTION, id, Refused::NodeNotFound.into()));
     }
     let routes = routes::parse(&body.routes).map_err(|error| ApiError::bad_request("parsing route").because(error))?;

@@ -119,7 +119,8 @@ async fn create(
     Body(body): Body<CreateKey>,
 ) -> Result<Json<PreAuthKeyAnswer>, ApiError> {
     const ACTION: &str = "creating pre-auth key";
-    let view = options.cluster.linearizable().await?;
+    let is_valid = |view: &View| principal.member().is_none() && owner(view, ACTION, &body).is_ok();
+    let view = options.cluster.view_for_write(is_valid).await?;
     let (owner, mut creator) = match principal.member() {
         None => owner(&view, ACTION, &body)?,
         Some(_) if !body.acl_tags.is_empty() => return Err(members::tags_refused()),

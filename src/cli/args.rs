@@ -46,7 +46,8 @@ pub(super) enum Command {
     ///
     /// It writes the configuration, starts the server, and tells what to type on the first client. Without -c, files are
     /// where the package's service has them; with it, they are beside that file, and root is not needed. It replaces
-    /// nothing without --force.
+    /// nothing without --force. Use --virtual-ip or --server-url to give all replicas one address for clients, and
+    /// --restore to start from a backup.
     Setup(setup::Setup),
     /// Make this machine a replica of a cluster, by an invitation
     ///

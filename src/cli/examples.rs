@@ -64,6 +64,7 @@ const EXAMPLES: &[&str] = &[
     "settings import --dry-run",
     "addresses reserve 100.64.8.0/24 --comment servers",
     "addresses release 100.64.8.0/24",
+    "cluster events",
     "cluster invite",
     "cluster add 4 192.0.2.4:7946",
     "cluster promote 4",

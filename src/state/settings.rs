@@ -4,6 +4,12 @@ use super::{Settings, State};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The record of a stored setting. Like all records, it is a struct, so that later releases can add fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct StoredSetting {
+    pub value: StoredValue,
+}
+
 /// The value of a stored setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StoredValue {
@@ -42,12 +48,12 @@ impl State {
 
     /// Returns the stored settings, sorted by key.
     pub fn stored_settings(&self) -> impl Iterator<Item = (&str, &StoredValue)> {
-        self.tables.stored_settings.iter().map(|(key, value)| (key.as_str(), &**value))
+        self.tables.stored_settings.iter().map(|(key, setting)| (key.as_str(), &setting.value))
     }
 
     /// Returns the stored value of a setting, if it has one.
     pub fn stored_setting(&self, key: &str) -> Option<&StoredValue> {
-        self.tables.stored_settings.get(key).map(AsRef::as_ref)
+        self.tables.stored_settings.get(key).map(|setting| &setting.value)
     }
 
     /// Returns the stored value of a setting that is a single value and not a secret.

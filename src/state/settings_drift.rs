@@ -7,6 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The tailnet-wide values in one replica's file and environment, by key. Defaults are left out.
 pub type FileSettings = BTreeMap<String, FileSetting>;
 
+/// The record of a replica's latest report.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FileReport {
+    pub values: FileSettings,
+}
+
 /// A value in a replica's file, or a summary of the file that the value names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileSetting {
@@ -21,7 +27,7 @@ pub struct FileSetting {
 impl State {
     /// Returns the values that a replica last reported from its file.
     pub fn file_settings(&self, replica: ReplicaId) -> Option<&FileSettings> {
-        self.tables.file_settings.get(&replica).map(AsRef::as_ref)
+        self.tables.file_settings.get(&replica).map(|report| &report.values)
     }
 
     /// Returns a warning for each tailnet-wide setting that is not the same on all replicas.
@@ -41,20 +47,20 @@ impl State {
                 ));
             }
         }
-        let keys: BTreeSet<&String> = self.tables.file_settings.values().flat_map(|file| file.keys()).collect();
+        let keys: BTreeSet<&String> = self.tables.file_settings.values().flat_map(|file| file.values.keys()).collect();
         warnings.extend(keys.into_iter().filter_map(|key| self.drift(key)));
         warnings
     }
 
     fn drift(&self, key: &str) -> Option<String> {
         let files = &self.tables.file_settings;
-        let setting = files.values().find_map(|file| file.get(key))?;
+        let setting = files.values().find_map(|file| file.values.get(key))?;
         if setting.replaced_by.as_ref().is_some_and(|stored| self.stored_setting(stored).is_some()) {
             return None;
         }
         let mut groups = BTreeMap::<&str, Vec<ReplicaId>>::new();
         for (id, file) in files {
-            match file.get(key) {
+            match file.values.get(key) {
                 Some(value) => groups.entry(&value.summary).or_default().push(*id),
                 None if setting.optional => {}
                 None => groups.entry("default").or_default().push(*id),

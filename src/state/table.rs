@@ -140,9 +140,9 @@ tables! {
     37 VirtualIpTable virtual_ip: ByKey<(), VirtualIpLease>, index::none, write_set::none;
     38 ReplicaAccessTable replica_access: ByKey<ReplicaId, ReplicaAccess>, index::none, write_set::none;
     39 ClusterEvents cluster_events: ByKey<u64, ClusterEvent>, index::none, write_set::none;
-    40 StoredSettings stored_settings: ByKey<String, StoredValue>, index::none, write_set::none;
+    40 StoredSettings stored_settings: ByKey<String, settings::StoredSetting>, index::none, write_set::none;
     41 SettingsVersion settings_version: ByKey<(), u64>, index::none, write_set::stored_settings;
-    42 FileSettingsTable file_settings: ByKey<ReplicaId, FileSettings>, index::none, write_set::none;
+    42 FileSettingsTable file_settings: ByKey<ReplicaId, settings_drift::FileReport>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

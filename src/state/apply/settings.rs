@@ -1,5 +1,7 @@
 //! Applies changes to tailnet-wide settings.
 
+use super::super::settings::StoredSetting;
+use super::super::settings_drift::FileReport;
 use super::super::table::{FileSettingsTable, SettingsTable, SettingsVersion, StoredSettings};
 use super::super::*;
 use super::audit::{AuditEvent, event};
@@ -14,7 +16,7 @@ pub(super) fn edit(txn: &mut Transaction, edit: &SettingsEdit) -> Outcome {
     }
     for (key, value) in &edit.values {
         match value {
-            Some(value) => txn.put::<StoredSettings>(key.clone(), value.clone()),
+            Some(value) => txn.put::<StoredSettings>(key.clone(), StoredSetting { value: value.clone() }),
             None => txn.delete::<StoredSettings>(key),
         }
     }
@@ -37,7 +39,7 @@ fn change_core(txn: &mut Transaction, CoreChange { before, after }: &CoreChange)
 
 pub(super) fn report_file(txn: &mut Transaction, replica: ReplicaId, values: &FileSettings) -> Outcome {
     txn.replica(replica).ok_or(Refused::ReplicaGone)?;
-    txn.put::<FileSettingsTable>(replica, values.clone());
+    txn.put::<FileSettingsTable>(replica, FileReport { values: values.clone() });
     Ok(Done::Nothing)
 }
 

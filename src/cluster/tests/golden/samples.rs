@@ -3,6 +3,8 @@
 // Messages get more fields over time. Those that are not set here have their default.
 #![allow(clippy::needless_update)]
 
+mod cluster_wide;
+
 use crate::cluster::wire::*;
 use crate::state::{
     Actor, AdminAction, AdoptedKey, Allocation, ApiKey, ApiKeyId, AuthKeyId, CertificateChallenge, CertificateId,
@@ -24,7 +26,7 @@ const BEGIN: Time = Time(1_700_000_000_000);
 /// Returns proposals with a command of every kind, in a valid order.
 pub fn log() -> Vec<Proposal> {
     let mut log: Vec<Proposal> = Vec::new();
-    for command in std::iter::successors(Some(first()), after).chain(strict_access()) {
+    for command in std::iter::successors(Some(first()), after).chain(strict_access()).chain(cluster_wide::commands()) {
         let sequence = log.len() as u64 + 1;
         let time = BEGIN + Duration::from_secs(sequence);
         let repeatable = matches!(command, Command::CreateUser { .. });
@@ -530,6 +532,7 @@ fn after(command: &Command) -> Option<Command> {
             used_token: None,
         },
         Command::SetUserAccess { user, .. } => Command::SetUserDisabled { user: *user, disabled: true },
+        // The log continues with `strict_access` and `cluster_wide`.
         Command::SetUserDisabled { .. }
         | Command::EditSettings { .. }
         | Command::ReportFileSettings { .. }
