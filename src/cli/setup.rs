@@ -36,10 +36,10 @@ pub(super) struct Setup {
 }
 
 impl Setup {
-    fn route(&self) -> Result<Route, Error> {
+    fn route(&self, address: IpAddr) -> Result<Route, Error> {
         match (&self.virtual_ip, self.load_balancer) {
             (Some(_), true) => Err(Error::said("--virtual-ip and --load-balancer are alternatives: choose one")),
-            (Some(text), false) => parse_virtual_ip(text).map(Route::VirtualIp),
+            (Some(text), false) => parse_virtual_ip(text, address).map(Route::VirtualIp),
             (None, true) => Ok(Route::LoadBalancer),
             (None, false) => Ok(Route::Direct),
         }
@@ -58,7 +58,7 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
         )));
     }
     let address = setup.machine.address(OUTSIDE.into())?;
-    let (url, route) = (setup.machine.server_url()?, setup.route()?);
+    let (url, route) = (setup.machine.server_url()?, setup.route(address)?);
     let entry = if let Some(opened) = setup.restore.open(context).await? {
         let old = OldCluster::of(opened.backup.state());
         let can_hold = |ip| crate::client_access::check_virtual_ip(ip).is_ok();

@@ -46,7 +46,8 @@ enum Command {
     /// Create a new cluster's data directory out of a snapshot, on this machine, while the server is stopped
     ///
     /// data_dir, cluster.id, cluster.advertise_addr and cluster.secret_path are those of the configuration. The other
-    /// replicas join afterwards, with empty data directories and the same secret.
+    /// replicas join afterwards, with empty data directories and the same secret. On a new machine, use "setup
+    /// --restore" instead, which also writes the configuration and starts the server.
     Restore {
         #[command(flatten)]
         file: File,

@@ -83,6 +83,11 @@ async fn finish(
             break;
         }
     }
+    if config.data_dir.join(INITIAL_SETTINGS).exists() {
+        let program = context.invocation();
+        context
+            .say(&format!("Warning: the initial settings are not stored yet. \"{program} cluster status\" shows why."));
+    }
     let mut has_users = true;
     if status.members.len() == 1 {
         let users = client.get::<serde_json::Value>("listing users", "/api/v1/user").await;

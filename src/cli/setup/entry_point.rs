@@ -73,7 +73,7 @@ impl EntryPoint {
         let mut ask = |question: &str| context.terminal.ask(question).unwrap_or_default();
         let (url, route) = match ask(&format!("{MENU}\nChoice [4]: ")).as_str() {
             "" | "4" => return Ok(None),
-            "1" => (None, Route::VirtualIp(parse_virtual_ip(&ask("Unused IP address on this subnet: "))?)),
+            "1" => (None, Route::VirtualIp(parse_virtual_ip(&ask("Unused IP address on this subnet: "), address)?)),
             "2" => {
                 let name = ask("DNS name, such as vpn.example.com: ");
                 let url = if name.contains("://") { name } else { format!("https://{name}") };
@@ -143,18 +143,21 @@ impl EntryPoint {
         match TcpStream::connect_timeout(&SocketAddr::new(ip, self.url.port()), PROBE_TIMEOUT) {
             Err(error) if error.kind() != ErrorKind::ConnectionRefused => Ok(()),
             _ => Err(Error::said(format!(
-                "another host already uses {ip}: stop it, choose an unused address with --virtual-ip, or add --force to take \
-                 the address anyway"
+                "another host already uses {ip}: stop it, choose an unused address with --virtual-ip, or add --force to skip \
+                 this check"
             ))),
         }
     }
 }
 
 /// Parses the value of `--virtual-ip`, and checks that this machine can hold the address.
-pub(super) fn parse_virtual_ip(text: &str) -> Result<IpAddr, Error> {
+pub(super) fn parse_virtual_ip(text: &str, own: IpAddr) -> Result<IpAddr, Error> {
     let invalid = |why: &dyn std::fmt::Display| Error::said(format!("--virtual-ip {text:?}: {why}"));
     let ip: IpAddr =
         text.parse().map_err(|_| invalid(&"must be an IP address without a prefix length, such as 192.168.1.100"))?;
+    if ip == own {
+        return Err(invalid(&"this is the machine's own address: choose an unused one on the same subnet"));
+    }
     if ip.is_loopback() {
         return Err(invalid(&"a loopback address cannot move between replicas: choose one on this machine's subnet"));
     }
