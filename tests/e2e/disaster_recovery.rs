@@ -104,7 +104,7 @@ async fn restore_changes_nothing_until_the_backup_is_verified() {
 async fn restore_reads_the_backups_of_earlier_releases() {
     let machines = Machines::new().await;
     let key = machines.file("key", Some(KEY));
-    for (machine, release) in [(2, "0.2.0")] {
+    for (machine, release) in [(1, "0.1.0"), (2, "0.2.0")] {
         let file = format!("{}/tests/fixtures/backups/{release}.snapshot", env!("CARGO_MANIFEST_DIR"));
         std::fs::copy(file, machines.file("backup", None)).expect("a copy");
         let line = format!("setup --restore {} --key-file {key}", machines.file("backup", None));
@@ -137,6 +137,27 @@ async fn backups_follow_the_settings_without_a_restart() {
     assert!(last["path"].as_str().is_some_and(|path| path.starts_with(&directory)), "{last}");
     machines.ok(1, "settings unset cluster.backup.directory");
     eventually("backups are off", JOINED, || machines.status(1).get("backup") == Some(&Value::Null)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scheduled_backups_continue_after_a_restore_without_the_old_key_file() {
+    let mut machines = Machines::new().await;
+    let key = machines.file("key", Some(KEY));
+    machines.environment = vec![("QUORUMSCALE_CLUSTER_BACKUP_KEY_PATH", key.clone())];
+    let old = machines.set_up(1, "setup", READY).await;
+    machines.ok(1, &format!("settings set cluster.backup.directory {}", machines.file("backups", None)));
+    let last = next_backup(&machines, 1, &Value::Null).await;
+    lose_everything(&machines, vec![old]);
+
+    machines.environment.clear();
+    let file = last["path"].as_str().expect("a path");
+    let _restored = machines.set_up(2, &format!("setup --restore {file} --key-file {key}"), READY).await;
+    let next = next_backup(&machines, 2, &last).await;
+    machines.ok(2, &format!("cluster snapshot inspect {} --key-file {key}", next["path"].as_str().expect("a path")));
+}
+
+fn credentials() -> Vec<(&'static str, String)> {
+    vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY_ID.into()), ("AWS_SECRET_ACCESS_KEY", SECRET_ACCESS_KEY.into())]
 }
 
 /// Returns the arguments of `settings set` that turn on backups to S3.
@@ -203,7 +224,7 @@ async fn minio_backups_survive_an_outage_a_killed_leader_and_the_loss_of_all_rep
     assert!(servers.iter().all(|server| !server.output().contains(SECRET_ACCESS_KEY)));
 
     lose_everything(&machines, servers);
-    machines.environment = vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY_ID), ("AWS_SECRET_ACCESS_KEY", SECRET_ACCESS_KEY)];
+    machines.environment = credentials();
     let key = machines.file("key", Some(KEY));
     let line = format!("setup --restore {url} --s3-endpoint {} --key-file {key}", minio.endpoint());
     let _restored = machines.set_up(1, &line, READY).await;
@@ -240,7 +261,7 @@ async fn minio_errors_name_the_fix() {
     assert!(!server.output().contains("wrong-secret"));
     drop(server);
 
-    machines.environment = vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY_ID), ("AWS_SECRET_ACCESS_KEY", SECRET_ACCESS_KEY)];
+    machines.environment = credentials();
     let flags = format!("--s3-endpoint {} --key-file {}", minio.endpoint(), machines.file("key", Some(KEY)));
     minio.put("quorumscale-00000000-20990101T000000Z.snapshot", b"not a backup").await;
     for (source, error) in

@@ -14,7 +14,7 @@ pub const JOINED: Duration = Duration::from_secs(90);
 /// Machines, each with its own directory and address.
 pub struct Machines {
     /// Additional variables for every command.
-    pub environment: Vec<(&'static str, &'static str)>,
+    pub environment: Vec<(&'static str, String)>,
     /// Without a network, the addresses are on loopback.
     network: Option<Network>,
     loopback: Loopback,
@@ -274,7 +274,7 @@ async fn setup_rejects_a_virtual_ip_that_it_cannot_hold() {
     machines.network(2);
     for (virtual_ip, error) in [
         ("172.31.255.1".parse().expect("an address"), "subnet of 172.31.255.1"),
-        (machines.address(1), "is already configured"),
+        (machines.address(1), "the machine's own address"),
         (machines.address(255), "broadcast address"),
         (machines.address(2), "another host already uses"),
     ] {
