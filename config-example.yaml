@@ -144,6 +144,7 @@ unix_socket_permission: "0770"
 #   # The ID of the replica that leads whenever it is healthy. Default: none.
 #   preferred_leader: 1
 #   # How often the leader sends heartbeats. The default election timeouts scale with it.
+#   # Default: 200ms.
 #   heartbeat_interval: 200ms
 #   # The bounds of the random delay before an election. A follower first waits for the upper bound.
 #   # Setting either key turns off the adjustment for distance. Default: 300ms and 450ms, plus two
