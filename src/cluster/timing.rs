@@ -39,7 +39,8 @@ pub struct Timing {
 
 impl Timing {
     pub fn new(options: &Options, farthest: Estimate) -> Self {
-        let round_trip = farthest.typical.min(MAX_ROUND_TRIP);
+        // A busy machine must not slow down the failover on a LAN.
+        let round_trip = farthest.typical.min(2 * farthest.shortest).min(MAX_ROUND_TRIP);
         // Heartbeats can be a round trip apart, and TCP needs another round trip to replace a lost packet.
         let margin = if options.fixed_election_timeout { Duration::ZERO } else { 2 * round_trip };
         let lease = options.election_timeout.end;
@@ -106,6 +107,14 @@ mod tests {
         assert_eq!([lease(0, false), lease(160, false), lease(300, false)], [450, 770, 1050]);
         assert_eq!(lease(60_000, false), 2450);
         assert_eq!(lease(300, true), 450);
+    }
+
+    #[test]
+    fn busy_machine_is_not_distant() {
+        let options = Options::for_tests(ReplicaId(1), "data".into(), crate::cluster::tests::settings());
+        let busy = Estimate { typical: Duration::from_millis(200), shortest: Duration::from_millis(1) };
+        let timing = Timing::new(&options, busy);
+        assert_eq!((timing.follower_lease.as_millis(), timing.is_distant), (454, false));
     }
 
     #[test]

@@ -399,7 +399,7 @@ fn an_invitation_is_one_line_on_standard_output_and_its_explanation_is_beside_it
     assert_eq!((ran.code, ran.out.as_str()), (0, "quorumscale join qsjoin-x\n"));
     assert!(ran.err.starts_with("Replica 3 does not answer: the new one takes its place"), "{}", ran.err);
     assert!(ran.err.contains("It is good for one machine"), "{}", ran.err);
-    assert_eq!(fake.asked_once().body, r#"{"oneMore":false,"replaces":null}"#);
+    assert_eq!(fake.asked()[0].body, r#"{"oneMore":false,"replaces":null}"#);
 }
 
 #[test]

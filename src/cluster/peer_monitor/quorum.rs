@@ -125,7 +125,9 @@ impl Quorum {
         let changed = self.is_there.send_if_modified(|before| std::mem::replace(before, quorum) != quorum);
         match (changed, quorum) {
             (true, true) => tracing::info!("in touch with a quorum"),
-            (true, false) => tracing::warn!("no quorum: nothing has been heard of one for {TIMEOUT:?}"),
+            (true, false) => {
+                tracing::warn!("no quorum: nothing has been heard of one for {:.0?}", self.contact().timeout)
+            }
             (false, _) => {}
         }
     }
