@@ -3,7 +3,7 @@
 //! openraft 0.10.0-alpha.37 fixes its timeouts at startup, and also uses them as deadlines: a heartbeat must be
 //! acknowledged within the heartbeat interval, and a vote within the election timeout. Values for a LAN therefore
 //! fail between regions. So openraft gets values that are long enough for any distance, and this module acts before
-//! they expire. openraft still decides who wins a vote.
+//! they expire. openraft still counts the votes.
 
 use super::replica::{Replica, ReplicaStopped};
 use super::timing::Timing;

@@ -90,7 +90,7 @@ async fn replica_joins_from_a_snapshot_at_300_ms() {
 /// `tools/upgrade-test` builds the previous release and runs this test.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs QUORUMSCALE_PREVIOUS"]
-async fn mixed_releases_elect_each_other() {
+async fn rolling_upgrade_keeps_elections_working() {
     let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
     let settings = Settings { release, distance: Some(Distance::millis(40)), ..Settings::default() };
     let mut cluster = Cluster::start_with(3, settings).await;
