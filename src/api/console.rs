@@ -25,7 +25,7 @@ use crate::state::{
     State as View, Time, UserId, key_parts,
 };
 use axum::extract::{Extension, Path, Request, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
@@ -192,7 +192,17 @@ async fn link(
     };
     let expiration = link.ok_or_else(|| unexpected(ACTION, &Done::Nothing))?.expires.to_string();
     let url = link_url(&options.server_url.get(), &key.text());
-    Ok(Json(types::ConsoleLink { url, key: key.text(), expiration, ..types::ConsoleLink::default() }))
+    let other_urls = fallback_url(&options).iter().map(|server| link_url(server, &key.text())).collect();
+    Ok(Json(types::ConsoleLink { url, other_urls, key: key.text(), expiration, read_only_reason: None }))
+}
+
+/// Returns this replica's own URL if `server_url` is the address of another replica, which may be down.
+fn fallback_url(options: &Options) -> Option<String> {
+    let (view, id) = (options.cluster.view(), options.cluster.id());
+    let shared: Uri = options.server_url.get().parse().ok()?;
+    let address = shared.host()?.trim_matches(['[', ']']).parse().ok()?;
+    let is_another = view.replicas().any(|replica| replica.id != id && replica.client_addresses.contains(&address));
+    super::cluster::own_url(&shared, view.replica(id)?).filter(|_| is_another).map(|own| own.url)
 }
 
 fn link_url(server_url: &str, key: &str) -> String {

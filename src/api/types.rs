@@ -190,7 +190,7 @@ pub struct ConsoleLink {
     /// Present if the link starts a read-only outage session: why the cluster could not store a regular one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_only_reason: Option<String>,
-    /// The link of an outage session at other addresses that may lead to the same replica.
+    /// The same link at other addresses of the responding replica, in case `url` cannot be reached.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_urls: Vec<String>,
 }

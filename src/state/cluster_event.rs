@@ -1,6 +1,6 @@
 //! The history of the cluster: outages, elections, membership changes and failed backups.
 //!
-//! Replicas report what they observe, possibly late and more than once. The history is therefore sorted by the time of
+//! Replicas report their observations, possibly late and more than once. The history is therefore sorted by the time of
 //! each event, and keeps an event only if it changes the state of its [`EventSubject`]. Of two reports about the same
 //! change, the earlier one remains.
 

@@ -393,11 +393,14 @@ async fn an_administrator_manages_approvals_addresses_dns_and_wireguard_peers() 
     browser.shows("Line 1 allows it", SHOWN).await;
 }
 
-/// The status is edited on its way to the page, because these conditions need a real network.
+/// After a look at the measured round trips, the status is edited on its way to the page: the rest needs a real network.
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_risks_are_shown() {
     let cluster = Cluster::start(3).await;
     let browser = signed_in(&cluster, 1, "admin").await;
+    open_page(&browser, "#/cluster").await;
+    browser.until("document.querySelectorAll('.distances line').length === 3", SHOWN).await;
+    open_page(&browser, "#/").await;
     let edit = r#"const real = window.fetch;
         window.fetch = async (url, options) => {
           const response = await real(url, options);

@@ -47,7 +47,7 @@ async fn console_shows_an_outage_and_recovers() {
         .running()
         .await;
     cluster.upgrade(3).await;
-    let link = cluster.cli(3, "console").replace(&cluster.url(1), &cluster.url(3));
+    let link = cluster.json(3, &["console"])["otherUrls"][0].as_str().expect("a link to replica 3").to_owned();
     let admin = Chromium::start().await;
     admin.visit(&link).await;
     admin.shows("3 of 3", SHOWN).await;
@@ -203,4 +203,48 @@ async fn membership_and_backup_events() {
         failure["ongoing"] == true && failure["text"].as_str().is_some_and(|text| text.contains("backups")),
         "{failure}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make check-all"]
+async fn history_survives_recovery_from_a_survivor() {
+    let mut cluster = Cluster::start(3).await;
+    recorded(&cluster, 1, "member-listed 3").await;
+    cluster.kill(2);
+    cluster.kill(3);
+    recorded(&cluster, 1, "quorum-lost?").await;
+    cluster.cli(1, "console");
+    cluster.stop(1).await;
+    cluster.cli(1, "cluster recover --force");
+    cluster.start_replica(1);
+    let names = recorded(&cluster, 1, "quorum-restored").await;
+    for once in ["quorum-lost", "replica-down 2", "member-removed 2", "member-removed 3"] {
+        assert_eq!(count(&names, once), 1, "{once}: {names:?}");
+    }
+    assert_eq!(cluster.json(1, &["cluster", "events"])["faults"], serde_json::json!([]));
+    assert!(cluster.cli(1, "audit list --action console.link").contains("outage session"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the previous release: make check-all"]
+async fn rolling_upgrade_defers_events() {
+    let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
+    let mut cluster = Cluster::start_with(3, Settings { release, ..Settings::default() }).await;
+    cluster.upgrade(1).await;
+    cluster.kill(2);
+    cluster.kill(3);
+    recorded(&cluster, 1, "quorum-lost?").await;
+    assert!(cluster.cli(1, "console").contains("hskey-outage-"));
+    cluster.start_replica(2);
+    cluster.start_replica(3);
+    cluster.healthy().await;
+    recorded(&cluster, 1, "quorum-restored?").await;
+    let audit = || cluster.cli(2, "audit list --action console.link").contains("outage session").then_some(());
+    eventually_some("the previous release has the audit entry", SHOWN, audit).await;
+
+    cluster.upgrade(2).await;
+    cluster.upgrade(3).await;
+    let names = recorded(&cluster, 3, "quorum-restored").await;
+    assert_eq!(count(&names, "quorum-lost"), 1, "{names:?}");
+    cluster.cli(3, "cluster verify");
 }

@@ -111,7 +111,9 @@ pub async fn authorize(State(gate): State<Arc<Gate>>, request: Request, next: Ne
         return Err(ApiError::new(StatusCode::UNAUTHORIZED, "your access was revoked during this request"));
     }
     Ok(match path {
-        Some(path) if path.as_str().ends_with(events::PATH) => response.map(|body| lease.guard(body, Ending::Close)),
+        Some(path) if path.as_str().strip_prefix(ROOT) == Some(events::PATH) => {
+            response.map(|body| lease.guard(body, Ending::Close))
+        }
         _ if needed == [Permission::TakeBackups] => response.map(|body| lease.guard(body, Ending::Abort)),
         _ => response,
     })

@@ -15,7 +15,7 @@ const INTERVAL = 5000;
  * an old one never stays on the page.
  * @template T
  * @param {import("./types").App} app
- * @param {() => Promise<T>} load Loads what the page needs in addition to the status.
+ * @param {() => Promise<T>} load Loads the page's other data.
  * @param {(found: [ClusterStatus, T] | null) => void} draw
  * @returns {Promise<() => Promise<void>>} A function that draws the status again.
  */
@@ -72,16 +72,16 @@ export function verdict(status, otherwise) {
   return hero("good", "The cluster is healthy", otherwise);
 }
 
-/** Returns what replaces the status while it cannot be loaded. */
+/** Returns the next steps, which replace the status while it cannot be loaded. */
 export function unknownStatus() {
   const { state } = reachability();
   if (state === "no-quorum") {
     return [hero("bad", "No quorum", "This replica cannot reach a majority of the cluster, so it cannot verify your session. Machines keep the connections that they have."),
-      h("h2", {}, "See what is wrong"),
+      h("h2", {}, "Open a read-only session"),
       h("p", {}, "Run this on a surviving replica, and open the link for a read-only session:"), copyable("quorumscale console"),
       recoverySteps(null)];
   }
-  return [hero("warn", "The status of the cluster is unknown", "The server does not respond. This page reloads automatically when it does."),
+  return [hero("warn", "The status of the cluster is unknown", "It could not be loaded from the server. This page retries automatically."),
     h("p", {}, "To see the status now, run this on any replica that is up:"), copyable("quorumscale cluster status")];
 }
 
