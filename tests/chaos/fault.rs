@@ -33,6 +33,9 @@ faults! {
     Flap = "a follower comes and goes",
     SlowLinks = "slow links",
     LossyLinks = "lossy links",
+    FarApart = "distance: 300 ms between all",
+    FarLeader = "distance: 300 ms to the leader",
+    StallLeader = "distance: the leader is lost",
     SlowDiskLeader = "slow disk of the leader",
     SlowDiskFollower = "slow disk of a follower",
     FullDiskLeader = "full disk of the leader",
@@ -56,6 +59,7 @@ impl Fault {
             IsolateLeader | IsolateFollower | DeafLeader | DeafFollower | MuteLeader | MuteFollower | ClosePort
             | Bridge | Flap | SlowLinks | LossyLinks | MembersLossy => means.network,
             SlowDiskLeader | SlowDiskFollower | FullDiskLeader | FullDiskFollower => means.disks,
+            FarApart | FarLeader | StallLeader => means.distance.is_some(),
             ClockLeader | ClockFollower => means.clocks,
             _ => true,
         }
@@ -72,6 +76,8 @@ impl Fault {
                 | DeafLeader
                 | MuteLeader
                 | ClosePort
+                | FarLeader
+                | StallLeader
                 | SlowDiskLeader
                 | FullDiskLeader
                 | ClockLeader

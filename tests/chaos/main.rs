@@ -4,7 +4,8 @@
 //!
 //! Settings, by environment: `CHAOS_SECONDS` of attack (60), `CHAOS_REPLICAS` (3 or
 //! 5), `CHAOS_SEED` (a random one, which is printed), `CHAOS_FAULTS` (only
-//! faults whose name has this in it), `CHAOS_VERBOSE` (slow answers). The seed decides what is attempted and
+//! faults whose name has this in it), `CHAOS_VERBOSE` (slow answers), `CHAOS_DISTANCE` (the round trip between replicas in
+//! milliseconds; faults then change distances instead of dropping packets). The seed decides what is attempted and
 //! in which order; processes and the network have their own will.
 
 #[path = "../support/mod.rs"]
@@ -19,6 +20,7 @@ mod linear;
 mod nemesis;
 mod objects;
 mod report;
+mod restarts;
 mod sandbox;
 mod stock;
 mod streams;
@@ -45,6 +47,7 @@ struct Settings {
     seconds: u64,
     replicas: u64,
     seed: u64,
+    distance: Option<u64>,
 }
 
 fn main() -> ExitCode {
@@ -79,6 +82,7 @@ impl Settings {
             seconds: number("CHAOS_SECONDS")?.unwrap_or(60),
             replicas: number("CHAOS_REPLICAS")?.unwrap_or(3),
             seed: number("CHAOS_SEED")?.unwrap_or_else(rand::random),
+            distance: number("CHAOS_DISTANCE")?,
         };
         match settings.replicas {
             3 | 5 => Ok(settings),
@@ -97,12 +101,12 @@ fn number(name: &str) -> Result<Option<u64>, String> {
 
 /// Whether nothing was lost, nothing came twice, nobody noticed, and something was tried.
 async fn run(settings: Settings) -> bool {
-    let Settings { seconds, replicas, seed } = settings;
+    let Settings { seconds, replicas, seed, distance } = settings;
     println!("chaos: {seconds} s on {replicas} replicas, SEED={seed}");
     check::check_the_checker();
     linear::check_the_checker();
     let dice = Dice::new(seed);
-    let means = sandbox::means();
+    let means = sandbox::means(distance);
     let mut cluster = Cluster::start_with(replicas, means.settings()).await;
     let owner = cluster.create_user(1, "owner");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &owner, "--reusable", "-e", "24h"]);
@@ -111,6 +115,7 @@ async fn run(settings: Settings) -> bool {
     let streams = Streams::start(&cluster, replicas, &key).await;
     history.events().watchers = streams.count();
     let stock = stock::Stock::start(&cluster, replicas, &key, &history).await;
+    let restarts = restarts::Restarts::start(&cluster, means, &key, &history).await;
     let workload = Workload::start(&cluster, replicas as usize, &key, &history, &dice).await;
     let (told, stop) = (Arc::new(Told::default()), Arc::new(AtomicBool::new(false)));
     let clients = (0..replicas as usize).map(|number| objects::Client {
@@ -131,6 +136,7 @@ async fn run(settings: Settings) -> bool {
     objects.await.expect("no client panics");
     cluster.healthy().await;
 
+    let _restarted = futures::future::OptionFuture::from(restarts.map(restarts::Restarts::finish)).await;
     streams.hear_the_last_change(&cluster, &history).await;
     stock.well(&history).await;
     let mut findings = check::check(&cluster, &history, &driver, dice.split("check")).await;

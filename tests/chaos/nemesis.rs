@@ -4,6 +4,7 @@ use crate::dice::Dice;
 use crate::fault::Fault;
 use crate::history::{Created, History, Kind, Outcome};
 use crate::sandbox::Means;
+use crate::support::distance::Distance;
 use crate::support::{Cluster, request};
 use std::time::{Duration, Instant};
 
@@ -21,6 +22,8 @@ const CHANGED: Duration = Duration::from_secs(40);
 const SLOW_DISK: (Duration, Duration) = (Duration::from_millis(250), Duration::from_millis(30));
 /// How far clocks jump, in seconds.
 const JUMPS: [i64; 4] = [-290, -40, 40, 290];
+/// The longest supported round trip between replicas.
+const FAR_MILLIS: u64 = 300;
 /// A follower comes and goes so often.
 const FLAPS: u64 = 10;
 
@@ -161,6 +164,7 @@ impl Nemesis<'_> {
             SlowDiskLeader | SlowDiskFollower | FullDiskLeader | FullDiskFollower => {
                 self.disturb_disk(cluster, fault, roles).await
             }
+            FarApart | FarLeader | StallLeader => self.change_distances(cluster, fault, roles).await,
             ClockLeader | ClockFollower => self.jump(cluster, roles).await,
             Transfer => {
                 let to = roles.victim.to_string();
@@ -235,6 +239,23 @@ impl Nemesis<'_> {
         dropped += (1..=self.size).map(|id| network.dropped(id)).sum::<u64>();
         let held = fault == Fault::SlowLinks || dropped > 0;
         network.heal();
+        held
+    }
+
+    async fn change_distances(&self, cluster: &Cluster, fault: Fault, roles: Roles) -> bool {
+        let (distances, far) = (cluster.distances(), Distance::millis(FAR_MILLIS).rough());
+        let mut held = true;
+        match fault {
+            Fault::FarApart => distances.set_all(far),
+            Fault::FarLeader => (1..=self.size).for_each(|id| distances.set(roles.victim, id, far)),
+            _ => {
+                distances.isolate(roles.victim);
+                held = misses(cluster, roles.witness, roles.victim).await;
+            }
+        }
+        tokio::time::sleep(roles.pause).await;
+        distances.heal();
+        distances.set_all(self.means.distance.unwrap_or_default());
         held
     }
 

@@ -2,6 +2,7 @@
 //! becomes of it, SIGKILL included, no process, no link, no rule and no mount of it stays. What may
 //! stay, its directory and a disk that was halted at that moment, is removed by the next run.
 
+use crate::support::distance::Distance;
 use crate::support::{Disk, Network, Replica, Settings};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -17,14 +18,19 @@ pub struct Means {
     pub network: bool,
     pub disks: bool,
     pub clocks: bool,
+    /// The normal distance between replicas, if their traffic goes through delaying proxies.
+    pub distance: Option<Distance>,
 }
 
 impl Means {
     pub fn settings(&self) -> Settings {
-        let Means { network, disks, clocks } = *self;
+        let Means { network, disks, clocks, distance } = *self;
         // All machines have one address here, and those that lose a race show a spent key.
         let config = "limits:\n  failed_keys_per_minute: 60000\n".into();
-        Settings { network, disks, clocks, config, ..Settings::default() }
+        // The holder of the virtual IP has to listen on it.
+        let environment =
+            network.then(|| ("QUORUMSCALE_LISTEN_ADDR".into(), "0.0.0.0:8080".into())).into_iter().collect();
+        Settings { network, disks, clocks, distance, config, environment, ..Settings::default() }
     }
 }
 
@@ -36,6 +42,12 @@ pub fn enter() {
             .status();
         if !mounted.is_ok_and(|status| status.success()) {
             println!("  (/run/netns cannot be mounted anew)");
+        }
+        // Stock clients stay idle on a machine with only a loopback interface.
+        let link = "ip link add idle0 type veth peer name idle1 && ip address add 198.18.0.1/24 dev idle0 \
+                    && ip link set idle0 up && ip link set idle1 up";
+        if !Command::new("sh").args(["-c", link]).status().is_ok_and(|status| status.success()) {
+            println!("  (cannot add a network interface, so stock clients may not connect)");
         }
         return;
     }
@@ -77,13 +89,14 @@ fn remove_leftovers() {
 }
 
 /// Tries what can be done here, and says what cannot, with the reason.
-pub fn means() -> Means {
+pub fn means(round_trip: Option<u64>) -> Means {
     let inside = std::env::var_os(INSIDE).is_some();
     let left_out = |what: &str, reason: String| {
         println!("  (left out: {what}: {reason})");
         false
     };
     let network = match (inside, Network::new()) {
+        _ if round_trip.is_some() => left_out("dropped packets and the virtual IP", "CHAOS_DISTANCE is set".into()),
         (true, Ok(_)) => true,
         (true, Err(reason)) => left_out("cuts, and slow or lossy links", reason),
         (false, _) => left_out("cuts, and slow or lossy links", "no namespaces".into()),
@@ -97,5 +110,5 @@ pub fn means() -> Means {
     };
     let clocks = Replica::can_have_own_clock()
         || left_out("clocks that are wrong", "libfaketime is not installed (Debian's package libfaketime)".into());
-    Means { network, disks, clocks }
+    Means { network, disks, clocks, distance: round_trip.map(|millis| Distance::millis(millis).rough()) }
 }
