@@ -2,7 +2,7 @@
 
 use super::setup::{JOINED, Machines};
 use crate::support::minio::{ACCESS_KEY_ID, BUCKET, Minio, SECRET_ACCESS_KEY};
-use crate::support::{Process, Tailscaled, eventually, eventually_some};
+use crate::support::{Cluster, Process, Settings, Tailscaled, eventually, eventually_some};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -154,6 +154,27 @@ async fn scheduled_backups_continue_after_a_restore_without_the_old_key_file() {
     let _restored = machines.set_up(2, &format!("setup --restore {file} --key-file {key}"), READY).await;
     let next = next_backup(&machines, 2, &last).await;
     machines.ok(2, &format!("cluster snapshot inspect {} --key-file {key}", next["path"].as_str().expect("a path")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: make check-all"]
+async fn rolling_upgrade_keeps_scheduled_backups() {
+    let release =
+        std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set: run tools/upgrade-test");
+    let cluster_config = "  backup: { directory: ../backups, key_path: secret, interval: 1h }\n".to_owned();
+    let settings = Settings { release: Some(release.into()), cluster_config, ..Settings::default() };
+    let mut cluster = Cluster::start_with(3, settings).await;
+    let last = |cluster: &Cluster, id| Some(cluster.status(id)?["backup"]["last"]["path"].as_str()?.to_owned());
+    let first = eventually_some("the old release saves a backup", PATIENCE, || last(&cluster, 1)).await;
+    for id in 1..=3 {
+        cluster.upgrade(id).await;
+        eventually("the backup still counts", PATIENCE, || last(&cluster, id).as_ref() == Some(&first)).await;
+    }
+    let moved = cluster.dir().join("moved").display().to_string();
+    let set = ["settings", "set", "cluster.backup.directory", &moved];
+    eventually("all replicas support settings", PATIENCE, || cluster.run(1, &set).status.success()).await;
+    let is_moved = || last(&cluster, 2).is_some_and(|path| path.starts_with(&moved));
+    eventually("the stored directory overrides the files", PATIENCE, is_moved).await;
 }
 
 fn credentials() -> Vec<(&'static str, String)> {
