@@ -1,8 +1,8 @@
 //! Derives the cluster's options from the configuration.
 
-use super::settings;
 use crate::cluster::{self, Cluster};
 use crate::config::{Config, LiveConfig};
+use crate::settings::core_settings;
 use crate::state::ReplicaId;
 
 pub(super) fn of(config: &Config) -> cluster::Options {
@@ -16,7 +16,7 @@ pub(super) fn of(config: &Config) -> cluster::Options {
         initial_state: section.initial_state,
         secret_path: section.secret_path.clone(),
         previous_secret_path: section.previous_secret_path.clone(),
-        settings: settings(config),
+        settings: core_settings(config),
         noise_key_path: config.noise_private_key_path.clone(),
         heartbeat_interval: section.heartbeat_interval,
         snapshot_every: section.snapshot_every,

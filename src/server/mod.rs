@@ -37,7 +37,7 @@ use crate::journal::Journal;
 use crate::live::Live;
 use crate::netmap::{ClientSettings, Environment, Hub};
 use crate::policy::CompiledPolicies;
-use crate::settings::{TailnetSettings, core_settings as settings};
+use crate::settings::TailnetSettings;
 use crate::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
 use crate::{api, cluster, metrics, oidc, web};
 use futures::future::LocalBoxFuture;

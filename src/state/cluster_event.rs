@@ -160,7 +160,7 @@ impl ClusterHistory {
 
     fn insert(&mut self, event: &ClusterEvent) {
         let keys = keys_at(event.time);
-        let key = self.0.range(keys.clone()).last().map_or(keys.start, |(last, _)| last + 1);
+        let key = self.0.range(keys.clone()).next_back().map_or(keys.start, |(last, _)| last + 1);
         if keys.contains(&key) && !self.contains(event) {
             self.0.insert(key, Arc::new(event.clone()));
         }
