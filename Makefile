@@ -46,6 +46,7 @@ check-all:
 	@tools/check test
 	@tools/upgrade-test
 	@tools/slow-test
+	@$(MAKE) --no-print-directory chaos DISTANCE=160 SECONDS=90
 	@tools/minio-test
 	@tools/keycloak-test
 	@tools/build

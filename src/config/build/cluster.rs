@@ -37,12 +37,18 @@ pub(super) fn cluster(
     let (heartbeat_interval, election_timeout) = super::timing::timing(reader, timing);
     // With TLS in front of it, clients cannot dial what this replica listens on.
     let clients_dial = (tls || !server_url.is_https()).then_some(main_listener.ip());
+    let client_access = super::client_access::client_access(reader);
+    // The virtual IP moves between replicas, so it is not this replica's address.
+    let own_address = match server_url.ip() {
+        Some(ip) if client_access.virtual_ip == Some(ip) => advertise_addr.parse().ok().map(|own: SocketAddr| own.ip()),
+        in_url => in_url.or(clients_dial.filter(|ip| !ip.is_unspecified())),
+    };
     ClusterConfig {
         id,
         listen_addr,
         secret_path: reader.path("cluster.secret_path").unwrap_or_else(|| data_dir.join("secret")),
         previous_secret_path: reader.path("cluster.previous_secret_path"),
-        client_addresses: client_addresses(reader, clients_dial, server_url, peers.len() > 1),
+        client_addresses: client_addresses(reader, own_address, peers.len() > 1),
         advertise_addr,
         peers,
         initial_state: initial_state(reader),
@@ -50,7 +56,7 @@ pub(super) fn cluster(
         election_timeout,
         timing,
         preferred_leader: preferred_leader(reader),
-        client_access: super::client_access::client_access(reader),
+        client_access,
         snapshot_every: entries(reader, "cluster.snapshot_every", 50_000),
         autopilot: autopilot(reader),
         backup: super::backup::backup(reader),
@@ -228,13 +234,8 @@ fn advertise_addr(reader: &mut Reader, listen_addr: Option<SocketAddr>, own: Opt
     }
 }
 
-/// Where it is not set: the address in `server_url`, or the one that is listened on.
-fn client_addresses(
-    reader: &mut Reader,
-    listened: Option<IpAddr>,
-    server_url: &ServerUrl,
-    several: bool,
-) -> Vec<IpAddr> {
+/// Returns the configured addresses, or else `default`.
+fn client_addresses(reader: &mut Reader, default: Option<IpAddr>, several: bool) -> Vec<IpAddr> {
     const KEY: &str = "cluster.client_addresses";
     let mut addresses = Vec::new();
     for text in reader.list(KEY) {
@@ -244,7 +245,7 @@ fn client_addresses(
         }
     }
     if !reader.is_set(KEY) {
-        addresses.extend(server_url.ip().or(listened.filter(|ip| !ip.is_unspecified())));
+        addresses.extend(default);
         if several && addresses.is_empty() {
             reader.warn(
                 "cluster.client_addresses is not set: clients are not told where else this replica is reached, and \

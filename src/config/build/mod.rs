@@ -43,7 +43,9 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
             replica: cluster.id,
             alone: cluster.peers.len() < 2,
             // An address that was only guessed is too little: a relay has no other.
-            client_addresses: match reader.is_set("cluster.client_addresses") {
+            client_addresses: match reader.is_set("cluster.client_addresses")
+                || cluster.client_access.virtual_ip.is_some()
+            {
                 true => &cluster.client_addresses,
                 false => &[],
             },

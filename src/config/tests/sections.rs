@@ -454,3 +454,13 @@ fn name_servers_that_stay_in_use_with_an_exit_node_are_some_of_the_tailnets() {
     let warnings = warnings(text);
     assert!(warnings.iter().any(|warning| warning.contains("\"10.0.0.54\" has no effect")), "{warnings:?}");
 }
+
+#[test]
+fn virtual_ip_is_not_the_replicas_own_address() {
+    let config = Config::of_text(
+        "server_url: http://10.0.0.100:8080\nlisten_addr: 0.0.0.0:8080\n\
+         cluster: {virtual_ip: 10.0.0.100, listen_addr: '10.0.0.1:7946'}\n",
+    );
+    assert_eq!(config.cluster.client_addresses, [std::net::IpAddr::from([10, 0, 0, 1])]);
+    assert_eq!(config.derp.server.unwrap().host_name, "10.0.0.1");
+}
