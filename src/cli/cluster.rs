@@ -135,6 +135,13 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             let client = context.client()?.with_min_timeout(CHANGE);
             let body = json!({ "id": which.id });
             let answer: Leader = client.post("transferring the lead", "/api/v1/cluster/leader", &body).await?;
+            let preferred = ask_status(&client).await.ok().and_then(|status| status.preferred_leader);
+            if let Some(id) = preferred.filter(|id| *id != answer.leader) {
+                let unset = format!("{} settings unset cluster.preferred_leader", context.invocation());
+                context.say(&format!(
+                    "Warning: the preferred leader {id} takes over again in ten seconds, unless you run \"{unset}\""
+                ));
+            }
             context.show(format!("Replica {} leads", answer.leader), &answer)
         }
     }

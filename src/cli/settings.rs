@@ -1,5 +1,6 @@
 //! The command group `settings`.
 
+use super::client::Client;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
@@ -93,8 +94,21 @@ async fn perform(context: &mut Context<'_>, command: Command) -> Result<(), Erro
     }
 }
 
+/// Returns the current settings or, without a quorum, those that the replica has.
+async fn fetch(context: &mut Context<'_>) -> Result<SettingList, Error> {
+    const DOING: &str = "reading the settings";
+    let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
+    let refusal = match client.get(DOING, PATH).await {
+        Err(refusal @ Error::Api(_)) => refusal,
+        result => return result,
+    };
+    let list = client.get(DOING, &format!("{PATH}?stale=true")).await.map_err(|_| refusal)?;
+    context.say("Warning: this replica cannot reach a quorum, so its values may be out of date");
+    Ok(list)
+}
+
 async fn list(context: &mut Context<'_>, filter: &str, changed: bool) -> Result<(), Error> {
-    let mut list: SettingList = context.client()?.get("listing settings", PATH).await?;
+    let mut list = fetch(context).await?;
     list.settings.retain(|entry| entry.key.contains(filter) || entry.section.to_lowercase().contains(filter));
     if list.settings.is_empty() {
         return Err(Error::said(format!(
@@ -112,7 +126,7 @@ async fn list(context: &mut Context<'_>, filter: &str, changed: bool) -> Result<
 /// Prints only the value to standard output, so that scripts can use it.
 async fn get(context: &mut Context<'_>, key: &str) -> Result<(), Error> {
     let key = canonical_key(key)?;
-    let list: SettingList = context.client()?.get("reading the setting", PATH).await?;
+    let list = fetch(context).await?;
     let entry = list.settings.iter().find(|entry| entry.key == key);
     let entry = entry.ok_or_else(|| Error::said(format!("the server does not have {key}: upgrade it")))?;
     let text = match &entry.value {
@@ -131,17 +145,36 @@ async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result
     if values.is_empty() {
         return Err(Error::said(format!("missing parameters: a KEY from \"{} settings list\"", context.invocation())));
     }
-    if values.contains_key("dns.base_domain")
-        && !context.confirm("Names in the current domain stop working at once. Move all nodes and records?")
-    {
-        return Err(Error::said("nothing was changed: confirm the new domain, or use --force"));
-    }
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
+    for question in disruptions(&client, &values).await? {
+        if !context.confirm(&question) {
+            return Err(Error::said("nothing was changed: answer yes, or use --force"));
+        }
+    }
     let mut list: SettingList = client.patch("changing settings", PATH, &json!({ "values": values })).await?;
     list.settings.retain(|entry| values.contains_key(&entry.key));
     context.show(table(&list.settings).render(context.terminal.colour).trim_end(), &list.settings)?;
     warn(context, &list.warnings);
     Ok(())
+}
+
+/// Returns a question for each change that would disrupt existing nodes.
+async fn disruptions(client: &Client, values: &Map<String, Value>) -> Result<Vec<String>, Error> {
+    let mut questions = Vec::new();
+    if values.contains_key("dns.base_domain") {
+        questions.push("Names in the current domain stop working at once. Move all nodes and records?".to_owned());
+    }
+    if let Some(new) = values.get("cluster.virtual_ip") {
+        let status: Value = client.get("getting cluster status", "/api/v1/cluster").await?;
+        let current = status["client_access"]["virtual_ip"].as_str().filter(|current| new != current);
+        if let Some(current) = current.filter(|_| status["nodes"] != 0) {
+            questions.push(format!(
+                "Nodes that logged in at {current} are locked out after their next restart, until they log in again. \
+                 Give up that address?"
+            ));
+        }
+    }
+    Ok(questions)
 }
 
 async fn import(context: &mut Context<'_>, dry_run: bool) -> Result<(), Error> {

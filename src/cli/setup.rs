@@ -57,7 +57,10 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
             found.join("\n  ")
         )));
     }
-    let address = setup.machine.address(OUTSIDE.into())?;
+    // This machine's address on the subnet of a virtual IP can be found without a default route.
+    let virtual_ip = setup.virtual_ip.as_ref().and_then(|text| text.parse::<IpAddr>().ok());
+    let on_subnet = virtual_ip.filter(|ip| crate::client_access::check_virtual_ip(*ip).is_ok());
+    let address = setup.machine.address(on_subnet.map_or(OUTSIDE.into(), |ip| (ip, OUTSIDE.1).into()))?;
     let (url, route) = (setup.machine.server_url()?, setup.route(address)?);
     let entry = if let Some(opened) = setup.restore.open(context).await? {
         let old = OldCluster::of(opened.backup.state());

@@ -71,6 +71,7 @@ fn summarize(cluster: &Cluster, config: &Config, liveness: &Liveness, resolution
         access.virtual_ip_holder = lease.filter(|_| *cluster.quorum().borrow()).map(|lease| lease.holder.replica.0);
         if cluster.supports(FORMAT) {
             list_candidates(&view, &members, address, &mut access);
+            access.virtual_ip_problems.extend(outdated_files(&view, cluster, address));
         } else {
             let problem = "The virtual IP is inactive until every replica runs release 0.3.0 or later. Upgrade and \
                            start the remaining replicas.";
@@ -101,6 +102,27 @@ fn member(view: &State, id: ReplicaId, peer_address: &str) -> Member {
         addresses: for_clients.chain(for_peers).map(|address| address.to_canonical()).collect(),
         server_url: record.and_then(|access| access.server_url.parse().ok()),
     }
+}
+
+/// Reports replicas whose file still has the virtual IP as their own address, as after an incomplete conversion.
+fn outdated_files(view: &State, cluster: &Cluster, address: IpAddr) -> Vec<String> {
+    let describe = |id: &ReplicaId, peer_address: &String| {
+        let replica = view.replica(*id)?;
+        let uses = [
+            ("cluster.advertise_addr", peer_address.parse::<SocketAddr>().is_ok_and(|peer| peer.ip() == address)),
+            ("cluster.client_addresses", replica.client_addresses.contains(&address)),
+            ("derp.server", replica.relay.as_ref().is_some_and(|relay| relay.host_name.parse() == Ok(address))),
+        ];
+        let keys: Vec<_> = uses.into_iter().filter_map(|(key, is_used)| is_used.then_some(key)).collect();
+        (!keys.is_empty()).then(|| {
+            format!(
+                "Replica {id} still announces the virtual IP as its own address. Change it in its configuration file ({}), \
+                 and restart the replica.",
+                keys.join(", ")
+            )
+        })
+    };
+    cluster.peer_addresses().iter().filter_map(|(id, peer)| describe(id, peer)).collect()
 }
 
 /// Adds each member to the candidates or to the problems, unless it has not reported yet.

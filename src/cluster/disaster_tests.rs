@@ -98,6 +98,27 @@ async fn a_backup_becomes_a_new_cluster_with_another_secret_that_is_the_same_ser
     replicas.stop_all().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_forgets_the_files_of_the_old_replicas() {
+    use crate::state::{Command, FileSetting};
+    let mut replicas = TestReplicas::three().await;
+    for id in [1, 2] {
+        let value = FileSetting { summary: id.to_string(), replaced_by: None, optional: false };
+        let values = [("policy.mode".to_owned(), value)].into();
+        replicas.at(1).write(Command::ReplicaUp(crate::state::testing::replica(id, 1))).await.unwrap();
+        replicas.at(1).write(Command::ReportFileSettings { replica: ReplicaId(id), values }).await.unwrap();
+    }
+    assert_eq!(replicas.at(1).view().settings_warnings().len(), 1);
+    let file = replicas.dir.path().join("backup");
+    save(replicas.at(1), file.clone()).await;
+
+    let target = lose_everything(&mut replicas).await;
+    Restore::read(&file, &lock(), target).unwrap().run().await.unwrap();
+    replicas.start_all(&[1]).await;
+    assert_eq!(replicas.at(1).linearizable().await.unwrap().settings_warnings(), [""; 0]);
+    replicas.stop_all().await;
+}
+
 /// Waits until there is a scheduled backup on another replica than `than`, and returns it.
 async fn backup_of_another(replicas: &TestReplicas, asked: u64, than: u64) -> LastBackup {
     let is_there = |status: &ClusterStatus| status.backup.as_ref()?.last.clone().filter(|last| last.replica != than);

@@ -27,8 +27,9 @@ pub fn renew(
     let old = state.server_keys().ok_or_else(|| unreadable(&"it has no server keys"))?;
     let keys = ServerKeys { previous_cluster_ids: previous, ..keyring.renew(secret, old)? };
     let keys = serde_json::to_vec(&keys).map_err(|e| unreadable(&e))?;
-    // Invitations are not kept, because they were for the old cluster.
-    let stays = |row: &Row| !matches!(Row::kind(&row.key), "replicas" | "invitations");
+    // These records are about the members of the old cluster.
+    let stays =
+        |row: &Row| !matches!(Row::kind(&row.key), "replicas" | "invitations" | "file_settings" | "replica_access");
     let rows = state.rows().filter(stays).map(|row| {
         let value = match Row::kind(&row.key) {
             "server_keys" => keys.clone(),

@@ -1,6 +1,7 @@
 //! Configuration files that the program writes itself: for a first replica, and for one that joins it.
 
 use super::load::{self, LoadError};
+use super::settings::Setting;
 use super::tree::Value;
 use super::{Peer, ServerUrl};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -218,7 +219,7 @@ fn collect_tailnet_wide(map: &Map, section: &str, keys: &mut Vec<String>) {
         let key = format!("{section}{}", name.to_lowercase());
         match value {
             Value::Nothing => {}
-            _ if super::is_tailnet_wide(&key) => keys.push(key),
+            _ if super::is_tailnet_wide(&key) || Setting::all().any(|it| it.replaces == Some(&key)) => keys.push(key),
             Value::Map(deeper) => collect_tailnet_wide(deeper, &format!("{key}."), keys),
             _ => {}
         }

@@ -1,6 +1,6 @@
 //! Validates and writes changes.
 
-use super::{TailnetSettings, core_record};
+use super::{TailnetSettings, advice, core_record};
 use crate::cluster::{RequestContext, Unavailable, WriteError};
 use crate::config::settings::{Importable, Resolved, Setting, SettingValues};
 use crate::config::{Config, LoadError};
@@ -92,10 +92,26 @@ impl TailnetSettings {
                 };
             }
             let mut warnings = new_items(&before.warnings, &after.warnings);
-            warnings.extend(check_new_providers(&before.config, &after.config).await);
+            warnings.extend(self.values_from_file(changes));
+            warnings.extend(advice::of(&self.cluster.view(), &before.config, &after.config).await);
             return Ok(warnings);
         }
         Err(ChangeError::Invalid(vec!["the settings keep changing: try again".into()]))
+    }
+
+    /// Points out the settings of the core record for which "unset" copies this replica's file.
+    fn values_from_file(&self, changes: &Changes) -> Vec<String> {
+        let core = core_record::values(&core_record::of_config(&self.file));
+        let unset = changes.0.values().filter(|(setting, value)| value.is_none() && core.contains_key(setting.key));
+        let describe = |(setting, _): &(&Setting, _)| {
+            let shown = setting.display(&self.file.source.value(setting)?.0);
+            Some(format!(
+                "{} is now {shown} on all replicas, copied from the file of replica {}",
+                setting.key,
+                self.cluster.id()
+            ))
+        };
+        unset.filter_map(describe).collect()
     }
 
     fn plan(&self, view: &State, changes: &Changes) -> Result<Plan, ChangeError> {
@@ -190,19 +206,4 @@ fn new_problems(before: &Resolved, after: &Resolved) -> Vec<String> {
 
 fn new_items(before: &[String], after: &[String]) -> Vec<String> {
     after.iter().filter(|item| !before.contains(item)).cloned().collect()
-}
-
-/// Warns about new identity providers that do not respond. They may just be down, so the change is not refused.
-async fn check_new_providers(before: &Config, after: &Config) -> Vec<String> {
-    /// Each check is a request to an address that the caller chose.
-    const MAX_CHECKS: usize = 8;
-    let new = after.oidc.iter().filter(|rules| before.oidc.iter().all(|known| known.issuer != rules.issuer));
-    let checks = new.take(MAX_CHECKS).map(async |rules| {
-        let error = crate::oidc::discovery_problem(&rules.issuer).await?;
-        Some(format!(
-            "identity provider {}: {error}. Logins fail until it responds: check the issuer URL",
-            rules.issuer
-        ))
-    });
-    futures::future::join_all(checks.collect::<Vec<_>>()).await.into_iter().flatten().collect()
 }

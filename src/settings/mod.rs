@@ -4,6 +4,7 @@
 //! that would result from it (`change`), and written as one command. Every replica then builds its configuration again
 //! and publishes it as a [`LiveConfig`](crate::config::LiveConfig) (`follow`).
 
+mod advice;
 mod change;
 mod core_record;
 mod drift;

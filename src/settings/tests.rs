@@ -119,6 +119,16 @@ async fn invalid_values_change_nothing() {
     }
 }
 
+#[tokio::test]
+async fn likely_mistakes_are_pointed_out() {
+    let world = World::new("");
+    let values = json!({"cluster.virtual_ip": "10.251.252.253", "server_url": "http://10.251.252.253", "cluster.preferred_leader": 9, "node.expiry": "90m"});
+    let warnings = world.set(values).await.unwrap().join("\n");
+    for expected in ["listens on port 8080", "there is no replica 9", "every 1h30m"] {
+        assert!(warnings.contains(expected), "{warnings}");
+    }
+}
+
 #[test]
 fn common_spellings_are_accepted() {
     let parsed = |key: &str, value: &str| Setting::find(key).unwrap().parse(&value.into()).unwrap();
@@ -168,7 +178,7 @@ async fn core_record_follows_the_settings() {
     assert_eq!(world.settings.ignored_file_values(&world.view()), [""; 0]);
     assert!(world.set(json!({"prefixes.v4": ""})).await.unwrap_err().contains("minimum one prefix"));
 
-    world.set(json!({"node.expiry": null})).await.unwrap();
+    assert!(world.set(json!({"node.expiry": null})).await.unwrap()[0].contains("30d on all replicas"));
     assert_eq!(world.current("node.expiry").0, Some(json!("30d")));
     let other = World::with_files("node: {expiry: 1d}\n", &[], Some(&world.settings.cluster));
     assert!(other.settings.ignored_file_values(&world.view())[0].starts_with("node.expiry: here 1d, cluster 30d"));

@@ -115,6 +115,7 @@ async fn import_resolves_drift_and_outlasts_the_quorum() {
     cluster.start_replica(3);
     cluster.listens(3).await;
     cluster.refuses(3, "settings unset dns.extra_records", "majority");
+    assert!(cluster.cli(3, "settings get dns.extra_records").contains("wiki"));
     cluster.start_replica(1);
     eventually("the cluster is back", WITHIN, || cluster.run(3, &["dns", "records", "list"]).status.success()).await;
     assert!(cluster.cli(3, "dns records list").contains("wiki"));

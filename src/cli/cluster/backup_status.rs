@@ -6,7 +6,10 @@ use std::time::Duration;
 
 pub(super) fn last_backup(backup: &BackupStatus) -> String {
     let Some(last) = &backup.last else {
-        return "Last backup: none that a replica which answers has".into();
+        return match backup.failures.is_empty() {
+            true => "Last backup: none found on the replicas that respond".into(),
+            false => "Last backup: unknown while backups fail; earlier ones may still exist".into(),
+        };
     };
     // For longer times, minutes are precise enough.
     let unit = if last.age_seconds < 3600 { 1 } else { 60 };

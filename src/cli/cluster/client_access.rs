@@ -11,6 +11,7 @@ pub(super) fn summary(status: &ClusterStatus, colour: bool, program: &str) -> St
     if let Some(address) = &access.virtual_ip {
         let holder = match access.virtual_ip_holder {
             Some(id) => format!("held by replica {id}"),
+            None if status.outside.is_some() => "holder unknown, because this replica is cut off".to_owned(),
             None if !super::show::can_write(status) => highlight("not held, because there is no quorum", Colour::Red),
             None if access.virtual_ip_candidates.is_empty() => highlight("not held", Colour::Red),
             None => highlight("not held yet; a move takes up to 5 seconds", Colour::Yellow),

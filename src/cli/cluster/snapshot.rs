@@ -71,6 +71,9 @@ impl File {
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
         Command::Save { file, stale } => save(context, &file, stale).await,
+        Command::Inspect { file } if file.path()?.starts_with("s3:") => {
+            Err(Error::said("this command reads only local files: download the backup first"))
+        }
         Command::Inspect { file } => {
             let contents = inspect(file.path()?, &file.lock.lock(context)?).map_err(said)?;
             let text = describe(&contents, context.terminal.colour);

@@ -130,7 +130,7 @@ impl Place {
         if self.config.exists() && fs::read_to_string(&self.config).is_ok_and(|before| before != EXAMPLE) {
             let old = self.config.with_extension("yaml.before");
             fs::rename(&self.config, &old).map_err(|error| failed(&old, &error))?;
-            context.say(&format!("The configuration before is {} now", old.display()));
+            context.say(&format!("Moved the previous configuration to {}", old.display()));
         }
         fs::rename(&new, &self.config).map_err(|error| failed(&self.config, &error))?;
         Ok(Config { file: Some(self.config.clone()), ..loaded.config })

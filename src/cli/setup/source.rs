@@ -54,6 +54,9 @@ impl RestoreArgs {
         let key = self.encryption.lock(context)?;
         let backup = match location {
             Some(location) => download(context, &location, &key).await?,
+            None if Path::new(source).is_dir() => {
+                return Err(Error::said(format!("{source} is a directory: name one of the backup files in it")));
+            }
             None => {
                 context.say(&format!("Reading {source} ..."));
                 Backup::read(Path::new(source), &key).map_err(|error| Error::said(error.to_string()))?

@@ -98,7 +98,7 @@ fn the_age_of_the_last_scheduled_backup_is_shown() {
     let expected = "\nLast backup: 3h25m ago, at replica 2 in /var/lib/quorumscale/backups/a.snapshot\n";
     assert!(shown(&status).ends_with(expected), "{}", shown(&status));
     status.backup = Some(BackupStatus { interval_seconds: 86_400, last: None, failures: Vec::new() });
-    assert!(shown(&status).ends_with("\nLast backup: none that a replica which answers has\n"));
+    assert!(shown(&status).ends_with("\nLast backup: none found on the replicas that respond\n"));
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn replicas_are_added_promoted_and_given_the_lead() {
     for (line, request) in cases {
         let fake = serving(&three(true));
         assert_eq!(call(line).at(&fake).code, 0, "{line}");
-        let asked = fake.asked_once();
+        let asked = &fake.asked()[0];
         assert_eq!(format!("{} {}", asked.line, asked.body), request);
     }
     assert_eq!(call("cluster transfer-leader").at(&serving(&three(true))), prints("Replica 2 leads\n"));

@@ -79,7 +79,9 @@ pub enum BackupError {
     NotEmpty { path: PathBuf },
     #[error("cannot delete old backups from {path}: {source}; check the directory's permissions")]
     Rotation { path: PathBuf, source: std::io::Error },
-    #[error("there is no backup at {0}: check the prefix or the name of the object")]
+    #[error(
+        "there is no backup at {0}: give the whole cluster.backup.s3.url, including its prefix, or the URL of an object"
+    )]
     NoneFound(S3Url),
     /// The storage returned other bytes than were uploaded.
     #[error("a backup that was uploaded to {0} was damaged when it was read back: check the storage and any proxy")]

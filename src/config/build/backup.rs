@@ -42,10 +42,10 @@ pub(super) fn backup(reader: &mut Reader) -> Option<BackupSchedule> {
     if key.is_none() && reader.non_empty(KEY).is_none() {
         let destination = if directory.is_some() { DIRECTORY } else { URL };
         let why = format!(
-            "must be set when {destination} is, unless {KEY} is set. Create a key with \"generate secret\", and keep a \
+            "must be set when {destination} is, unless the file sets {KEY_PATH}. Create a key with \"generate secret\", and keep a \
              copy away from the replicas and their backups"
         );
-        reader.problem(KEY_PATH, "", why);
+        reader.problem(KEY, "", why);
     }
     if let Some(KeySource::File(path)) = &key
         && !path.exists()
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn invalid_settings_are_rejected_without_showing_secrets() {
         let cases = [
-            (format!("s3: {{{S3}}}"), "must be set when cluster.backup.s3.url is, unless cluster.backup.key is set"),
+            (format!("s3: {{{S3}}}"), "cluster.backup.key: must be set when cluster.backup.s3.url is"),
             ("key: hunter2".into(), "cluster.backup.key: must be 64 hexadecimal digits"),
             ("key_path: /k, s3: {url: 's3://backups'}".into(), "cluster.backup.s3.secret_access_key: must be set"),
             ("s3: {url: backups}".into(), "cluster.backup.s3.url \"backups\": must be a URL such as s3://"),

@@ -169,7 +169,9 @@ pub(in crate::config) fn prefixes(reader: &mut Reader) -> Prefixes {
         ("prefixes.v6", v6.is_some_and(|net| !usual_v6.contains(&net)), usual_v6.to_string()),
     ] {
         if outside {
-            reader.warn(format!("{key} is not within {usual}: stock clients route and filter only addresses of that"));
+            reader.warn(format!(
+                "{key} is not within {usual}: stock clients only route and filter addresses in that range"
+            ));
         }
     }
     for (key, net) in [("prefixes.v4", v4.map(IpNet::V4)), ("prefixes.v6", v6.map(IpNet::V6))] {

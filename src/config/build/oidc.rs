@@ -135,12 +135,11 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
         return None;
     };
     if client_id.is_none() {
-        reader.problem("oidc.client_id", "", "is missing: oidc.issuer needs it; the provider says what it is");
+        reader.problem("oidc.client_id", "", "is missing: oidc.issuer needs the client ID that the provider assigned");
     }
     // With PKCE there are clients without one.
     if client_secret.is_none() && pkce.is_none() {
-        let why =
-            "is missing: oidc.issuer needs this, oidc.client_secret_path or oidc.pkce; the provider says what it is";
+        let why = "is missing: oidc.issuer needs this, oidc.client_secret_path or oidc.pkce";
         reader.problem("oidc.client_secret", "", why);
     }
     Some(Oidc {

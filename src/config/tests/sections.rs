@@ -84,7 +84,10 @@ fn each_bad_value_is_refused_with_key_value_and_remedy() {
         ("cluster: {peers: ['1=a:1', '1=b:1']}", "ids and addresses must differ"),
         ("cluster: {peers: ['1=a:1'], advertise_addr: 'b:1'}", "must be what cluster.peers says of this replica"),
         ("cluster: {client_addresses: [name]}", "cluster.client_addresses \"name\": must be an IP address"),
-        ("cluster: {backup: {directory: b}}", "cluster.backup.key_path: must be set when cluster.backup.directory is"),
+        (
+            "cluster: {backup: {directory: b}}",
+            "must be set when cluster.backup.directory is, unless the file sets cluster.backup.key_path",
+        ),
         ("cluster: {backup: {directory: b, key_path: k, interval: 10s}}", "must be at least 1m, such as 24h"),
         (
             "cluster: {backup: {directory: b, key_path: k, keep: 0}}",

@@ -63,7 +63,7 @@ export function updateBanner(now) {
 function explanation({ state, asOf }) {
   const command = h("code", {}, "quorumscale console");
   const frozen = asOf !== null && ["This page is out of date: it was last current ", age, ". "];
-  if (state === "offline") return [frozen, "The console reconnects automatically."];
+  if (state === "offline") return [frozen, "The console reconnects automatically. If most replicas are down, run ", command, " on a surviving one for a read-only session."];
   if (state === "no-quorum") return [frozen, "Run ", command, " on a surviving replica for a read-only session."];
   if (state === "stale") return ["This replica's data was last current ", age, ". Changes are disabled. ", h("a", { href: "#/cluster" }, "Recovery steps")];
   return ["The data is current. To make changes, run ", command, " again and open the new link."];

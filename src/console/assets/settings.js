@@ -8,6 +8,12 @@ import { badge, confirm, h, notify, show, writeButton, writing } from "./dom.js"
 /** @typedef {import("./types").App} App */
 /** @typedef {HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement} Control */
 
+/** The settings whose change disrupts existing machines. */
+const DISRUPTIVE = {
+  "dns.base_domain": "Names in the current domain stop working at once.",
+  "cluster.virtual_ip": "Machines that logged in at the current address are locked out after their next restart, until they log in again.",
+};
+
 const SOURCES = { cluster: "set in the cluster", file: "from the configuration file", environment: "from the environment", default: "default" };
 
 /** `#/settings/KEY` scrolls to one setting. */
@@ -65,6 +71,10 @@ function section(app, name, isEditable) {
   const remarks = h("div", { role: "status" });
   /** @param {Record<string, unknown>} values */
   const save = async (values) => {
+    for (const [key, text] of Object.entries(DISRUPTIVE)) {
+      const disrupts = key in values && fields.get(key)?.hasValue();
+      if (disrupts && !await confirm({ title: `Change ${key}?`, text, action: "Change" })) return;
+    }
     try {
       /** @type {Settings} */
       const found = await ask("PATCH", "/settings", { values });
@@ -116,13 +126,14 @@ function field(app, definition, unset) {
   const origin = h("div", { class: "actions" });
   let stored = control.value;
   const reset = async () => {
-    const text = "The value is removed from the cluster. Each replica then uses its configuration file, or the default.";
+    const text = "The setting goes back to its value in the configuration file, or to the default.";
     if (await confirm({ title: `Reset ${key}?`, text, action: "Reset" })) await unset();
   };
   return {
     control,
     element: h("div", { class: app.path[0] === key ? "setting target" : "setting" },
       h("div", {}, h("label", { for: control.id }, key), h("p", { id: `about-${key}`, class: "soft" }, withCode(description))), h("div", {}, control, origin)),
+    hasValue: () => stored !== "",
     isEdited: () => control.value !== stored,
     value: () => parse(definition, control.value),
     discard: () => { control.value = stored; },
@@ -149,8 +160,9 @@ function field(app, definition, unset) {
  * @param {Record<string, unknown>} props
  * @returns {Control}
  */
-function controlFor({ type, choices = [], secret }, props) {
-  if (type === "boolean") return h("select", props, h("option", { value: "true" }, "on"), h("option", { value: "false" }, "off"));
+function controlFor({ type, choices = [], secret, default: fallback }, props) {
+  const derived = fallback !== "true" && fallback !== "false" && h("option", { value: fallback, disabled: true }, "automatic");
+  if (type === "boolean") return h("select", props, derived, h("option", { value: "true" }, "on"), h("option", { value: "false" }, "off"));
   if (type === "choice") return h("select", props, choices.map((choice) => h("option", {}, choice)));
   if (type === "list" || type === "yaml") return h("textarea", props);
   return h("input", secret ? { ...props, type: "password", autocomplete: "new-password" } : { ...props, inputmode: type === "number" ? "numeric" : null });
