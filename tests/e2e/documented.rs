@@ -125,6 +125,7 @@ async fn the_pages_about_nodes() {
         let mut page = Page::open(path).with(&cluster);
         join(&mut page, &cluster).await;
         page.finish().await;
+        cluster.cli(1, "settings unset devices.approval");
     }
 }
 
