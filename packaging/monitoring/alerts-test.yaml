@@ -149,7 +149,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: "The last good backup of the cluster is older than two intervals."
-              action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/operations.md."
+              action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/backups.md."
 
   - name: refreshes at the identity provider go wrong
     interval: 5m

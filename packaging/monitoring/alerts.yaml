@@ -116,7 +116,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The last good backup of the cluster is older than two intervals."
-          action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/operations.md."
+          action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/backups.md."
 
       - alert: QuorumscaleSinglePointOfFailure
         # A single replica is a single point of failure by choice.
