@@ -1,4 +1,4 @@
-//! Warns about changes that are valid, but probably not what the admin wants.
+//! Warns about changes that are valid but probably unintended.
 
 use crate::client_access::check_virtual_ip;
 use crate::config::Config;

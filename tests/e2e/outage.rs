@@ -1,4 +1,4 @@
-//! What admins see while the cluster has no quorum, and the history of cluster events.
+//! The console and the CLI without a quorum, and the history of cluster events.
 
 use crate::console::{PAGES, SHOWN, capture, open_page};
 use crate::support::{Chromium, Cluster, Fleet, Settings, Up, eventually_some};

@@ -1,4 +1,4 @@
-//! The keys that say how clients reach the cluster.
+//! Parses the keys for the virtual IP and the load balancer.
 
 use crate::config::ClientAccessConfig;
 use crate::config::reader::Reader;

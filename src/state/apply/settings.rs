@@ -24,7 +24,7 @@ pub(super) fn edit(txn: &mut Transaction, edit: &SettingsEdit) -> Outcome {
     Ok(Done::Nothing)
 }
 
-/// Nodes keep their addresses and expiry times. Only what is assigned later follows the new values.
+/// Nodes keep their addresses and expiry times. The new values apply only to later assignments.
 fn change_core(txn: &mut Transaction, CoreChange { before, after }: &CoreChange) -> Result<(), Refused> {
     if txn.settings().is_none_or(|current| **current != *before) {
         return Err(Refused::Stale);
