@@ -1,10 +1,10 @@
 //! The hot paths one by one, for `benches/hot.rs`: not an interface.
 
-use crate::control::{Initiator, RecordEncryptor, respond};
-use crate::netmap::{RenderBench, StreamOptions, compressed_len};
-use crate::policy::CompiledPolicies;
-use crate::state::{NodeId, State};
-use crate::tailcfg::{CapVer, PrivateKey};
+use quorumscale_control::{Initiator, RecordEncryptor, respond};
+use quorumscale_netmap::{RenderBench, StreamOptions, compressed_len};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::{NodeId, State};
+use quorumscale_tailcfg::{CapVer, PrivateKey};
 use std::sync::Arc;
 
 /// Renders for one node's stream.

@@ -55,7 +55,9 @@ pub fn install() -> Result<Handle, InstallError> {
         std::thread::sleep(UPKEEP_INTERVAL);
         upkeep.run_upkeep();
     };
-    std::thread::Builder::new().name("metrics".into()).spawn(|| crate::supervisor::supervised_thread(keep))?;
+    std::thread::Builder::new()
+        .name("metrics".into())
+        .spawn(|| quorumscale_util::supervisor::supervised_thread(keep))?;
     Ok(Handle(handle))
 }
 

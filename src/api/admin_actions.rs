@@ -4,8 +4,8 @@ use super::Options;
 use super::audit::admin_action;
 use super::problem::ApiError;
 use super::request::WriteContext;
-use crate::cluster::{RequestContext, Unavailable, WriteError};
-use crate::state::{AdminAction, Command};
+use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
+use quorumscale_state::{AdminAction, Command};
 
 /// Records what has no command of its own, as a change of the membership has none: that it
 /// begins, before it does, and then what became of it. What cannot be recorded is not begun,

@@ -6,8 +6,8 @@ use super::query::Query;
 use super::request::{ReadState, id, wrong};
 use super::schema::{ObjectSchema, Property, PropertyType, TextFormat};
 use super::types;
-use crate::state::{AdminAction, AuditRecord, Time, shown_part};
 use axum::Json;
+use quorumscale_state::{AdminAction, AuditRecord, Time, shown_part};
 use serde::Deserialize;
 
 /// How many records an answer has unless told otherwise.

@@ -18,17 +18,17 @@ use super::request::{ReadState, RequestAuthor, WriteContext, peer_address};
 use super::schema::{KEY_OWNER, ObjectSchema, Property, PropertyType, ROLE};
 use super::secret::NewKey;
 use super::{Options, types};
-use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
-use crate::sensitive::Sensitive;
-use crate::state::{
-    Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, STRICT_ACCESS_FORMAT,
-    State as View, Time, UserId, key_parts,
-};
 use axum::extract::{Extension, Path, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
+use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
+use quorumscale_state::{
+    Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, STRICT_ACCESS_FORMAT,
+    State as View, Time, UserId, key_parts,
+};
+use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;

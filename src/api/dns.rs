@@ -8,10 +8,10 @@ use super::request::{ReadState, WriteContext};
 use super::schema::{ObjectSchema, Property, PropertyType};
 use super::types::LocalSettings;
 use super::{Options, types};
-use crate::dns::{Certificates, DnsSettings, doh_fault, is_nameserver};
-use crate::state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, RecordData, State as View};
 use axum::extract::State;
 use axum::{Extension, Json};
+use quorumscale_dns::{Certificates, DnsSettings, doh_fault, is_nameserver};
+use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, RecordData, State as View};
 use serde::Deserialize;
 use std::sync::Arc;
 

@@ -4,11 +4,11 @@ use super::Options;
 use super::auth::Principal;
 use super::problem::ApiError;
 use super::types::ChangeEvent;
-use crate::state::{Actor, Batch, Change, NodeId, Origin, Owner, State as View, UserId};
 use axum::body::{Body, Bytes};
 use axum::extract::{Extension, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use quorumscale_state::{Actor, Batch, Change, NodeId, Origin, Owner, State as View, UserId};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -214,7 +214,7 @@ impl Event {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::NodeId;
+    use quorumscale_state::NodeId;
 
     fn batch(nodes: std::ops::Range<u64>) -> Batch {
         Batch { index: 7, view: Arc::default(), changes: nodes.map(|id| Change::NodeAdded(NodeId(id))).collect() }

@@ -6,10 +6,10 @@ use super::problem::ApiError;
 use super::request::{ReadState, WriteContext, id};
 use super::schema::{ObjectSchema, Property, PropertyType};
 use super::{Options, types};
-use crate::cluster::invite::InvitationRequest;
-use crate::state::{Command, Invitation, InvitationStep};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_cluster::invite::InvitationRequest;
+use quorumscale_state::{Command, Invitation, InvitationStep};
 use serde::Deserialize;
 use std::sync::Arc;
 

@@ -9,15 +9,15 @@ use super::query::Query;
 use super::request::{RequestAuthor, WriteContext};
 use super::schema::{AUTH_ID, ObjectSchema, PREFIX, Property, PropertyType};
 use super::{Options, render, routes, types};
-use crate::cluster::WriteError;
-use crate::policy::PolicyView;
-use crate::state::{
+use axum::Json;
+use axum::extract::State;
+use quorumscale_cluster::WriteError;
+use quorumscale_policy::PolicyView;
+use quorumscale_state::{
     AuthId, Command, Done, LoginDecision, Owner, PendingLogin, Refused, RegisterMethod, State as View, Tag, Time,
     UserId,
 };
-use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
-use axum::Json;
-use axum::extract::State;
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -261,7 +261,7 @@ async fn debug_create(
     let node = types::Node {
         available_routes: login.hostinfo.routable_ips.iter().map(ToString::to_string).collect(),
         created_at: types::ZERO_TIME.into(),
-        disco_key: crate::tailcfg::DiscoKey([0; 32]).to_string(),
+        disco_key: quorumscale_tailcfg::DiscoKey([0; 32]).to_string(),
         id: "0".into(),
         machine_key: login.machine_key.to_string(),
         name: login.hostinfo.hostname.clone(),

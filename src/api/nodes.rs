@@ -8,10 +8,10 @@ use super::query::{LegacyParams, Query, UserParam};
 use super::request::{ReadState, WriteContext};
 use super::schema::{ObjectSchema, PREFIX, Property, PropertyType, TAG};
 use super::{Options, node_connection, node_peers, render, routes, types};
-use crate::cluster::WriteError;
-use crate::state::{Command, Done, Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_cluster::WriteError;
+use quorumscale_state::{Command, Done, Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -168,13 +168,13 @@ async fn list(
     }
     let owner = match filter.user.as_str() {
         "" => None,
-        name if name == crate::state::tagged_devices().name => Some(None),
+        name if name == quorumscale_state::tagged_devices().name => Some(None),
         name => match view.user_by_name(name) {
             Some(user) => Some(Some(user.id)),
             None => return Err(ApiError::refused("listing nodes", &Refused::UserNotFound)),
         },
     };
-    let wanted = |node: &crate::state::Node| match (&owner, &node.owner) {
+    let wanted = |node: &quorumscale_state::Node| match (&owner, &node.owner) {
         (None, _) | (Some(None), Owner::Tags(_)) => true,
         (Some(Some(wanted)), Owner::User(user)) => wanted == user,
         _ => false,

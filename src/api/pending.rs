@@ -7,8 +7,8 @@ use super::query::Query;
 use super::request::ReadState;
 use super::schema::{AUTH_ID, ObjectSchema, Property, PropertyType};
 use super::types;
-use crate::state::{AuthId, LoginDecision, NodeId, SshVerdict, State as View, Time};
 use axum::Json;
+use quorumscale_state::{AuthId, LoginDecision, NodeId, SshVerdict, State as View, Time};
 use serde::Deserialize;
 
 /// The operation. An id is enough to ask for a login's page, so it is for those who may decide.

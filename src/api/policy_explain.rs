@@ -10,10 +10,10 @@ use super::problem::ApiError;
 use super::request::ReadState;
 use super::schema::{ObjectSchema, POLICY as POLICY_TEXT, Property, PropertyType, TAG};
 use super::types;
-use crate::policy::comparison::{self, AccessChange};
-use crate::policy::explain::{ExplainError, Explanation, Question, Trials, explain_within, trials_within};
-use crate::state::State as View;
 use axum::Json;
+use quorumscale_policy::comparison::{self, AccessChange};
+use quorumscale_policy::explain::{ExplainError, Explanation, Question, Trials, explain_within, trials_within};
+use quorumscale_state::State as View;
 use serde::Deserialize;
 use std::sync::Arc;
 

@@ -9,12 +9,12 @@ use super::request::{ReadState, WriteContext, id};
 use super::schema::{ObjectSchema, Property, PropertyType, TAG};
 use super::secret::NewKey;
 use super::{Options, render, types};
-use crate::cluster::{Unavailable, WriteError};
-use crate::state::{
-    AuthKeyId, Command, Done, KeyNote, Owner, PreAuthKey, Refused, State as View, Tag, Time, UserId, shown_part,
-};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_cluster::{Unavailable, WriteError};
+use quorumscale_state::{
+    AuthKeyId, Command, Done, KeyNote, Owner, PreAuthKey, Refused, State as View, Tag, Time, UserId, shown_part,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -1,12 +1,12 @@
 //! Errors of the API, and the one place that maps refusals to HTTP statuses.
 
 use super::types::{Problem, ProblemDetail};
-use crate::cluster::{MembershipError, Unavailable, WriteError};
-use crate::state::{NodeId, Refused, tagged_devices};
 use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use quorumscale_cluster::{MembershipError, Unavailable, WriteError};
+use quorumscale_state::{NodeId, Refused, tagged_devices};
 use std::fmt::Display;
 
 /// When a client should ask again after a 503: an election takes about this long.
@@ -259,7 +259,7 @@ fn grpc_code(status: StatusCode) -> u16 {
 }
 
 /// An outcome that the command cannot have: state and the API disagree.
-pub fn unexpected(action: &str, done: &crate::state::Done) -> ApiError {
+pub fn unexpected(action: &str, done: &quorumscale_state::Done) -> ApiError {
     tracing::error!(action, ?done, "a command had an outcome of another kind");
     ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, action)
         .because("the cluster answered something unexpected; its log has more")

@@ -1,9 +1,9 @@
 //! The state's records as the API's objects.
 
 use super::types;
-use crate::state::{ApiKey, Node, Owner, PreAuthKey, RegisterMethod, State, Tag, Time, User, tagged_devices};
-use crate::tailcfg::DiscoKey;
 use ipnet::IpNet;
+use quorumscale_state::{ApiKey, Node, Owner, PreAuthKey, RegisterMethod, State, Tag, Time, User, tagged_devices};
+use quorumscale_tailcfg::DiscoKey;
 use std::collections::BTreeSet;
 
 /// A user.

@@ -3,11 +3,11 @@
 use super::Options;
 use super::problem::ApiError;
 use super::schema::MAX_ID_DIGITS;
-use crate::cluster::RequestContext;
-use crate::state::{Origin, State};
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{Extensions, StatusCode};
+use quorumscale_cluster::RequestContext;
+use quorumscale_state::{Origin, State};
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;

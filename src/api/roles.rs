@@ -6,9 +6,9 @@ use super::problem::ApiError;
 use super::request::{self, ReadState, WriteContext};
 use super::schema::{ObjectSchema, Property, PropertyType};
 use super::{Options, types};
-use crate::state::{Command, Refused, RoleError, UserAccess};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_state::{Command, Refused, RoleError, UserAccess};
 use serde::Deserialize;
 use std::sync::Arc;
 

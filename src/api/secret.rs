@@ -5,9 +5,9 @@
 //! which is never stored. Once the outcome is forgotten, the same `Idempotency-Key` leads to an unrelated secret.
 
 use super::request::WriteContext;
-use crate::cluster::{Cluster, WriteError};
-use crate::sensitive::Sensitive;
-use crate::state::{Command, Done, Refused, SecretHash, State, Time};
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_state::{Command, Done, Refused, SecretHash, State, Time};
+use quorumscale_util::sensitive::Sensitive;
 
 /// A new credential. Its secret is shown only in the response to its creation.
 pub struct NewKey {

@@ -2,11 +2,11 @@
 //! 64-bit numbers as strings, times in RFC 3339, keys in alphabetical order.
 //! The server renders them; the command line reads and prints the same types.
 
-use crate::Built;
-use crate::dns::DnsSettings;
-use crate::sensitive::Sensitive;
-use crate::state::Time;
-use crate::tailcfg::DerpMap;
+use quorumscale_dns::DnsSettings;
+use quorumscale_state::Time;
+use quorumscale_tailcfg::DerpMap;
+use quorumscale_util::Built;
+use quorumscale_util::sensitive::Sensitive;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -436,7 +436,7 @@ pub struct LocalSettings {
     pub derp_map: watch::Receiver<Arc<DerpMap>>,
     /// When the certificate ends that the main listener shows now.
     pub certificate_end: Arc<dyn Fn() -> Option<Time> + Send + Sync>,
-    pub messages: crate::live::Live<crate::client_messages::MessageSettings>,
+    pub messages: quorumscale_util::live::Live<quorumscale_client_messages::MessageSettings>,
     /// Why CAs would not find this replica's name server.
     pub delegation_problem: watch::Receiver<Option<String>>,
 }
@@ -575,7 +575,7 @@ pub struct ImportRequest {
     pub dry_run: bool,
     /// The server's Noise key, as `privkey:` and hex digits.
     pub noise_private_key: PrivateKeyText,
-    pub content: crate::state::PackedImport,
+    pub content: quorumscale_state::PackedImport,
 }
 
 /// The answer to [`ImportRequest`].
@@ -592,7 +592,7 @@ pub struct ImportAnswer {
 
 /// A private key as text, secret and all; `Debug` hides it.
 #[derive(Clone, Debug)]
-pub struct PrivateKeyText(pub crate::tailcfg::PrivateKey);
+pub struct PrivateKeyText(pub quorumscale_tailcfg::PrivateKey);
 
 impl Serialize for PrivateKeyText {
     fn serialize<S: serde::Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {

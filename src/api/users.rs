@@ -9,9 +9,9 @@ use super::query::Query;
 use super::request::{ReadState, WriteContext, id};
 use super::schema::{ObjectSchema, Property, PropertyType, USER_NAME};
 use super::{Options, render, types};
-use crate::state::{Command, Done, UserId};
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_state::{Command, Done, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -160,13 +160,13 @@ async fn list(
         "" => None,
         text => Some(id::<UserId>("invalid id", text)?).filter(|id| id.0 != 0),
     };
-    let wanted = |user: &crate::state::User| match (name, email, by_id) {
+    let wanted = |user: &quorumscale_state::User| match (name, email, by_id) {
         ("", "", None) => true,
         ("", "", Some(id)) => user.id == id,
         ("", email, _) => user.email.eq_ignore_ascii_case(email),
         (name, ..) => user.name == name,
     };
-    let is_shown = |user: &crate::state::User| principal.member().is_none_or(|member| user.id == member);
+    let is_shown = |user: &quorumscale_state::User| principal.member().is_none_or(|member| user.id == member);
     let users = view.users().filter(|user| is_shown(user) && wanted(user)).map(|user| render::user(user)).collect();
     Ok(Json(UsersAnswer { users }))
 }

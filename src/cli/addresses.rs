@@ -5,8 +5,8 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::table::Table;
-use crate::api::types::Reservations;
 use clap::{Args, Subcommand};
+use quorumscale_api::types::Reservations;
 use serde_json::{Value, json};
 
 const PATH: &str = "/api/v1/reservations";

@@ -7,9 +7,9 @@ use super::go_format;
 use super::preauthkeys::{expiration, from_now};
 use super::table::Table;
 use super::users::role_name;
-use crate::api::types::ApiKey;
-use crate::state::Role;
 use clap::{Args, Subcommand};
+use quorumscale_api::types::ApiKey;
+use quorumscale_state::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -5,8 +5,8 @@ use super::{
     addresses, apikeys, audit, auth, check, cluster, completion, console, debug, dns, generate, import, join, nodes,
     oauth_clients, policy, preauthkeys, server, settings, setup, users,
 };
-use crate::sensitive::Sensitive;
 use clap::{Args, Parser, Subcommand};
+use quorumscale_util::sensitive::Sensitive;
 use std::path::PathBuf;
 
 /// The whole command line.

@@ -4,9 +4,9 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::table::Table;
-use crate::api::types::AuditList;
-use crate::config::duration;
 use clap::{Args, Subcommand};
+use quorumscale_api::types::AuditList;
+use quorumscale_config::duration;
 
 #[derive(Debug, Args)]
 pub(super) struct Group {

@@ -2,8 +2,8 @@
 
 use super::context::Context;
 use super::error::Error;
-use crate::api::types::Node;
 use clap::{Args, Subcommand};
+use quorumscale_api::types::Node;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -4,10 +4,10 @@
 use super::context::Context;
 use super::error::Error;
 use super::{policy, server};
-use crate::config::{self, Notice};
-use crate::policy::Policy;
-use crate::state::State;
 use clap::{Args, Subcommand};
+use quorumscale_config::Notice;
+use quorumscale_policy::Policy;
+use quorumscale_state::State;
 use std::path::PathBuf;
 
 #[derive(Debug, Args)]
@@ -58,7 +58,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Policy(args) => {
             let text = policy::read(&args.file)?;
-            let wrong = |error: crate::policy::PolicyError| Error::said(error.to_string());
+            let wrong = |error: quorumscale_policy::PolicyError| Error::said(error.to_string());
             Policy::refuse_empty(&text).map_err(wrong)?;
             // The policy may name users that do not exist yet.
             let policy = Policy::check_first(&text, &State::default()).map_err(wrong)?;
@@ -78,8 +78,8 @@ impl Configuration {
 }
 
 /// Loads the configuration, and prints its warnings.
-pub(super) fn load(context: &mut Context<'_>) -> Result<config::Config, Error> {
-    let loaded = config::load(context.globals.config.as_deref(), &context.surroundings);
+pub(super) fn load(context: &mut Context<'_>) -> Result<quorumscale_config::Config, Error> {
+    let loaded = quorumscale_config::load(context.globals.config.as_deref(), &context.surroundings);
     let loaded = loaded.map_err(|error| failed(&error.to_string()))?;
     for note in loaded.notes.iter().filter(|note| matches!(note, Notice::Warning(_))) {
         context.say(&note.to_string());

@@ -2,8 +2,8 @@
 
 use super::context::Context;
 use super::error::Error;
-use crate::api::types::ConsoleLink;
 use clap::Args;
+use quorumscale_api::types::ConsoleLink;
 use serde_json::json;
 use std::time::Duration;
 

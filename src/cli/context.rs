@@ -8,7 +8,7 @@ use super::legacy_json;
 use super::output::{self, Format};
 use super::parse;
 use super::terminal::Terminal;
-use crate::config::{self, Environment};
+use quorumscale_config::Environment;
 use serde::Serialize;
 use serde_json::json;
 use std::path::PathBuf;
@@ -32,7 +32,7 @@ impl Context<'_> {
         if matches!(self.format, Format::Json | Format::JsonLine) {
             // If the file cannot be read, the error is reported later, when the configuration is
             // needed.
-            let config = config::load_client(self.globals.config.as_deref(), &self.surroundings);
+            let config = quorumscale_config::load_client(self.globals.config.as_deref(), &self.surroundings);
             self.older_json = config.is_ok_and(|config| config.cli.older_json);
         }
     }
@@ -41,7 +41,7 @@ impl Context<'_> {
     pub(super) fn client(&self) -> Result<Client, Error> {
         let connecting =
             |error: &dyn std::fmt::Display| Error::said(format!("connecting to {}: {error}", self.program));
-        let config = config::load_client(self.globals.config.as_deref(), &self.surroundings)
+        let config = quorumscale_config::load_client(self.globals.config.as_deref(), &self.surroundings)
             .map_err(|error| connecting(&format_args!("loading configuration: {error}")))?;
         let mut cli = config.cli;
         if let Some(server) = &self.globals.server {

@@ -40,7 +40,7 @@ pub(super) fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> 
     match group.command {
         Command::CreateNode(args) => super::runtime()?.block_on(create_node::run(context, args)),
         Command::Swarm(args) => swarm::run(context, *args),
-        Command::SwarmWorker => super::runtime()?.block_on(crate::swarm::run_worker()).map_err(|error| {
+        Command::SwarmWorker => super::runtime()?.block_on(quorumscale_swarm::run_worker()).map_err(|error| {
             Error::said(format!("standard input: {error}: this command is started by \"debug swarm\""))
         }),
         Command::SwarmTable { files } => swarm_table(context, &files),
@@ -52,7 +52,8 @@ fn swarm_table(context: &mut Context<'_>, files: &[std::path::PathBuf]) -> Resul
         return Err(Error::said("missing parameters: the FILEs that debug swarm -o json wrote"));
     }
     let read = |path: &std::path::PathBuf| {
-        let text = crate::text_file::read(path).map_err(|error| Error::said(go_format::open_error(path, &error)))?;
+        let text = quorumscale_util::text_file::read(path)
+            .map_err(|error| Error::said(go_format::open_error(path, &error)))?;
         serde_json::from_str(&text).map_err(|error| Error::said(format!("{}: {error}", path.display())))
     };
     let reports = files.iter().map(read).collect::<Result<Vec<_>, Error>>()?;

@@ -4,8 +4,8 @@ use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::table::Table;
-use crate::api::types::{Dns, DnsRecord};
 use clap::{Args, Subcommand};
+use quorumscale_api::types::{Dns, DnsRecord};
 use serde_json::{Value, json};
 
 #[derive(Debug, Args)]

@@ -4,8 +4,8 @@
 use super::context::Context;
 use super::error::Error;
 use super::{man, reference};
-use crate::tailcfg::PrivateKey;
 use clap::{Args, Subcommand};
+use quorumscale_tailcfg::PrivateKey;
 use serde_json::json;
 
 #[derive(Debug, Args)]
@@ -34,7 +34,7 @@ pub(super) fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> 
             let key = PrivateKey::generate().reveal();
             context.show(key.clone(), &json!({ "private_key": key }))
         }
-        Command::Config => context.terminal.print(crate::config::EXAMPLE),
+        Command::Config => context.terminal.print(quorumscale_config::EXAMPLE),
         Command::Man(man) => man::run(context, &man),
         Command::Reference(reference) => reference::run(context, &reference),
         Command::Secret => {

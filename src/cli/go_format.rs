@@ -157,6 +157,6 @@ mod tests {
     fn tables_show_seconds_in_utc() {
         assert_eq!(table_time("2026-11-24T07:48:59.306159467Z"), "2026-11-24 07:48:59");
         assert_eq!(table_time("2026-11-24T09:48:59+02:00"), "2026-11-24 07:48:59");
-        assert_eq!(table_time(crate::api::types::ZERO_TIME), "0001-01-01 00:00:00");
+        assert_eq!(table_time(quorumscale_api::types::ZERO_TIME), "0001-01-01 00:00:00");
     }
 }

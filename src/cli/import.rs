@@ -3,13 +3,12 @@
 use super::context::Context;
 use super::error::Error;
 use super::table::Table;
-use crate::api::import::{self, MAX_IMPORT};
-use crate::api::types::{ImportAnswer, ImportRequest, PrivateKeyText};
-use crate::config;
-use crate::import::headscale::{self, HeadscaleData, Sources};
-use crate::state::{Import, PackedImport};
-use crate::tailcfg::MachineKey;
 use clap::{Args, Subcommand};
+use quorumscale_api::import::{self, MAX_IMPORT};
+use quorumscale_api::types::{ImportAnswer, ImportRequest, PrivateKeyText};
+use quorumscale_import::headscale::{self, HeadscaleData, Sources};
+use quorumscale_state::{Import, PackedImport};
+use quorumscale_tailcfg::MachineKey;
 use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -160,7 +159,7 @@ fn request(found: &HeadscaleData) -> Result<ImportRequest, Error> {
 
 impl Headscale {
     fn sources(&self) -> Result<Sources, Error> {
-        let config = config::load_headscale(&self.headscale_config)
+        let config = quorumscale_config::load_headscale(&self.headscale_config)
             .map_err(|error| Error::said(format!("loading Headscale's configuration: {error}")))?;
         Ok(Sources {
             config,

@@ -3,10 +3,10 @@
 use super::context::Context;
 use super::error::Error;
 use super::machine::{self, MachineArgs, Place};
-use crate::cluster::invite::{Applicant, JoinError, PEER_PORT, Token, Welcome};
-use crate::config::{NewReplica, Peer};
 use crate::server::check_files;
 use clap::Args;
+use quorumscale_cluster::invite::{Applicant, JoinError, PEER_PORT, Token, Welcome};
+use quorumscale_config::{NewReplica, Peer};
 use std::net::{IpAddr, SocketAddr};
 
 #[derive(Debug, Args)]

@@ -4,7 +4,7 @@
 //! They have other names, numbers for ids and register methods, times as seconds and nanoseconds,
 //! and no empty fields. Fields that 0.29 does not have are kept, with names in the same style.
 
-use crate::api::types::REGISTER_METHODS;
+use quorumscale_api::types::REGISTER_METHODS;
 use serde_json::{Value, json};
 
 /// Converts a payload to the format of Headscale 0.29.

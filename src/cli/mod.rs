@@ -55,12 +55,12 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
-use crate::Built;
-use crate::config::{Config, Environment};
 use args::{Cli, Command};
 use context::Context;
 use error::Error;
 use futures::future::LocalBoxFuture;
+use quorumscale_config::{Config, Environment};
+use quorumscale_util::Built;
 use std::ffi::OsString;
 use std::process::ExitCode;
 use terminal::Terminal;

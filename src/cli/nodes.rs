@@ -8,8 +8,8 @@ use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
-use crate::api::types::{Node, WireguardConfig};
 use clap::{Args, Subcommand};
+use quorumscale_api::types::{Node, WireguardConfig};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

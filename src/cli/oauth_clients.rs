@@ -4,9 +4,9 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::table::Table;
-use crate::api::types::TailnetKey;
-use crate::state::Scope;
 use clap::{Args, Subcommand};
+use quorumscale_api::types::TailnetKey;
+use quorumscale_state::Scope;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -4,9 +4,9 @@
 use super::args::Cli;
 use super::error::Error;
 use super::{go_format, help};
-use crate::config::suggestion::distance;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, ArgMatches, Command, CommandFactory, FromArgMatches};
+use quorumscale_config::suggestion::distance;
 use std::ffi::OsString;
 use std::path::Path;
 

@@ -6,9 +6,9 @@ mod history;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
-use crate::api::types::PolicyComparison;
-use crate::text_file;
 use clap::{Args, Subcommand};
+use quorumscale_api::types::PolicyComparison;
+use quorumscale_util::text_file;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -153,7 +153,7 @@ pub(super) fn read(path: &Path) -> Result<String, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::types::AccessChange;
+    use quorumscale_api::types::AccessChange;
 
     #[test]
     fn what_changes_is_told_line_by_line() {

@@ -5,9 +5,9 @@ use super::error::Error;
 use super::go_format;
 use super::table::{Cell, Table};
 use super::users;
-use crate::api::types::PreAuthKey;
-use crate::config::duration;
 use clap::{Args, Subcommand};
+use quorumscale_api::types::PreAuthKey;
+use quorumscale_config::duration;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -4,7 +4,6 @@
 use super::context::Context;
 use super::error::Error;
 use super::{examples, help, parse};
-use crate::config;
 use clap::{Args, Command};
 use std::path::{Path, PathBuf};
 
@@ -48,7 +47,7 @@ fn write(directory: &Path) -> std::io::Result<()> {
 }
 
 fn pages() -> [(&'static str, String); 2] {
-    [("commands.md", commands()), ("configuration.md", config::reference())]
+    [("commands.md", commands()), ("configuration.md", quorumscale_config::reference())]
 }
 
 fn commands() -> String {

@@ -5,11 +5,11 @@ use super::check;
 use super::context::Context;
 use super::error::Error;
 use super::machine;
-use crate::api::types::VersionInfo;
-use crate::config::{self, Notice};
-use crate::dns::delegation;
 use crate::server::check_files;
 use clap::Args;
+use quorumscale_api::types::VersionInfo;
+use quorumscale_config::Notice;
+use quorumscale_dns::delegation;
 use serde_json::{Value, json};
 
 #[derive(Debug, Args)]
@@ -21,7 +21,7 @@ pub(super) struct Serving {
 
 /// Runs the server until it stops.
 pub(super) fn serve(context: &mut Context<'_>, args: &Serving, serve: Serve) -> Result<(), Error> {
-    let loaded = config::load(context.globals.config.as_deref(), &context.surroundings)
+    let loaded = quorumscale_config::load(context.globals.config.as_deref(), &context.surroundings)
         .map_err(|error| Error::said(format!("loading configuration: {error}")))?;
     for note in &loaded.notes {
         let line = if loaded.config.log.json { json_line(note) } else { note.to_string() };

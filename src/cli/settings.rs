@@ -5,9 +5,9 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::table::{Cell, Colour, Table};
-use crate::api::settings::{SettingEntry, SettingList, SettingsImport};
-use crate::config::settings::{Setting, ValueSource};
 use clap::{Args, Subcommand};
+use quorumscale_api::settings::{SettingEntry, SettingList, SettingsImport};
+use quorumscale_config::settings::{Setting, ValueSource};
 use serde_json::{Map, Value, json};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -229,7 +229,7 @@ fn read_value(context: &mut Context<'_>, file: &Path) -> Result<String, Error> {
         true => context.terminal.input.by_ref().take(MAX_INPUT).read_to_end(&mut bytes),
         false => std::fs::File::open(file).and_then(|file| file.take(MAX_INPUT).read_to_end(&mut bytes)),
     };
-    let text = read.and_then(|_| crate::text_file::decode(bytes));
+    let text = read.and_then(|_| quorumscale_util::text_file::decode(bytes));
     let text = text.map_err(|error| Error::said(go_format::open_error(file, &error)))?;
     // A failed export must not clear a list such as oidc.allowed_users, which would let everyone in.
     if text.trim().is_empty() {

@@ -7,12 +7,12 @@ mod source;
 use super::context::Context;
 use super::error::Error;
 use super::machine::{self, MachineArgs, Place};
-use crate::cluster::backup::{Backup, Restore, RestoreTarget};
-use crate::cluster::invite::PEER_PORT;
-use crate::config::{self, Config, NewReplica};
-use crate::state::ReplicaId;
 use entry_point::{EntryPoint, Route, SERVER_URL, parse_virtual_ip};
 use inherit::OldCluster;
+use quorumscale_cluster::backup::{Backup, Restore, RestoreTarget};
+use quorumscale_cluster::invite::PEER_PORT;
+use quorumscale_config::{Config, NewReplica};
+use quorumscale_state::ReplicaId;
 use source::{OpenedBackup, RestoreArgs};
 use std::io::ErrorKind;
 use std::net::{IpAddr, TcpListener};
@@ -59,12 +59,12 @@ pub(super) async fn run(context: &mut Context<'_>, setup: &Setup) -> Result<(), 
     }
     // This machine's address on the subnet of a virtual IP can be found without a default route.
     let virtual_ip = setup.virtual_ip.as_ref().and_then(|text| text.parse::<IpAddr>().ok());
-    let on_subnet = virtual_ip.filter(|ip| crate::client_access::check_virtual_ip(*ip).is_ok());
+    let on_subnet = virtual_ip.filter(|ip| quorumscale_client_access::check_virtual_ip(*ip).is_ok());
     let address = setup.machine.address(on_subnet.map_or(OUTSIDE.into(), |ip| (ip, OUTSIDE.1).into()))?;
     let (url, route) = (setup.machine.server_url()?, setup.route(address)?);
     let entry = if let Some(opened) = setup.restore.open(context).await? {
         let old = OldCluster::of(opened.backup.state());
-        let can_hold = |ip| crate::client_access::check_virtual_ip(ip).is_ok();
+        let can_hold = |ip| quorumscale_client_access::check_virtual_ip(ip).is_ok();
         let entry = old.entry_point(url, route, address, can_hold)?;
         restore(context, &place, address, &entry, opened).await?;
         context.say(&old.explain(&entry, address));
@@ -184,7 +184,8 @@ fn write_config(context: &mut Context<'_>, place: &Place, new: &NewReplica) -> R
 /// Returns the configuration of existing data, which the new replica continues to use under the
 /// same number.
 fn known_replica(context: &Context<'_>, place: &Place) -> Option<Config> {
-    let loaded = place.has_data().then(|| config::load(Some(&place.config), &context.surroundings).ok())??;
+    let loaded =
+        place.has_data().then(|| quorumscale_config::load(Some(&place.config), &context.surroundings).ok())??;
     Some(loaded.config)
 }
 

@@ -6,10 +6,10 @@ use super::error::Error;
 use super::go_format;
 use super::output::Format;
 use super::table::{Cell, Colour, Table};
-use crate::api::types::{ApiKey, User, UserRole, UserRoles};
-use crate::state::Role;
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
+use quorumscale_api::types::{ApiKey, User, UserRole, UserRoles};
+use quorumscale_state::Role;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

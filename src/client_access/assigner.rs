@@ -4,9 +4,9 @@
 
 use super::liveness::Liveness;
 use super::{FORMAT, IDLE_INTERVAL, POLL_INTERVAL, RENEW_INTERVAL};
-use crate::cluster::{Cluster, WriteError};
-use crate::state::{ClientAccessEdit, Command, LeaseHolder, Standing, State};
 use futures::future::select_ok;
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_state::{ClientAccessEdit, Command, LeaseHolder, Standing, State};
 use std::net::IpAddr;
 use tokio::time::sleep;
 

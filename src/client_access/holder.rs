@@ -3,9 +3,9 @@
 use super::host::{self, Listener, Placement};
 use super::obstacle::Obstacle;
 use super::{IDLE_INTERVAL, LEASE, POLL_INTERVAL, RENEW_INTERVAL, TAKEOVER_DELAY};
-use crate::cluster::Cluster;
-use crate::config::LiveConfig;
-use crate::state::{
+use quorumscale_cluster::Cluster;
+use quorumscale_config::LiveConfig;
+use quorumscale_state::{
     ClientAccessEdit, Command, LeaseHolder, LeasePhase, Predecessor, Standing, State, VirtualIpLease,
     VirtualIpReadiness,
 };

@@ -4,8 +4,8 @@
 //! after its election.
 
 use super::{IDLE_INTERVAL, RENEW_INTERVAL};
-use crate::cluster::Cluster;
-use crate::state::{LeasePhase, VirtualIpLease};
+use quorumscale_cluster::Cluster;
+use quorumscale_state::{LeasePhase, VirtualIpLease};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

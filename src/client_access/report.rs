@@ -4,9 +4,9 @@ use super::liveness::Liveness;
 use super::resolver::Resolution;
 use super::verdict::{self, Deployment, Member};
 use super::{FORMAT, IDLE_INTERVAL, RENEW_INTERVAL};
-use crate::cluster::{ClientAccess, Cluster};
-use crate::config::{Config, LiveConfig};
-use crate::state::{
+use quorumscale_cluster::{ClientAccess, Cluster};
+use quorumscale_config::{Config, LiveConfig};
+use quorumscale_state::{
     ClientAccessEdit, Command, LeasePhase, ReplicaAccess, ReplicaId, Standing, State, VirtualIpReadiness,
 };
 use std::net::{IpAddr, SocketAddr};

@@ -1,7 +1,7 @@
 //! Resolves the name in `server_url` periodically.
 
 use super::IDLE_INTERVAL;
-use crate::config::LiveConfig;
+use quorumscale_config::LiveConfig;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};

@@ -2,8 +2,8 @@
 //!
 //! A client that restarts knows only the URL that it logged in with, so that URL must survive the loss of any replica.
 
-use crate::config::ServerUrl;
-use crate::state::ReplicaId;
+use quorumscale_config::ServerUrl;
+use quorumscale_state::ReplicaId;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::net::IpAddr;

@@ -3,8 +3,8 @@
 
 use super::membership::{MembershipChange, members};
 use super::replica::Replica;
-use crate::state::{AdminAction, Command, Origin, ReplicaId};
 use openraft::ServerState;
+use quorumscale_state::{AdminAction, Command, Origin, ReplicaId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

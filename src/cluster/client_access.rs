@@ -2,7 +2,7 @@
 
 use super::membership::members;
 use super::{Cluster, ProblemKind};
-use crate::state::{LeaseHolder, ReplicaId};
+use quorumscale_state::{LeaseHolder, ReplicaId};
 use std::sync::PoisonError;
 
 /// How many log entries a replica may be behind and still hold the virtual IP.
@@ -39,13 +39,13 @@ impl Cluster {
     }
 
     /// Returns every member with its peer address.
-    pub(crate) fn peer_addresses(&self) -> Vec<(ReplicaId, String)> {
+    pub fn peer_addresses(&self) -> Vec<(ReplicaId, String)> {
         let members = members(self.replica.metrics().membership_config.membership());
         members.into_iter().map(|(id, (address, _))| (id, address)).collect()
     }
 
     /// Asks a member for its status. Returns true if this run of it responds, is up to date and can serve clients.
-    pub(crate) async fn serves_clients(&self, run: LeaseHolder) -> bool {
+    pub async fn serves_clients(&self, run: LeaseHolder) -> bool {
         let Some(address) = self.replica.address(run.replica) else { return false };
         let (replica, index) = (self.replica.replica.clone(), self.view().index());
         let request = self.replica.handle.spawn(async move { replica.ask_member(run.replica, &address).await });

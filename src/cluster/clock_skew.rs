@@ -3,7 +3,7 @@
 //! nodes permanently. Replicas therefore exchange their clocks' times, and the leader's timestamps
 //! stay near the median.
 
-use crate::state::{ReplicaId, Time};
+use quorumscale_state::{ReplicaId, Time};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -21,7 +21,7 @@ const RECENT: Duration = Duration::from_secs(60);
 pub struct PeerClocks {
     peers: Mutex<BTreeMap<ReplicaId, ClockSample>>,
     /// The offset in milliseconds that a test adds to this machine's clock.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub off: std::sync::atomic::AtomicI64,
 }
 
@@ -40,16 +40,16 @@ impl PeerClocks {
         }
     }
 
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn knows(&self, peer: ReplicaId) -> bool {
         self.peers().contains_key(&peer)
     }
 
     /// Returns the time of this machine's clock.
     pub fn own(&self) -> Time {
-        #[cfg(test)]
+        #[cfg(any(test, feature = "testing"))]
         return Time(Time::now().0 + self.off.load(std::sync::atomic::Ordering::Relaxed));
-        #[cfg(not(test))]
+        #[cfg(not(any(test, feature = "testing")))]
         Time::now()
     }
 

@@ -3,7 +3,7 @@
 use super::Unavailable;
 use super::membership::members;
 use super::replica::Replica;
-use crate::state::{Command, Proposal, ReplicaId, STRICT_ACCESS_FORMAT};
+use quorumscale_state::{Command, Proposal, ReplicaId, STRICT_ACCESS_FORMAT};
 use std::sync::Arc;
 
 /// The command format that every release knows.
@@ -54,7 +54,7 @@ impl Replica {
     }
 
     /// Returns a member that does not know this format, if there is one.
-    fn too_old_for(&self, needed: u32) -> Option<Arc<crate::state::Replica>> {
+    fn too_old_for(&self, needed: u32) -> Option<Arc<quorumscale_state::Replica>> {
         if needed <= FIRST_FORMAT {
             return None;
         }

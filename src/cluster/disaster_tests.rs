@@ -4,7 +4,7 @@ use super::backup::{BackupSchedule, BackupWriter, EncryptionKey, Restore, Restor
 use super::recover::{RecoverError, Recovery, Survivors};
 use super::tests::{TestReplicas, create, eventually};
 use super::*;
-use crate::sensitive::Sensitive;
+use quorumscale_util::sensitive::Sensitive;
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -100,12 +100,12 @@ async fn a_backup_becomes_a_new_cluster_with_another_secret_that_is_the_same_ser
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restore_forgets_the_files_of_the_old_replicas() {
-    use crate::state::{Command, FileSetting};
+    use quorumscale_state::{Command, FileSetting};
     let mut replicas = TestReplicas::three().await;
     for id in [1, 2] {
         let value = FileSetting { summary: id.to_string(), replaced_by: None, optional: false };
         let values = [("policy.mode".to_owned(), value)].into();
-        replicas.at(1).write(Command::ReplicaUp(crate::state::testing::replica(id, 1))).await.unwrap();
+        replicas.at(1).write(Command::ReplicaUp(quorumscale_state::testing::replica(id, 1))).await.unwrap();
         replicas.at(1).write(Command::ReportFileSettings { replica: ReplicaId(id), values }).await.unwrap();
     }
     assert_eq!(replicas.at(1).view().settings_warnings().len(), 1);

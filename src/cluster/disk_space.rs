@@ -5,8 +5,8 @@
 
 use super::replica::Replica;
 use super::store::REPLACE;
-use crate::state::ReplicaId;
 use metrics::gauge;
+use quorumscale_state::ReplicaId;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

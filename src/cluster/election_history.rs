@@ -80,8 +80,8 @@ pub fn instability(answers: &PeerAnswers) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::wire::StatusResponse;
-    use crate::state::ReplicaId;
+    use crate::wire::StatusResponse;
+    use quorumscale_state::ReplicaId;
 
     #[test]
     fn transfers_are_not_elections() {

@@ -1,6 +1,6 @@
 //! The errors that the cluster returns to its callers.
 
-use crate::state::{Refused, ReplicaId};
+use quorumscale_state::{Refused, ReplicaId};
 use std::path::PathBuf;
 
 /// A write failed, or its outcome is unknown.

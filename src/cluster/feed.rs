@@ -2,8 +2,8 @@
 //! changes to subscribers, and wakes tasks that wait for a log index.
 
 use super::state_hash_history::StateHashHistory;
-use crate::state::{Batch, Change, ReplicaId, State, StateHash};
 use arc_swap::ArcSwap;
+use quorumscale_state::{Batch, Change, ReplicaId, State, StateHash};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -4,8 +4,8 @@
 use super::replica::Replica;
 use super::store::REPLACE;
 use super::wire;
-use crate::state::{Command, ReplicaId};
 use metrics::gauge;
+use quorumscale_state::{Command, ReplicaId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -129,7 +129,7 @@ impl Replica {
         #[cfg(test)]
         super::sim::host::stop_replica(&format!("{what}: {reason}"));
         if cfg!(not(test)) {
-            super::fatal::die(what, reason, remedy);
+            quorumscale_util::process::die(what, reason, remedy);
         } else if said.is_ok() {
             tracing::error!("{what}: {reason}; {remedy}");
         }

@@ -5,13 +5,13 @@
 //! when the shared secret changes, only the data key has to be encrypted again.
 
 use super::secret::{Secret, SecretSlot, Secrets};
-use crate::sensitive::Sensitive;
-use crate::state::ServerKeys;
-use crate::tailcfg::{MachineKey, PrivateKey};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use chacha20poly1305::aead::{Aead, KeyInit, Payload};
 use chacha20poly1305::{ChaCha20Poly1305, Key, Nonce};
+use quorumscale_state::ServerKeys;
+use quorumscale_tailcfg::{MachineKey, PrivateKey};
+use quorumscale_util::sensitive::Sensitive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -165,12 +165,12 @@ pub(super) fn derive(key: &[u8; 32], label: &str, input: &[u8]) -> [u8; 32] {
 /// file.
 pub fn import_noise_key(path: &Path) -> Result<Option<PrivateKey>, KeysError> {
     let error = |reason: String| KeysError::Import { path: path.to_owned(), reason };
-    let text = match crate::text_file::read(path) {
+    let text = match quorumscale_util::text_file::read(path) {
         Ok(text) => Sensitive::new(text),
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(None),
         Err(e) => return Err(error(e.to_string())),
     };
-    text.parse().map(Some).map_err(|e: crate::tailcfg::KeyParseError| error(e.to_string()))
+    text.parse().map(Some).map_err(|e: quorumscale_tailcfg::KeyParseError| error(e.to_string()))
 }
 
 /// Encrypts `plain` for one purpose in one cluster, and returns nonce and ciphertext as base64.

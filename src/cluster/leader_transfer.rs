@@ -9,8 +9,8 @@
 
 use super::membership::{MembershipOutcome, matched};
 use super::replica::{Metrics, Replica};
-use crate::state::{ReplicaId, Standing};
 use openraft::ServerState;
+use quorumscale_state::{ReplicaId, Standing};
 use std::cmp::Reverse;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};

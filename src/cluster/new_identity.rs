@@ -4,7 +4,7 @@
 
 use super::keys::{Keyring, KeysError};
 use super::secret::Secret;
-use crate::state::{Row, ServerKeys, State};
+use quorumscale_state::{Row, ServerKeys, State};
 
 /// Why the state cannot get a new cluster id.
 #[derive(Debug, thiserror::Error)]

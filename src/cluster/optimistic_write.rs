@@ -1,7 +1,7 @@
 //! Writes that depend on a state which may have changed before they are applied.
 
 use super::{Cluster, RequestContext, Unavailable, WriteError};
-use crate::state::{Command, Done, Refused, State};
+use quorumscale_state::{Command, Done, Refused, State};
 use std::sync::Arc;
 
 /// How often a write is decided. If the policy changed during each of these attempts, it probably
@@ -35,7 +35,7 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::{Allocation, Settings};
+    use quorumscale_state::{Allocation, Settings};
     use std::time::Duration;
 
     fn cluster() -> Cluster {

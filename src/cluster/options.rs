@@ -1,6 +1,6 @@
 //! The options of the cluster's part of a replica.
 
-use crate::state::{ReplicaId, Settings};
+use quorumscale_state::{ReplicaId, Settings};
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::PathBuf;

@@ -4,7 +4,7 @@ use super::peer_monitor::PeerAnswers;
 use super::replica::Replica;
 use super::report::HEALTHY_LAG;
 use super::wire::StatusResponse;
-use crate::state::ReplicaId;
+use quorumscale_state::ReplicaId;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -120,7 +120,7 @@ impl Poll<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::wire::{Problem, RoundTrip};
+    use crate::wire::{Problem, RoundTrip};
 
     /// Returns three voters under leader 3, with the milliseconds between 1 and 2, and between each of them and 3.
     fn voters(pair: u64, far: u64, preferred_leader: u64) -> [StatusResponse; 3] {

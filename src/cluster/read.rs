@@ -11,9 +11,9 @@ use super::propose::Backoff;
 use super::replica::{Replica, ReplicaStopped};
 use super::types::{LogId, Vote};
 use super::wire;
-use crate::state::{ReplicaId, State};
 use openraft::LinearizerOption;
 use openraft::errors::{LinearizableReadError, RaftError};
+use quorumscale_state::{ReplicaId, State};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -148,7 +148,7 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::tests::{TestReplicas, create};
+    use crate::tests::{TestReplicas, create};
     use wire::read_index_response::Result::{Index, NotLeader};
 
     #[test]

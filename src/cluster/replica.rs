@@ -20,12 +20,12 @@ use super::secret::Secrets;
 use super::store::{RecordChecker, Snapshots, Store};
 use super::types::{Raft, TypeConfig};
 use super::{Options, ProblemKind};
-use crate::sensitive::Sensitive;
-use crate::state::{Command, ReplicaId, Standing, Time};
-use crate::tailcfg::PrivateKey;
 use arc_swap::ArcSwapOption;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
+use quorumscale_state::{Command, ReplicaId, Standing, Time};
+use quorumscale_tailcfg::PrivateKey;
+use quorumscale_util::sensitive::Sensitive;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -85,7 +85,7 @@ pub struct Replica {
     pub notes: Mutex<BTreeMap<&'static str, String>>,
     /// The part of this replica's configuration that invited replicas copy: see
     /// [`Cluster::share_configuration`](super::Cluster::share_configuration).
-    pub shared_configuration: OnceLock<crate::live::Live<Sensitive<String>>>,
+    pub shared_configuration: OnceLock<quorumscale_util::live::Live<Sensitive<String>>>,
     pub backups: ScheduledBackups,
     pub client_access: Mutex<Option<super::ClientAccess>>,
     /// Cancelled when this replica should get no more clients.
@@ -367,7 +367,7 @@ impl Replica {
                 return;
             }
             if let Some(failure) = failure {
-                super::fatal::die(
+                quorumscale_util::process::die(
                     "raft stopped",
                     failure,
                     &format!("see the log above; the data is in {}", self.options.data_dir.display()),
@@ -387,7 +387,7 @@ impl Replica {
         tokio::time::sleep(Duration::from_millis(100)).await;
         if !self.stopping.is_cancelled() {
             let remedy = format!("see the log above; the data is in {}", self.options.data_dir.display());
-            super::fatal::die("raft stopped", "its core ended", &remedy);
+            quorumscale_util::process::die("raft stopped", "its core ended", &remedy);
         }
     }
 }

@@ -6,9 +6,9 @@ use super::membership::members;
 use super::peer::ConnectionPurpose;
 use super::replica::Replica;
 use super::wire::{self, state_hash_response};
-use crate::state::{KindHash, ReplicaId, StateHash};
 use futures::future::join_all;
 use metrics::counter;
+use quorumscale_state::{KindHash, ReplicaId, StateHash};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use std::time::Duration;
 ///
 /// All releases have the same format, so that a cluster can be compared during an upgrade. A field
 /// that a later release adds to a record is not in the record's bytes until it is set, and only
-/// commands that all members know set it (see [`Command::format`](crate::state::Command::format)).
+/// commands that all members know set it (see [`Command::format`](quorumscale_state::Command::format)).
 /// So at each log index, all members have the bytes that the oldest release writes. A release that
 /// has to write other bytes for the same record needs another number here, and is only compared
 /// with replicas of the same format.

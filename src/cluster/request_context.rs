@@ -1,6 +1,6 @@
 //! The context of a write.
 
-use crate::state::Origin;
+use quorumscale_state::Origin;
 
 /// The origin of a write, and the key by which a repetition is recognised.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

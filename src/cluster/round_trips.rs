@@ -1,7 +1,7 @@
 //! Estimates the round-trip time to each of the other replicas from the most recent status requests.
 
 use super::wire;
-use crate::state::ReplicaId;
+use quorumscale_state::ReplicaId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
 //! The cluster's shared secret: the only thing that an operator has to copy to a new replica.
 
 use super::keys::derive;
-use crate::sensitive::Sensitive;
+use quorumscale_util::sensitive::Sensitive;
 use std::fmt;
 use std::fs;
 use std::io::Write;
@@ -121,7 +121,7 @@ impl Secret {
 
     /// Reads a file that has to exist.
     fn load(path: &Path) -> Result<Self, SecretError> {
-        match crate::text_file::read(path) {
+        match quorumscale_util::text_file::read(path) {
             Ok(text) => {
                 warn_if_open(path);
                 Self::parse(&Sensitive::new(text), path)
@@ -147,7 +147,7 @@ impl Secret {
     }
 
     /// Generates a secret for a test, without a file.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub(super) fn random_for_tests() -> Self {
         Self::random(Path::new("(none)"))
     }

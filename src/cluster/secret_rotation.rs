@@ -12,7 +12,7 @@ use super::peer_monitor::PeerAnswers;
 use super::replica::Replica;
 use super::secret::SecretSlot;
 use super::{MembershipError, Rotation, Unavailable, WriteError};
-use crate::state::{Command, ServerKeys};
+use quorumscale_state::{Command, ServerKeys};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -130,9 +130,9 @@ fn who_does_not_accept(secret: &str, answers: &PeerAnswers) -> Result<(), String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::peer_monitor::PeerAnswer;
-    use crate::cluster::wire::StatusResponse;
-    use crate::state::ReplicaId;
+    use crate::peer_monitor::PeerAnswer;
+    use crate::wire::StatusResponse;
+    use quorumscale_state::ReplicaId;
 
     fn accepts(secrets: &[&str]) -> PeerAnswer {
         Ok(StatusResponse { secrets: secrets.iter().map(|s| s.to_string()).collect(), ..StatusResponse::default() })

@@ -2,7 +2,6 @@
 
 use super::bootstrap::StartRole;
 use super::disk_latency::SyncLatency;
-use super::fatal::die;
 use super::feed::Feed;
 use super::integrity::Integrity;
 use super::keys::{self, Keyring};
@@ -14,8 +13,9 @@ use super::store::{StateMachine, Store};
 use super::timing::Timing;
 use super::types::Raft;
 use super::{Options, StartError};
-use crate::supervisor::{supervised, supervised_until};
 use openraft::{Config, SnapshotPolicy};
+use quorumscale_util::process::die;
+use quorumscale_util::supervisor::{supervised, supervised_until};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Keeps the state hashes at the latest log indexes. Replicas do not apply an index at the same
 //! moment, so each keeps the hashes of the indexes that it applied recently, for comparison.
 
-use crate::state::StateHash;
+use quorumscale_state::StateHash;
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 

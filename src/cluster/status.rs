@@ -1,7 +1,7 @@
 //! The types of the answers to `cluster status`, `cluster rotate-secret` and `cluster verify`.
 
 use super::{BackupStatus, ClientAccess};
-use crate::state::ReplicaId;
+use quorumscale_state::ReplicaId;
 use std::time::Instant;
 
 /// What `cluster status` shows. Always an answer, also without a quorum.

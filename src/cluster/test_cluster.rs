@@ -3,10 +3,10 @@
 use super::peer::{PeerConnections, PeerTls};
 use super::replica::{OwnRuntime, Replica, ShutdownHandles};
 use super::secret::{Secret, Secrets};
-use super::sim::disk::SimDisk;
 use super::store::{Disk, Store};
 use super::{Autopilot, Cluster, InitialState, Options, RequestContext, RunningReplica, WriteError, start};
-use crate::state::{Command, Done, ReplicaId, Settings};
+use crate::store::simulated::SimDisk;
+use quorumscale_state::{Command, Done, ReplicaId, Settings};
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -50,8 +50,8 @@ impl Cluster {
     }
 
     /// Sets the replica's clock, which keeps running.
-    pub fn set_clock(&self, time: crate::state::Time) {
-        let offset = time.0 - crate::state::Time::now().0;
+    pub fn set_clock(&self, time: quorumscale_state::Time) {
+        let offset = time.0 - quorumscale_state::Time::now().0;
         self.replica.clocks.off.store(offset, std::sync::atomic::Ordering::Relaxed);
     }
 

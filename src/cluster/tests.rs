@@ -5,8 +5,8 @@ mod golden;
 mod handover;
 
 use super::*;
-use crate::state::testing::replica;
-use crate::state::{Allocation, Refused, Settings};
+use quorumscale_state::testing::replica;
+use quorumscale_state::{Allocation, Refused, Settings};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -403,11 +403,11 @@ async fn the_same_request_proposed_twice_is_applied_once_with_one_outcome() {
     let replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let running = replicas.replica(leader);
-    let proposal = crate::state::Proposal {
-        format: crate::state::COMMAND_FORMAT,
-        request: crate::state::RequestId { incarnation: 77, sequence: 1, acknowledged: 0 },
-        deadline: crate::state::Time(0),
-        time: crate::state::Time(0),
+    let proposal = quorumscale_state::Proposal {
+        format: quorumscale_state::COMMAND_FORMAT,
+        request: quorumscale_state::RequestId { incarnation: 77, sequence: 1, acknowledged: 0 },
+        deadline: quorumscale_state::Time(0),
+        time: quorumscale_state::Time(0),
         idempotency_key: None,
         origin: None,
         command: user("alice"),

@@ -5,8 +5,8 @@
 use super::Options;
 use super::replica::Replica;
 use super::round_trips::Estimate;
-use crate::state::ReplicaId;
 use openraft::async_runtime::watch::WatchReceiver;
+use quorumscale_state::ReplicaId;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     fn timing(millis: u64, fixed_election_timeout: bool) -> Timing {
-        let defaults = Options::for_tests(ReplicaId(1), "data".into(), crate::cluster::tests::settings());
+        let defaults = Options::for_tests(ReplicaId(1), "data".into(), crate::tests::settings());
         let round_trip = Duration::from_millis(millis);
         let farthest = Estimate { typical: round_trip, shortest: round_trip };
         Timing::new(&Options { fixed_election_timeout, ..defaults }, farthest)
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn busy_machine_is_not_distant() {
-        let options = Options::for_tests(ReplicaId(1), "data".into(), crate::cluster::tests::settings());
+        let options = Options::for_tests(ReplicaId(1), "data".into(), crate::tests::settings());
         let busy = Estimate { typical: Duration::from_millis(200), shortest: Duration::from_millis(1) };
         let timing = Timing::new(&options, busy);
         assert_eq!((timing.follower_lease.as_millis(), timing.is_distant), (454, false));

@@ -1,8 +1,8 @@
 //! openraft's types with the parameters of this project. They are not used outside the cluster
 //! module, and are neither stored nor sent: see [`super::wire`].
 
-use crate::state::Outcome;
 use openraft::alias;
+use quorumscale_state::Outcome;
 use std::fmt;
 use std::sync::Arc;
 
@@ -16,8 +16,10 @@ openraft::declare_raft_types!(
 );
 
 pub type Entry = alias::EntryOf<TypeConfig>;
-pub type LogId = alias::LogIdOf<TypeConfig>;
-pub type Vote = alias::VoteOf<TypeConfig>;
+// These are spelled out because a `From` impl for one of openraft's aliases conflicts with blanket impls in other crates.
+pub type LogId = openraft::LogId<LeaderId>;
+pub type Vote = openraft::Vote<LeaderId>;
+type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, u64>;
 pub type Membership = openraft::Membership<u64, openraft::BasicNode>;
 pub type StoredMembership = alias::StoredMembershipOf<TypeConfig>;
 pub type SnapshotMeta = alias::SnapshotMetaOf<TypeConfig>;

@@ -1,6 +1,6 @@
 //! `tls_letsencrypt_*` and `acme_*`: a certificate that the cluster gets by itself.
 
-use crate::sensitive::Sensitive;
+use quorumscale_util::sensitive::Sensitive;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 

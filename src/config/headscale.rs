@@ -5,7 +5,7 @@ use super::build::general;
 use super::load::{Environment, LoadError, origin};
 use super::reader::Reader;
 use super::{NodeRules, Prefixes, duration};
-use crate::sensitive::Sensitive;
+use quorumscale_util::sensitive::Sensitive;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

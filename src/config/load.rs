@@ -162,7 +162,7 @@ pub(super) fn read(file: &Path) -> Result<String, LoadError> {
     if size > MAX_FILE {
         return Err(LoadError::TooLarge { file: file.into(), size });
     }
-    crate::text_file::read(file).map_err(of_file)
+    quorumscale_util::text_file::read(file).map_err(of_file)
 }
 
 /// Whether this process runs as root. The owner of its entry in `/proc` is its effective user.
@@ -171,10 +171,10 @@ fn is_root() -> bool {
     std::fs::metadata("/proc/self").is_ok_and(|entry| entry.uid() == 0)
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl Config {
     /// Loads a configuration from YAML, without the environment.
-    pub(crate) fn of_text(yaml: &str) -> Self {
+    pub fn of_text(yaml: &str) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("config.yaml");
         std::fs::write(&file, yaml).expect("a file");
@@ -182,7 +182,7 @@ impl Config {
     }
 
     /// Loads a file, without the environment.
-    pub(crate) fn of_file(file: &Path) -> Self {
+    pub fn of_file(file: &Path) -> Self {
         let environment = Environment { env: BTreeMap::new(), directories: Vec::new(), root: true, package: None };
         load(Some(file), &environment).unwrap_or_else(|error| panic!("{error}")).config
     }

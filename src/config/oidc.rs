@@ -1,7 +1,7 @@
 //! `oidc`: login through an OpenID provider.
 
-use crate::sensitive::Sensitive;
-use crate::state::Role;
+use quorumscale_state::Role;
+use quorumscale_util::sensitive::Sensitive;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -3,12 +3,12 @@
 use super::machine::testing::limited_router;
 use super::noise::Initiator;
 use super::testing::{Client, Server, cluster};
-use crate::cluster::Cluster;
-use crate::limits::Limits;
-use crate::state::{Command, Owner, SecretHash};
-use crate::tailcfg::{NodeKey, PrivateKey};
 use base64::Engine;
 use http::StatusCode;
+use quorumscale_cluster::Cluster;
+use quorumscale_limits::Limits;
+use quorumscale_state::{Command, Owner, SecretHash};
+use quorumscale_tailcfg::{NodeKey, PrivateKey};
 use serde_json::{Value, json};
 use std::net::Ipv4Addr;
 use std::time::Duration;

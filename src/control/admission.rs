@@ -5,9 +5,9 @@
 //! address: only the work under way is bounded. Everybody else is counted by address.
 
 use super::noise::{self, Accepted, HandshakeError};
-use crate::cluster::Cluster;
-use crate::limits::{ConnectionLimiter, ConnectionPermit, FairQueue, Limits, QueueSlot, SourceNetwork};
-use crate::tailcfg::{MachineKey, PrivateKey};
+use quorumscale_cluster::Cluster;
+use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, FairQueue, Limits, QueueSlot, SourceNetwork};
+use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use std::net::IpAddr;
 
 /// Handshakes of one machine under way: a client dials several servers at once, and has

@@ -1,8 +1,8 @@
 //! Where a request came from.
 
-use crate::web::ClientIp;
 use axum::extract::ConnectInfo;
 use http::Extensions;
+use quorumscale_web::ClientIp;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The client's address: behind trusted proxies if a layer above looked for them

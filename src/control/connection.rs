@@ -3,15 +3,15 @@
 
 use super::Shared;
 use super::admission::{HandshakePermit, StrangerPermit};
-use super::http2::{self, Handler, Timeouts};
 use super::noise::NoiseStream;
-use crate::netmap::ClientActivity;
-use crate::tailcfg::{CapVer, MachineKey, PrivateKey};
 use axum::response::Response;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
+use quorumscale_http2::{Handler, Timeouts};
+use quorumscale_netmap::ClientActivity;
+use quorumscale_tailcfg::{CapVer, MachineKey, PrivateKey};
 use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 use std::task::Poll;
@@ -134,7 +134,7 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         _permit: permits.connection,
         _gauge: ConnectionGauge::new(),
     };
-    let mut http = http2::Connection::new(stream, handler, first, &TIMEOUTS);
+    let mut http = quorumscale_http2::Connection::new(stream, handler, first, &TIMEOUTS);
     let machine = peer.machine_key;
     // Not an async block, which would have room for the connection twice.
     tokio::spawn(std::future::poll_fn(move |cx| {

@@ -3,11 +3,11 @@
 use super::noise::Initiator;
 use super::noise::{NoiseStream, respond};
 use super::testing::{cluster, outer};
-use crate::fuzzing::{Bent, bent};
-use crate::tailcfg::PrivateKey;
 use axum::body::Body;
 use base64::Engine;
 use http::Request;
+use quorumscale_tailcfg::PrivateKey;
+use quorumscale_testing::fuzzing::{Bent, bent};
 use std::io::Cursor;
 use tokio::io::AsyncReadExt;
 use tower::ServiceExt;

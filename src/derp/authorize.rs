@@ -1,9 +1,6 @@
 //! Decides which clients may use the relay: the nodes of this tailnet. (docs/protocol.md, "Other
 //! plain requests" and "Relay limits".)
 
-use crate::cluster::{Cluster, Unavailable};
-use crate::state::{Node, State, Time};
-use crate::tailcfg::NodeKey;
 use axum::Router;
 use axum::body::to_bytes;
 use axum::extract::Request;
@@ -12,6 +9,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use quorumscale_cluster::{Cluster, Unavailable};
+use quorumscale_state::{Node, State, Time};
+use quorumscale_tailcfg::NodeKey;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -166,8 +166,8 @@ mod tests {
     use axum::http::Method;
     use tower::ServiceExt;
 
-    use crate::state::{Allocation, Command, Owner, Registration, SecretHash, Settings};
-    use crate::tailcfg::{CapVer, Hostinfo, MachineKey};
+    use quorumscale_state::{Allocation, Command, Owner, Registration, SecretHash, Settings};
+    use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey};
     use std::sync::atomic::AtomicUsize;
 
     /// Returns a cluster with one node, and the node's key.

@@ -1,7 +1,7 @@
 //! TLS certificates: the relay's self-signed one, and those from files.
 
 use super::files::{self, FileError};
-use crate::text_file;
+use quorumscale_util::text_file;
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose};
 use rustls::client::verify_server_name;
 use rustls::pki_types::pem::PemObject;

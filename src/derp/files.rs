@@ -1,8 +1,8 @@
 //! Reads and writes files with secrets. They are only readable by their owner, and are never
 //! partially written.
 
-use crate::tailcfg::PrivateKey;
-use crate::text_file;
+use quorumscale_tailcfg::PrivateKey;
+use quorumscale_util::text_file;
 use std::fs;
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
@@ -16,7 +16,7 @@ pub enum FileError {
     #[error("cannot write {path:?}: {source}")]
     Write { path: PathBuf, source: io::Error },
     #[error("{path:?} does not hold a private key: {source}; restore it, or remove it to get a new one")]
-    Key { path: PathBuf, source: crate::tailcfg::KeyParseError },
+    Key { path: PathBuf, source: quorumscale_tailcfg::KeyParseError },
 }
 
 /// Returns the relay's key from `derp.server.private_key_path`. Creates the file if it is missing

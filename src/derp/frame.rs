@@ -1,8 +1,8 @@
 //! Frames: a byte for the type, a big-endian `u32` for the length, and a payload.
 //! (docs/protocol.md, "Relay frames".)
 
-use crate::tailcfg::NodeKey;
 use bytes::{BufMut, Bytes, BytesMut};
+use quorumscale_tailcfg::NodeKey;
 use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt};

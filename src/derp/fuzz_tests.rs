@@ -1,8 +1,8 @@
 //! Fuzz tests with the input that clients and others can send to the relay and to STUN.
 
 use super::{frame, handshake, stun};
-use crate::fuzzing::{Bent, bent};
-use crate::tailcfg::{NodeKey, PrivateKey};
+use quorumscale_tailcfg::{NodeKey, PrivateKey};
+use quorumscale_testing::fuzzing::{Bent, bent};
 use std::io::Cursor;
 
 fn runtime() -> tokio::runtime::Runtime {

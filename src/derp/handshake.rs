@@ -2,9 +2,9 @@
 //! encrypted box that only the key's holder can create. (docs/protocol.md, "Relay frames".)
 
 use super::frame::{self, HEADER_LEN, KEY_LEN, kind};
-use crate::tailcfg::{NodeKey, PrivateKey};
 use bytes::Bytes;
 use crypto_box::{PublicKey, SalsaBox, SecretKey, aead::Aead};
+use quorumscale_tailcfg::{NodeKey, PrivateKey};
 use serde::Deserialize;
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};

@@ -3,8 +3,8 @@
 use super::frame::{self, GoneReason};
 use super::handshake::ClientInfo;
 use super::send_queue::SendQueue;
-use crate::tailcfg::NodeKey;
 use bytes::Bytes;
+use quorumscale_tailcfg::NodeKey;
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

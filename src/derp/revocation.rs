@@ -2,8 +2,8 @@
 
 use super::Relay;
 use super::authorize::is_client;
-use crate::cluster::Cluster;
-use crate::state::{Change, NodeId};
+use quorumscale_cluster::Cluster;
+use quorumscale_state::{Change, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 
 /// Returns a task that closes the connections of nodes that are deleted, expired, unapproved or disabled, and those of a

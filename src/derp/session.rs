@@ -152,7 +152,7 @@ async fn read<R: AsyncRead + Unpin>(
 fn deliver(
     relay: &Relay,
     client: &RelayClient,
-    to: crate::tailcfg::NodeKey,
+    to: quorumscale_tailcfg::NodeKey,
     frame: Bytes,
     reached: &mut ContactedPeers,
     not_here: &mut TokenBucket,

@@ -179,7 +179,7 @@ pub(super) mod tests {
         packet
     }
 
-    pub(in crate::derp) fn client_request(transaction: &TransactionId) -> Vec<u8> {
+    pub(crate) fn client_request(transaction: &TransactionId) -> Vec<u8> {
         request(transaction, &[attribute(SOFTWARE, CLIENT_SOFTWARE)])
     }
 

@@ -3,7 +3,7 @@
 use super::nameserver::{ResolverProfiles, for_node};
 use super::reverse::{zones_v4, zones_v6};
 use super::{DnsSettings, ExtraRecord};
-use crate::state::{Node, State};
+use quorumscale_state::{Node, State};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -87,8 +87,8 @@ fn domains(settings: &DnsSettings, state: &State) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::*;
-    use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+    use quorumscale_state::*;
+    use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
     use std::time::Duration;
 
     fn state() -> State {

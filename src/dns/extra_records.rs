@@ -2,8 +2,8 @@
 //! them that may change at any time.
 
 use super::DnsSettings;
-use crate::state::DnsName;
-use crate::text_file;
+use quorumscale_state::DnsName;
+use quorumscale_util::text_file;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -153,7 +153,7 @@ fn take_over(path: &Path, text: &str, settings: &watch::Sender<Arc<DnsSettings>>
 }
 
 /// The names of a replica's extra records. Problems with the file are logged by [`watch_extra_records`].
-pub(crate) struct ExtraRecordNames {
+pub struct ExtraRecordNames {
     path: Option<PathBuf>,
     text: String,
     /// `None` until the file has been valid once.

@@ -1,7 +1,7 @@
 //! Adds the replicated records and name servers to those of the configuration file.
 
 use super::{DnsSettings, ExtraRecord};
-use crate::state::{DnsRecord, RecordData, State};
+use quorumscale_state::{DnsRecord, RecordData, State};
 use std::net::IpAddr;
 
 impl DnsSettings {

@@ -1,6 +1,7 @@
 //! Name servers as configuration and clients write them.
 
-use crate::state::Node;
+use quorumscale_state::DnsProfile;
+use quorumscale_state::Node;
 use std::net::{IpAddr, SocketAddr};
 
 /// A DNS service whose customers have several profiles. A node attribute chooses the one of a node.
@@ -38,33 +39,12 @@ impl ProfileService {
     fn chosen<'a>(&self, attributes: impl Iterator<Item = &'a str>) -> Option<DnsProfile> {
         let choices = attributes.filter_map(|attribute| attribute.strip_prefix(self.attribute));
         let profiles = choices.filter(|choice| *choice != NO_DEVICE_INFO).filter_map(DnsProfile::parse);
-        profiles.min_by_key(|profile| std::cmp::Reverse(profile.priority))
+        profiles.min_by_key(|profile| std::cmp::Reverse(profile.priority()))
     }
 }
 
 /// `nextdns:no-device-info`: NextDNS is not told which node asks.
 const NO_DEVICE_INFO: &str = "no-device-info";
-
-/// What follows `nextdns:` in a node attribute: `abc123`, or `abc123?priority=2`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DnsProfile {
-    name: String,
-    /// 0 unless given.
-    priority: u32,
-}
-
-impl DnsProfile {
-    /// `None`: it is no profile. The name becomes part of a resolver's address.
-    pub fn parse(text: &str) -> Option<Self> {
-        let (name, priority) = match text.split_once("?priority=") {
-            None => (text, 0),
-            Some((name, number)) => (name, number.parse().ok().filter(|_| number.bytes().all(|b| b.is_ascii_digit()))?),
-        };
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-        let is_name = (1..=64).contains(&name.len()) && name.chars().all(is_plain);
-        is_name.then(|| Self { name: name.into(), priority })
-    }
-}
 
 /// What node attributes say about resolvers with profiles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -90,7 +70,7 @@ impl ResolverProfiles {
 /// Headscale does it, so that its logs and rules can name machines.
 pub(super) fn for_node(server: &str, node: &Node, profiles: &ResolverProfiles) -> String {
     let with = |service: &ProfileService, profile: &Option<DnsProfile>| match profile {
-        Some(profile) => format!("{}/{}", service.url, profile.name),
+        Some(profile) => format!("{}/{}", service.url, profile.name()),
         None => server.to_owned(),
     };
     if CONTROL_D.answers_at(server) {
@@ -149,7 +129,8 @@ mod tests {
     fn the_profile_with_the_highest_priority_holds() {
         let chosen = |attributes: &[&str]| {
             let profiles = ResolverProfiles::of(attributes.iter().copied());
-            let name = |profile: Option<DnsProfile>| profile.map(|profile| profile.name).unwrap_or_default();
+            let name =
+                |profile: Option<DnsProfile>| profile.map(|profile| profile.name().to_owned()).unwrap_or_default();
             (name(profiles.next_dns), name(profiles.control_d), profiles.anonymous)
         };
         let names = |next_dns: &str, control_d: &str| (next_dns.to_owned(), control_d.to_owned(), false);

@@ -1,11 +1,11 @@
 //! Sets TXT records on another name server by dynamic updates (RFC 2136), signed with TSIG (RFC 8945).
 
-use crate::sensitive::Sensitive;
-use crate::state::Time;
 use hickory_proto::op::{Message, ResponseCode, UpdateMessage, update_message};
 use hickory_proto::rr::rdata::TXT;
 use hickory_proto::rr::rdata::tsig::TsigAlgorithm;
 use hickory_proto::rr::{Name, RData, Record, RecordType, TSigner};
+use quorumscale_state::Time;
+use quorumscale_util::sensitive::Sensitive;
 use std::error::Error;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -1,6 +1,6 @@
 //! Defines which addresses count as one source.
 
-use crate::state::login_source;
+use quorumscale_state::login_source;
 use std::net::IpAddr;
 
 /// An IPv4 address, or the /64 network of an IPv6 address. A household or machine usually gets a

@@ -3,13 +3,13 @@
 use super::mailbox::PendingChanges;
 use super::render::{Delta, Renderer, SentState};
 use super::{StreamOptions, frame};
-use crate::policy::CompiledPolicies;
-use crate::state::{NodeChange, NodeId, State};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::{NodeChange, NodeId, State};
 use std::sync::Arc;
 use tokio::sync::watch;
 
 /// The rendering part of one node's stream.
-pub(crate) struct RenderBench {
+pub struct RenderBench {
     renderer: Renderer,
     viewer: NodeId,
     options: StreamOptions,
@@ -44,6 +44,6 @@ impl RenderBench {
 }
 
 /// The length of a message's zstd frame.
-pub(crate) fn compressed_len(json: &[u8]) -> usize {
+pub fn compressed_len(json: &[u8]) -> usize {
     frame::compress(json).len()
 }

@@ -2,8 +2,8 @@
 
 use super::lock;
 use super::render::{Json, to_json};
-use crate::state::{Relay, Replica, State};
-use crate::tailcfg::{DerpMap, DerpNode, DerpRegion};
+use quorumscale_state::{Relay, Replica, State};
+use quorumscale_tailcfg::{DerpMap, DerpNode, DerpRegion};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 

@@ -1,7 +1,7 @@
 //! The addresses that a client dials when it has lost its replica (docs/protocol.md, "Dial plan").
 
-use crate::state::{NodeId, Replica, Standing, State};
-use crate::tailcfg::{ControlDialPlan, ControlIpCandidate};
+use quorumscale_state::{NodeId, Replica, Standing, State};
+use quorumscale_tailcfg::{ControlDialPlan, ControlIpCandidate};
 use std::net::IpAddr;
 
 /// The delay between two replicas. One that has not finished the upgrade by then is probably dead.
@@ -67,9 +67,9 @@ fn permutation<T>(n: u64, mut items: Vec<T>) -> Vec<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::Cluster;
-    use crate::state::testing::replica;
-    use crate::state::{Allocation, Command, ReplicaId, Settings};
+    use quorumscale_cluster::Cluster;
+    use quorumscale_state::testing::replica;
+    use quorumscale_state::{Allocation, Command, ReplicaId, Settings};
     use std::collections::BTreeMap;
     use std::time::Duration;
 

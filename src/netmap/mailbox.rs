@@ -7,7 +7,7 @@ use super::lock;
 use super::meters::METERS;
 use super::propagation_timer::PropagationTimer;
 use super::update_scheduler::UpdateScheduler;
-use crate::state::{NodeChange, NodeId, UserId};
+use quorumscale_state::{NodeChange, NodeId, UserId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::Notify;

@@ -5,9 +5,9 @@
 //! it can.
 
 use super::{Hub, frame, lock};
-use crate::state::{NodeId, SessionId};
-use crate::tailcfg::MachineKey;
 use bytes::Bytes;
+use quorumscale_state::{NodeId, SessionId};
+use quorumscale_tailcfg::MachineKey;
 use serde::Serialize;
 use std::collections::HashMap;
 use std::sync::Mutex;

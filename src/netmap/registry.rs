@@ -4,10 +4,10 @@ use super::lock;
 use super::mailbox::{Mailbox, StreamEnd};
 use super::meters::METERS;
 use super::update_scheduler::UpdateScheduler;
-use crate::cluster::{Cluster, Unavailable};
-use crate::state::{ClientReport, NodeId, NodeUpdate, SessionId, State};
-use crate::tailcfg::{CapVer, NodeKey};
 use foldhash::HashMap;
+use quorumscale_cluster::{Cluster, Unavailable};
+use quorumscale_state::{ClientReport, NodeId, NodeUpdate, SessionId, State};
+use quorumscale_tailcfg::{CapVer, NodeKey};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 

@@ -2,9 +2,9 @@
 //! not wait.
 
 use super::meters::METERS;
-use crate::batcher::{BatchLimits, Batcher};
-use crate::cluster::{Cluster, Unavailable, WriteError};
-use crate::state::{ClientReport, Command, Done};
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_state::{ClientReport, Command, Done};
+use quorumscale_util::batcher::{BatchLimits, Batcher};
 use std::time::Duration;
 use tokio::runtime::Handle;
 
@@ -90,8 +90,8 @@ fn size(report: &ClientReport) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::{NodeId, NodeUpdate};
-    use crate::tailcfg::{CapVer, Hostinfo, NodeKey};
+    use quorumscale_state::{NodeId, NodeUpdate};
+    use quorumscale_tailcfg::{CapVer, Hostinfo, NodeKey};
 
     #[test]
     fn a_report_is_not_larger_in_the_log_than_it_counts() {

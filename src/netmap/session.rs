@@ -4,8 +4,8 @@
 use super::Inner;
 use super::mailbox::{Mailbox, StreamEnd};
 use super::registry::{ClosingSession, RegisteredStream, StreamId};
-use crate::cluster::{Unavailable, WriteError};
-use crate::state::{ClientReport, NodeUpdate, Refused, SessionId};
+use quorumscale_cluster::{Unavailable, WriteError};
+use quorumscale_state::{ClientReport, NodeUpdate, Refused, SessionId};
 use std::sync::Arc;
 use std::time::Duration;
 

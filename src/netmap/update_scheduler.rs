@@ -146,7 +146,7 @@ impl Round {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::netmap::mailbox::PendingChanges;
+    use crate::mailbox::PendingChanges;
 
     const MS: Duration = Duration::from_millis(1);
 

@@ -2,7 +2,7 @@
 
 use super::claims::Claims;
 use super::user_access::{MAX_GROUP_BYTES, MAX_GROUPS};
-use crate::config::Oidc;
+use quorumscale_config::Oidc;
 use std::collections::BTreeSet;
 
 /// Somebody whom the provider knows may not come in here. The texts are for them.

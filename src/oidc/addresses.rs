@@ -6,11 +6,11 @@
 use super::access_rules::lists_address;
 use super::identity::is_from;
 use super::user_access::RoleEntry;
-use crate::config::{Oidc, Usernames};
-use crate::state::{ProviderUser, State, User};
+use quorumscale_config::{Oidc, Usernames};
+use quorumscale_state::{ProviderUser, State, User};
 
 /// The addresses in one state, as seen by one of the providers.
-pub(super) struct Addresses<'a> {
+pub struct Addresses<'a> {
     pub state: &'a State,
     pub provider: &'a Oidc,
     pub all_providers: Vec<&'a Oidc>,

@@ -1,8 +1,8 @@
 //! What a provider says of somebody.
 
 use super::identity::provider_id;
-use crate::config::Oidc;
-use crate::state::{ProviderUser, Time, user_name_fault};
+use quorumscale_config::Oidc;
+use quorumscale_state::{ProviderUser, Time, user_name_fault};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
@@ -17,7 +17,7 @@ const CLOCK_SKEW_MS: i64 = 5 * 60 * 1000;
 
 /// Whoever logged in, as the provider describes them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Claims {
+pub struct Claims {
     pub issuer: String,
     pub subject: String,
     pub name: String,
@@ -37,7 +37,7 @@ pub(super) struct Claims {
 }
 
 /// What a token must say.
-pub(super) struct ExpectedClaims<'a> {
+pub struct ExpectedClaims<'a> {
     pub issuer: &'a str,
     pub client_id: &'a str,
     /// `None` for the token of a refresh, which needs none.
@@ -48,7 +48,7 @@ pub(super) struct ExpectedClaims<'a> {
 
 /// A token that is signed well, but is not for this login.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum ClaimError {
+pub enum ClaimError {
     #[error("it is not a list of claims: {0}")]
     Form(String),
     #[error("it is {0:?}'s, and not the configured issuer's")]

@@ -1,8 +1,8 @@
 //! Why a login comes to nothing.
 
 use super::access_rules::AccessDenied;
-use crate::cluster::{Unavailable, WriteError};
-use crate::state::Refused;
+use quorumscale_cluster::{Unavailable, WriteError};
+use quorumscale_state::Refused;
 
 /// Why a login comes to nothing. The texts are for whoever logs in.
 #[derive(Debug, thiserror::Error)]

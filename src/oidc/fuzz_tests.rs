@@ -3,9 +3,9 @@
 use super::access_rules;
 use super::claims::{Claims, ExpectedClaims};
 use super::jws::KeySet;
-use super::tests::rules;
-use crate::fuzzing::{Bent, bent, bent_json};
-use crate::state::{Time, user_name_fault};
+use super::testing::rules;
+use quorumscale_state::{Time, user_name_fault};
+use quorumscale_testing::fuzzing::{Bent, bent, bent_json};
 use serde_json::{Value, json};
 
 #[test]

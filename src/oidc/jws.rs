@@ -21,7 +21,7 @@ pub(super) enum Algorithm {
 
 /// A token cannot be taken.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum TokenError {
+pub enum TokenError {
     #[error("it is no signed token (three parts, base64, JSON)")]
     Form,
     #[error("it is signed with {0:?}, which is not accepted")]

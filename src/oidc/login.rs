@@ -6,17 +6,17 @@ use super::error::LoginError;
 use super::provider::{Exchange, ProviderError};
 use super::seal::{LoginAttempt, StateSealer};
 use super::{DiscoveredProvider, Oidc, excerpt, user_access};
-use crate::api::{self, owner_of_login};
-use crate::cluster::{RequestContext, Unavailable, WriteError};
-use crate::config::{self, Pkce};
-use crate::limits::SourceNetwork;
-use crate::sensitive::Sensitive;
-use crate::state::{
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use quorumscale_api::owner_of_login;
+use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
+use quorumscale_config::Pkce;
+use quorumscale_limits::SourceNetwork;
+use quorumscale_state::{
     AuthId, Command, Done, LoginDecision, NodeId, Origin, Owner, PendingLogin, ProviderUser, RefreshToken, Refused,
     RegisterMethod, SshCheck, SshVerdict, State, Time, User, UserAccess, UserId,
 };
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -178,7 +178,7 @@ impl Oidc {
         let endpoint = metadata.authorization_endpoint.to_string();
         let glue = if endpoint.contains('?') { '&' } else { '?' };
         let provider = match via.rules.name.as_str() {
-            config::Oidc::DEFAULT_NAME => metadata.authorization_endpoint.host().unwrap_or_default().into(),
+            quorumscale_config::Oidc::DEFAULT_NAME => metadata.authorization_endpoint.host().unwrap_or_default().into(),
             name => name.into(),
         };
         let cookie = self.cookie(&self.states, &attempt, "/oidc/callback".into(), false);
@@ -255,7 +255,7 @@ impl Oidc {
         if carried.deadline <= self.now() {
             return Err(LoginError::Gone);
         }
-        let name = carried.provider.as_deref().unwrap_or(config::Oidc::DEFAULT_NAME);
+        let name = carried.provider.as_deref().unwrap_or(quorumscale_config::Oidc::DEFAULT_NAME);
         let via = self.providers.iter().find(|via| via.rules.name == name).ok_or(LoginError::ForeignState)?;
         // Another provider's answer (RFC 9207, section 2.4).
         let says = via.provider.metadata().is_some_and(|m| m.authorization_response_iss_parameter_supported);
@@ -367,16 +367,21 @@ impl Oidc {
     /// Signs in to the console.
     async fn sign_in(&self, user: User, ip: IpAddr) -> Result<Cookie, LoginError> {
         let owner = if user.email.is_empty() { user.name } else { user.email };
-        let text = api::sign_in_from_provider(&self.environment.cluster, user.id, owner, origin(&user.provider_id, ip))
-            .await?;
+        let text = quorumscale_api::sign_in_from_provider(
+            &self.environment.cluster,
+            user.id,
+            owner,
+            origin(&user.provider_id, ip),
+        )
+        .await?;
         metrics::counter!("quorumscale_oidc_logins_total", "outcome" => "signed in").increment(1);
         Ok(Cookie {
-            name: api::COOKIE.into(),
+            name: quorumscale_api::COOKIE.into(),
             value: text,
             path: "/".into(),
             strict: true,
             secure: self.environment.server_url.get().starts_with("https:"),
-            lives: api::SESSION_LIFETIME,
+            lives: quorumscale_api::SESSION_LIFETIME,
         })
     }
 

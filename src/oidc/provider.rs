@@ -3,14 +3,14 @@
 use super::claims::{ClaimError, Claims, ExpectedClaims};
 use super::excerpt;
 use super::jws::{KeySet, TokenError};
-use crate::config::Pkce;
-use crate::http_client::{HttpClient, HttpError, HttpRequest, RequestLimits};
-use crate::sensitive::Sensitive;
-use crate::state::Time;
 use arc_swap::ArcSwapOption;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use http::Uri;
+use quorumscale_config::Pkce;
+use quorumscale_state::Time;
+use quorumscale_util::http_client::{HttpClient, HttpError, HttpRequest, RequestLimits};
+use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Deserializer};
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +33,7 @@ const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(10), bod
 const REFRESH_LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(30), ..LIMITS };
 
 /// A provider, there or not.
-pub(super) struct Provider {
+pub struct Provider {
     issuer: String,
     http: HttpClient,
     refresh_http: HttpClient,
@@ -51,7 +51,7 @@ struct CachedKeys {
 
 /// What the provider says of itself (OpenID Connect Discovery, section 3).
 #[derive(Debug, Deserialize)]
-pub(super) struct Metadata {
+pub struct Metadata {
     issuer: String,
     #[serde(deserialize_with = "url")]
     pub authorization_endpoint: Uri,
@@ -71,7 +71,7 @@ pub(super) struct Metadata {
 
 /// A login cannot be finished with the provider.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ProviderError {
+pub enum ProviderError {
     #[error("the provider cannot be reached: {}", excerpt(.0))]
     Unreachable(#[from] HttpError),
     #[error("the provider has not been found yet")]
@@ -104,7 +104,7 @@ impl ProviderError {
 }
 
 /// This server, as the provider knows it.
-pub(super) struct ProviderClient<'a> {
+pub struct ProviderClient<'a> {
     pub id: &'a str,
     pub secret: &'a Sensitive<String>,
     pub pkce: Option<Pkce>,
@@ -112,7 +112,7 @@ pub(super) struct ProviderClient<'a> {
 }
 
 /// The end of one login.
-pub(super) struct Exchange<'a> {
+pub struct Exchange<'a> {
     pub code: &'a str,
     pub redirect_uri: &'a str,
     pub verifier: &'a str,
@@ -121,7 +121,7 @@ pub(super) struct Exchange<'a> {
 }
 
 #[derive(Deserialize)]
-pub(super) struct Tokens {
+pub struct Tokens {
     #[serde(default, deserialize_with = "secret")]
     pub refresh_token: Sensitive<String>,
     #[serde(default, deserialize_with = "secret")]

@@ -4,10 +4,10 @@ use super::claims::Claims;
 use super::provider::ProviderError;
 use super::refusals::{Breaker, Circumstances, Refusal, is_mass_refusal};
 use super::{DiscoveredProvider, Oidc, access_rules, seal, user_access};
-use crate::cluster::{Cluster, Unavailable, WriteError};
-use crate::sensitive::Sensitive;
-use crate::state::{Command, Origin, RefreshToken, STRICT_ACCESS_FORMAT, State, Time, User, UserAccess, UserId};
 use futures::StreamExt;
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_state::{Command, Origin, RefreshToken, STRICT_ACCESS_FORMAT, State, Time, User, UserAccess, UserId};
+use quorumscale_util::sensitive::Sensitive;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ const OVERDUE: Duration = Duration::from_secs(10 * 60);
 const SAMPLE_SIZE: usize = 10;
 
 /// Refreshes the users of one provider for one term as the leader.
-pub(super) struct Refresher<'a> {
+pub struct Refresher<'a> {
     oidc: &'a Oidc,
     via: &'a DiscoveredProvider,
     interval: Duration,

@@ -3,8 +3,8 @@
 use super::refresh::tokens_of;
 use super::refusals::Breaker;
 use super::{DiscoveredProvider, Oidc};
-use crate::state::{RefreshToken, State, Time};
 use metrics::{describe_counter, describe_gauge, gauge};
+use quorumscale_state::{RefreshToken, State, Time};
 use std::time::Duration;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
@@ -14,7 +14,7 @@ const STALE_DELAY: Duration = Duration::from_secs(24 * 3600);
 
 /// The state of one provider's refreshes.
 #[derive(Debug)]
-pub(super) struct RefreshHealth<'a> {
+pub struct RefreshHealth<'a> {
     provider: &'a str,
     breaker: Breaker,
     in_grace: usize,

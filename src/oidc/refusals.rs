@@ -3,7 +3,7 @@
 //! A provider returns the same error for a disabled account as for a token that expired during an outage, or whose
 //! replacement was lost with a leader. Only a refusal that has no such explanation disables a user at once.
 
-use crate::state::{GracePeriod, RefreshToken, Time};
+use quorumscale_state::{GracePeriod, RefreshToken, Time};
 use std::time::Duration;
 
 /// Fewer refusals than this never count as a mass refusal.

@@ -3,9 +3,9 @@
 
 use super::identity::is_from;
 use super::user_access::stored_role;
-use crate::cluster::{Cluster, WriteError};
-use crate::config::Oidc;
-use crate::state::{Command, Origin, Role, State, User, UserAccess, UserId};
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_config::Oidc;
+use quorumscale_state::{Command, Origin, Role, State, User, UserAccess, UserId};
 
 /// Returns true if the cluster stores settings that decide roles. Otherwise the replicas' files may disagree.
 pub fn are_roles_stored(state: &State) -> bool {

@@ -6,12 +6,12 @@
 //! cookie are derived from it, so that they are unguessable, differ for each tab, and are
 //! known to every replica.
 
-use crate::cluster::Cluster;
-use crate::sensitive::Sensitive;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use chacha20poly1305::aead::{Aead, KeyInit, Payload};
 use chacha20poly1305::{Key, XChaCha20Poly1305, XNonce};
+use quorumscale_cluster::Cluster;
+use quorumscale_util::sensitive::Sensitive;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

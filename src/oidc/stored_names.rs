@@ -2,9 +2,9 @@
 
 use super::identity::is_from;
 use super::{DiscoveredProvider, Oidc};
-use crate::cluster::WriteError;
-use crate::config::Usernames;
-use crate::state::{Command, Origin, User};
+use quorumscale_cluster::WriteError;
+use quorumscale_config::Usernames;
+use quorumscale_state::{Command, Origin, User};
 use std::time::Duration;
 
 /// An import, or a replica with an older release, can add such names at any time.
@@ -40,7 +40,7 @@ impl Oidc {
         }
     }
 
-    pub(super) async fn replace_unverified_names(&self, via: &DiscoveredProvider) -> Result<(), WriteError> {
+    pub async fn replace_unverified_names(&self, via: &DiscoveredProvider) -> Result<(), WriteError> {
         let cluster = &self.environment.cluster;
         let view = cluster.view();
         for user in view.users().filter(|user| needs_review(user, via)) {

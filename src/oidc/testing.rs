@@ -1,5 +1,10 @@
 //! A provider inside the test, which says whatever a test wants it to say.
 
+pub use crate::addresses::Addresses;
+pub use crate::provider::Provider;
+pub use crate::refresh::Refresher;
+pub use crate::refresh_health::RefreshHealth;
+
 use axum::extract::{RawForm, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -7,12 +12,15 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as BASE64};
+use quorumscale_config::{ClientSecret, Usernames, WhenUnavailable};
+use quorumscale_state::Role;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio_util::task::AbortOnDropHandle;
 
 pub const CLIENT: &str = "quorum:scale";
@@ -313,5 +321,53 @@ async fn user_info(State(shared): State<Arc<Shared>>, headers: HeaderMap) -> Res
         None => Json(json!({ "sub": refreshed.trim() })).into_response(),
         Some(Ok(info)) => Json(info).into_response(),
         Some(Err(status)) => status.into_response(),
+    }
+}
+
+/// Returns the settings of a provider that admits everyone.
+pub fn rules(issuer: &str) -> quorumscale_config::Oidc {
+    quorumscale_config::Oidc {
+        issuer: issuer.into(),
+        name: quorumscale_config::Oidc::DEFAULT_NAME.into(),
+        roles: [
+            (Role::Admin, "Admin@Example.com"),
+            (Role::Admin, "operators"),
+            (Role::Auditor, "viewer@example.com"),
+            (Role::Auditor, "staff"),
+        ]
+        .map(|(role, entry)| (role, entry.into()))
+        .into(),
+        refresh_interval: None,
+        refresh_grace_period: Duration::from_secs(24 * 3600),
+        usernames: Usernames::KeepStored,
+        groups_claim: "groups".into(),
+        omits_empty_groups: false,
+        when_unavailable: WhenUnavailable::Serve,
+        client_id: CLIENT.into(),
+        client_secret: ClientSecret::Text(SECRET.parse().unwrap()),
+        scope: vec!["openid".into(), "email".into()],
+        extra_params: vec![("domain_hint".into(), "a b".into())],
+        allowed_domains: Vec::new(),
+        allowed_users: Vec::new(),
+        allowed_groups: Vec::new(),
+        email_verified_required: true,
+        use_expiry_from_token: false,
+        pkce: None,
+    }
+}
+
+impl crate::Oidc {
+    pub fn providers(&self) -> &[crate::DiscoveredProvider] {
+        &self.providers
+    }
+
+    pub fn policies(&self) -> &quorumscale_policy::CompiledPolicies {
+        &self.environment.policies
+    }
+}
+
+impl crate::DiscoveredProvider {
+    pub fn secret(&self) -> &str {
+        &self.secret
     }
 }

@@ -1,7 +1,7 @@
 //! Logins that came back from the provider once.
 
 use super::seal::LoginAttempt;
-use crate::state::Time;
+use quorumscale_state::Time;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 

@@ -2,8 +2,8 @@
 
 use super::access_rules::AccessDenied;
 use super::claims::{Claims, is_address};
-use crate::config::{Oidc, Usernames};
-use crate::state::{Role, User, UserAccess};
+use quorumscale_config::{Oidc, Usernames};
+use quorumscale_state::{Role, User, UserAccess};
 use std::collections::BTreeSet;
 
 /// The most groups that are stored for one user, and the most bytes in their names.
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     fn rules() -> Oidc {
-        super::super::tests::rules("https://id.example.com")
+        crate::testing::rules("https://id.example.com")
     }
 
     fn claims(email: &str, verified: bool, groups: &[&str]) -> Claims {

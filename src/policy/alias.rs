@@ -5,10 +5,10 @@ use super::posture::{Posture, Postures};
 #[cfg(test)]
 use super::tailnet::{Device, Person, Tailnet};
 use super::users::UserToken;
-use crate::state::Tag;
-#[cfg(test)]
-use crate::state::UserId;
 use ipnet::IpNet;
+use quorumscale_state::Tag;
+#[cfg(test)]
+use quorumscale_state::UserId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! App connectors: nodes that resolve the names of some domains for others, and become routers of the addresses.
 
 use super::{Policy, PolicyView};
-use crate::state::{DnsName, Node, Owner, State};
+use quorumscale_state::{DnsName, Node, Owner, State};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

@@ -3,8 +3,8 @@
 use super::Policy;
 use super::document_rules::Approver;
 use super::tailnet::Tailnet;
-use crate::state::{Owner, UserId};
 use ipnet::IpNet;
+use quorumscale_state::{Owner, UserId};
 use std::collections::BTreeSet;
 
 impl Policy {

@@ -4,7 +4,7 @@
 //! Counts of bytes are estimates for the structures that can grow faster than the input.
 
 use super::PolicyError;
-use crate::state::State;
+use quorumscale_state::State;
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

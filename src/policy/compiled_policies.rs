@@ -2,8 +2,8 @@
 
 use super::tailnet::{Device, Person, Tailnet};
 use super::{Policy, PolicyView};
-use crate::state::State;
 use arc_swap::ArcSwapOption;
+use quorumscale_state::State;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The compiled form of whatever policy is in force, kept up with users and nodes.

@@ -7,8 +7,8 @@
 use super::posture::MachineAttributes;
 use super::tailnet::{Device, Person, Tailnet};
 use super::{Policy, PolicyError, PolicyView};
-use crate::state::{NodeId, Owner, Tag, UserId};
 use ipnet::IpNet;
+use quorumscale_state::{NodeId, Owner, Tag, UserId};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -99,7 +99,7 @@ fn answer(policy: &str, tailnet: &Tailnet, domains: &BTreeSet<String>) -> Result
     let policy = Policy::parse(policy)?;
     policy.check_pools()?;
     policy.check_domains(domains)?;
-    policy.run_tests(tailnet, &super::Budget::of(&crate::state::State::default()))?;
+    policy.run_tests(tailnet, &super::Budget::of(&quorumscale_state::State::default()))?;
     Ok(PolicyView::new(Arc::new(policy), tailnet.clone()))
 }
 

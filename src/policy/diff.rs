@@ -3,8 +3,8 @@
 use super::bit_set::BitSet;
 use super::classes::ClassId;
 use super::view::PolicyView;
-use crate::state::NodeId;
 use foldhash::HashMap;
+use quorumscale_state::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -3,8 +3,8 @@
 use super::alias::Alias;
 use super::posture::{MachineAttributes, Postures};
 use super::users::UserToken;
-use crate::state::Tag;
 use ipnet::{IpNet, Ipv4Net};
+use quorumscale_state::Tag;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Whatever is set as a policy.
 
 use super::Policy;
-use crate::fuzzing::{Bent, bent};
+use quorumscale_testing::fuzzing::{Bent, bent};
 
 const GOOD: [&str; 3] = [
     r#"{

@@ -2,10 +2,10 @@
 
 use super::PolicyError;
 use super::faults::{Faults, shortened};
-use crate::text_file;
 use jsonc_parser::ast::{Object, Value};
 use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
+use quorumscale_util::text_file;
 use std::collections::HashSet;
 
 /// What is said to whoever writes policies in YAML, which Headscale read once.

@@ -6,8 +6,8 @@ use super::alias::Alias;
 use super::posture::{AttributeValue, MachineAttributes};
 use super::tailnet::{Device, Person, Tailnet};
 use super::view::PolicyView;
-use crate::state::{NodeId, Owner, State, UserId};
 use ipnet::IpNet;
+use quorumscale_state::{NodeId, Owner, State, UserId};
 use std::sync::Arc;
 
 #[track_caller]
@@ -240,7 +240,8 @@ fn a_viewer_is_told_of_the_routes_that_it_may_use() {
     );
     let told = |viewer: u64, peer: u64, routes: &[&str]| -> Vec<String> {
         let routes: Vec<IpNet> = routes.iter().map(|route| route.parse().expect("a prefix")).collect();
-        let leads = |_: IpNet, tags: Option<&[crate::state::Tag]>| if tags.is_some() { peer == 4 } else { peer == 3 };
+        let leads =
+            |_: IpNet, tags: Option<&[quorumscale_state::Tag]>| if tags.is_some() { peer == 4 } else { peer == 3 };
         let (exits, subnets) = view.visible_routes(NodeId(viewer), NodeId(peer), &routes, &leads);
         subnets.into_iter().chain(exits).map(|route| route.to_string()).collect()
     };

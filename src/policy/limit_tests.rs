@@ -4,7 +4,7 @@ use super::comparison::compare_within;
 use super::explain::{Explanation, Question, explain, explain_within, trials, trials_within};
 use super::tests::{run, tailnet};
 use super::{Budget, Cancellation, CompiledPolicies, Policy};
-use crate::state::{Command, NodeId, State};
+use quorumscale_state::{Command, NodeId, State};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 

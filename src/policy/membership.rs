@@ -6,7 +6,7 @@ use super::budget::{Budget, OverBudget};
 use super::selector::Selectors;
 use super::tailnet::{Device, Person};
 use super::user_index::UserIndex;
-use crate::state::{NodeId, Owner, UserId};
+use quorumscale_state::{NodeId, Owner, UserId};
 
 /// Evaluates a fixed set of aliases with the same selectors that compiled rules use.
 pub(super) struct Membership<'m> {

@@ -3,7 +3,7 @@
 use super::PolicyView;
 use super::document_rules::Ports;
 use super::program::{DestinationMatch, RuleEffect, SourceMatch};
-use crate::state::NodeId;
+use quorumscale_state::NodeId;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 

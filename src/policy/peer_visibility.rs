@@ -10,8 +10,8 @@ use super::classes::{ClassId, ClassifiedDevice};
 use super::program::DestinationMatch;
 use super::ranges::{INTERNET, Range};
 use super::view::PolicyView;
-use crate::state::{Masquerade, Node, NodeId, Owner, State, Tag};
 use ipnet::IpNet;
+use quorumscale_state::{Masquerade, Node, NodeId, Owner, State, Tag};
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
 

@@ -1,7 +1,7 @@
 //! Device posture: what a rule may ask of its sources' machines, by what their
 //! clients report.
 
-use crate::state::Node;
+use quorumscale_state::Node;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;

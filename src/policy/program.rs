@@ -9,7 +9,7 @@ use super::posture::Postures;
 use super::ranges::{INTERNET, Range};
 use super::selector::{Selector, Selectors};
 use super::selector_set::SelectorSet;
-use crate::state::{Tag, UserId};
+use quorumscale_state::{Tag, UserId};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 

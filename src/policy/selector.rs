@@ -7,7 +7,7 @@ use super::posture::{self, Postures};
 use super::ranges::Range;
 use super::tailnet::{Device, Person};
 use super::users::UserToken;
-use crate::state::{Owner, Tag};
+use quorumscale_state::{Owner, Tag};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 

@@ -5,8 +5,8 @@
 
 use super::bit_set::BitSet;
 use super::ranges::Range;
-use crate::state::NodeId;
 use imbl::OrdMap;
+use quorumscale_state::NodeId;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::{IpAddr, Ipv6Addr};

@@ -3,8 +3,8 @@
 use super::Policy;
 use super::posture::{MachineAttributes, Posture};
 use super::ranges::Range;
-use crate::state::{Node, NodeId, Owner, Role, State, Tag, User, UserId};
 use ipnet::IpNet;
+use quorumscale_state::{Node, NodeId, Owner, Role, State, Tag, User, UserId};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;

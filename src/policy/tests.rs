@@ -1,8 +1,8 @@
 //! What a policy may say, and what is refused.
 
 use super::{CompiledPolicies, Policy, ViewDiff};
-use crate::state::*;
-use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use quorumscale_state::*;
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use std::sync::Arc;
 use std::time::Duration;
 

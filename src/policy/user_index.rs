@@ -4,8 +4,8 @@ use super::bit_set::BitSet;
 use super::selector::Selectors;
 use super::tailnet::Person;
 use super::users;
-use crate::state::UserId;
 use imbl::OrdMap;
+use quorumscale_state::UserId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

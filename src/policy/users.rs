@@ -1,7 +1,7 @@
 //! How a policy names users.
 
 use super::tailnet::Person;
-use crate::state::{State, User};
+use quorumscale_state::{State, User};
 
 /// `alice@` or `alice@example.com`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,7 +89,7 @@ fn best_matches<'u, U>(users: impl Iterator<Item = &'u U>, rate: impl Fn(&U) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::UserId;
+    use quorumscale_state::UserId;
 
     const BOSS: &str = "boss@example.com";
 

@@ -5,7 +5,7 @@ use super::Policy;
 use super::posture::MachineAttributes;
 use super::tailnet::{Device, Person, Tailnet};
 use super::view::PolicyView;
-use crate::state::{NodeId, Owner, State, UserId};
+use quorumscale_state::{NodeId, Owner, State, UserId};
 use std::sync::Arc;
 
 #[track_caller]

@@ -11,8 +11,8 @@ use super::ssh::{self, SshAnswer};
 use super::tailnet::{Device, Person, Tailnet};
 use super::wire_filter::PacketFilter;
 use super::wire_ssh;
-use crate::state::{Node, NodeId, Owner, State, Tag, UserId};
 use ipnet::IpNet;
+use quorumscale_state::{Node, NodeId, Owner, State, Tag, UserId};
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 

@@ -6,7 +6,7 @@ use super::document_rules::SshUser;
 use super::program::CompiledSshRule;
 use super::ssh::{SshEntry, local_part};
 use super::tailnet::Device;
-use crate::state::Owner;
+use quorumscale_state::Owner;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

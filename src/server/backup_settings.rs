@@ -1,7 +1,7 @@
 //! Applies changes of the backup settings.
 
-use crate::cluster::Cluster;
-use crate::config::LiveConfig;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::LiveConfig;
 
 /// Passes the current schedule to the cluster until the task is dropped.
 pub(super) async fn follow(cluster: Cluster, mut config: LiveConfig) {

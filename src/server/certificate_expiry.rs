@@ -1,8 +1,8 @@
 //! Reads when a certificate expires (RFC 5280, section 4.1).
 
-use crate::state::Time;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use quorumscale_state::Time;
 
 /// The DER tags that are needed.
 const SEQUENCE: u8 = 0x30;

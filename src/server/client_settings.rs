@@ -1,12 +1,12 @@
 //! Passes changed settings on to the parts that serve clients.
 
 use super::router_prober;
-use crate::cluster::Cluster;
-use crate::config::{Config, Dns, LiveConfig};
-use crate::dns::{DnsSettings, watch_extra_records};
-use crate::netmap::{ClientSettings, Hub};
-use crate::settings::restart_on_change;
-use crate::supervisor::spawn_cancellable;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{Config, Dns, LiveConfig};
+use quorumscale_dns::{DnsSettings, watch_extra_records};
+use quorumscale_netmap::{ClientSettings, Hub};
+use quorumscale_settings::restart_on_change;
+use quorumscale_util::supervisor::spawn_cancellable;
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

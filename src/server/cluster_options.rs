@@ -1,13 +1,13 @@
 //! Derives the cluster's options from the configuration.
 
-use crate::cluster::{self, Cluster};
-use crate::config::{Config, LiveConfig};
-use crate::settings::core_settings;
-use crate::state::ReplicaId;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{Config, LiveConfig};
+use quorumscale_settings::core_settings;
+use quorumscale_state::ReplicaId;
 
-pub(super) fn of(config: &Config) -> cluster::Options {
+pub(super) fn of(config: &Config) -> quorumscale_cluster::Options {
     let section = &config.cluster;
-    cluster::Options {
+    quorumscale_cluster::Options {
         id: ReplicaId(section.id),
         data_dir: config.data_dir.clone(),
         listen_addr: section.listen_addr,
@@ -21,7 +21,7 @@ pub(super) fn of(config: &Config) -> cluster::Options {
         heartbeat_interval: section.heartbeat_interval,
         snapshot_every: section.snapshot_every,
         keep_log: section.keep_log,
-        compare_every: cluster::Options::COMPARE_INTERVAL,
+        compare_every: quorumscale_cluster::Options::COMPARE_INTERVAL,
         scrub_interval: section.scrub_interval,
         disk_reserve: section.disk_reserve,
         slow_sync: section.slow_sync,

@@ -1,10 +1,10 @@
 //! Checks the delegation of the tailnet's domain in the background, so that `cluster status` does not wait for the DNS.
 
-use crate::cluster::Cluster;
-use crate::config::{Authoritative, LiveConfig};
-use crate::dns::delegation;
-use crate::settings::restart_on_change;
-use crate::supervisor::spawn_cancellable;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{Authoritative, LiveConfig};
+use quorumscale_dns::delegation;
+use quorumscale_settings::restart_on_change;
+use quorumscale_util::supervisor::spawn_cancellable;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

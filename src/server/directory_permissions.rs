@@ -2,7 +2,7 @@
 //! access to its data.
 
 use super::StartError;
-use crate::config::Config;
+use quorumscale_config::Config;
 use std::fs::{DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};

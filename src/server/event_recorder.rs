@@ -8,10 +8,10 @@ mod observer;
 #[cfg(test)]
 mod tests;
 
-use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
-use crate::journal::{DeferredAudit, Journal};
-use crate::state::{Command, Time};
 use observer::Observer;
+use quorumscale_cluster::journal::{DeferredAudit, Journal};
+use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
+use quorumscale_state::{Command, Time};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 

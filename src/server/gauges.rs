@@ -2,9 +2,9 @@
 //! seconds.
 
 use super::process::Process;
-use crate::cluster::{Cluster, ClusterStatus};
-use crate::state::{LoginDecision, State};
 use metrics::{describe_gauge, gauge};
+use quorumscale_cluster::{Cluster, ClusterStatus};
+use quorumscale_state::{LoginDecision, State};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -133,7 +133,7 @@ fn flag(is: bool) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::{Allocation, Settings};
+    use quorumscale_state::{Allocation, Settings};
 
     #[test]
     fn a_leader_whom_no_quorum_follows_does_not_count_as_one() {

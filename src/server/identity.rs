@@ -3,11 +3,11 @@
 mod dns_names;
 
 use super::{region, relay};
-use crate::cluster::{Cluster, Unavailable, WriteError};
-use crate::config::{Config, LiveConfig};
-use crate::dns::ExtraRecordNames;
-use crate::settings::{TailnetSettings, restart_on_change};
-use crate::state::{COMMAND_FORMAT, Command, Replica, Standing, Time};
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_config::{Config, LiveConfig};
+use quorumscale_dns::ExtraRecordNames;
+use quorumscale_settings::{TailnetSettings, restart_on_change};
+use quorumscale_state::{COMMAND_FORMAT, Command, Replica, Standing, Time};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 

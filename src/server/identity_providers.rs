@@ -1,12 +1,12 @@
 //! Starts the identity providers, and replaces them when their settings change.
 
 use super::StartError;
-use crate::cluster::Cluster;
-use crate::config::{self, LiveConfig, WhenUnavailable};
-use crate::live::Live;
-use crate::oidc::{self, DiscoveredProvider, Environment, Oidc};
-use crate::settings::restart_on_change;
-use crate::supervisor::spawn_cancellable;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{LiveConfig, WhenUnavailable};
+use quorumscale_oidc::{DiscoveredProvider, Environment, Oidc};
+use quorumscale_settings::restart_on_change;
+use quorumscale_util::live::Live;
+use quorumscale_util::supervisor::spawn_cancellable;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -36,7 +36,7 @@ pub(super) async fn start(
             std::mem::replace(&mut running, parent.child_token()).cancel();
             cluster.set_note("oidc refresh", None);
             // Only a start waits for a provider.
-            let lenient = |rules| config::Oidc { when_unavailable: WhenUnavailable::Serve, ..rules };
+            let lenient = |rules| quorumscale_config::Oidc { when_unavailable: WhenUnavailable::Serve, ..rules };
             let lenient: Vec<_> = rules.iter().cloned().map(lenient).collect();
             let next = launch(&lenient, &environment, &running).await;
             let note = |error| format!("logins are unavailable: {error}. Correct it, and restart the replica");
@@ -50,10 +50,10 @@ pub(super) async fn start(
 }
 
 async fn launch(
-    rules: &[config::Oidc],
+    rules: &[quorumscale_config::Oidc],
     environment: &Environment,
     stop: &CancellationToken,
-) -> Result<Option<Arc<Oidc>>, oidc::StartError> {
+) -> Result<Option<Arc<Oidc>>, quorumscale_oidc::StartError> {
     let providers = futures::future::try_join_all(rules.iter().map(DiscoveredProvider::look)).await?;
     Ok((!providers.is_empty()).then(|| Oidc::start(providers, environment.clone(), stop)))
 }
@@ -61,13 +61,13 @@ async fn launch(
 /// Applies changed role lists to existing users. Each new leader does so again, in case its predecessor did not finish.
 async fn review_roles(cluster: Cluster, config: LiveConfig) {
     let mut were_stored = false;
-    let review = move |providers: Vec<config::Oidc>| {
-        let (cluster, are_stored) = (cluster.clone(), oidc::are_roles_stored(&cluster.view()));
+    let review = move |providers: Vec<quorumscale_config::Oidc>| {
+        let (cluster, are_stored) = (cluster.clone(), quorumscale_oidc::are_roles_stored(&cluster.view()));
         let is_due = std::mem::replace(&mut were_stored, are_stored) || are_stored;
         async move {
             let mut leadership = cluster.leadership();
             while is_due && leadership.wait_for(|leads| *leads).await.is_ok() {
-                match oidc::revoke_unlisted_roles(&cluster, &providers).await {
+                match quorumscale_oidc::revoke_unlisted_roles(&cluster, &providers).await {
                     Ok(()) => _ = leadership.changed().await,
                     Err(error) => {
                         tracing::debug!(%error, "failed to review the roles of users");

@@ -10,8 +10,8 @@
 #[cfg(test)]
 mod tests;
 
-use crate::cluster::{Cluster, PeerContact, Unavailable, WriteError};
-use crate::state::{Command, Replica, ReplicaId, Standing, State, Time};
+use quorumscale_cluster::{Cluster, PeerContact, Unavailable, WriteError};
+use quorumscale_state::{Command, Replica, ReplicaId, Standing, State, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;

@@ -7,12 +7,12 @@
 
 use super::body_timeout::TimeoutBody;
 use super::listener_limiter::ListenerLimiter;
-use crate::control::{Cork, Corked};
-use crate::limits::{ConnectionPermit, accept_client};
-use crate::web::{ConnectionEnds, LocalIp};
 use axum::Router;
 use axum::extract::ConnectInfo;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use quorumscale_control::{Cork, Corked};
+use quorumscale_limits::{ConnectionPermit, accept_client};
+use quorumscale_web::{ConnectionEnds, LocalIp};
 use socket2::TcpKeepalive;
 use std::io;
 use std::net::SocketAddr;
@@ -81,7 +81,7 @@ pub async fn tcp(
 pub async fn unix(listener: UnixListener, router: Router, stop: CancellationToken) {
     let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     while let Some((slot, (stream, _))) = next_connection(&slots, &stop, || listener.accept()).await {
-        let user = stream.peer_cred().ok().map(|credentials| crate::api::SocketUser(credentials.uid()));
+        let user = stream.peer_cred().ok().map(|credentials| quorumscale_api::SocketUser(credentials.uid()));
         let ends = move |extensions: &mut http::Extensions| {
             user.and_then(|user| extensions.insert(user));
         };
@@ -167,7 +167,8 @@ async fn tls_connection(
     let Some(acceptor) = tls else { return serve(stream, ends, router, stop).await };
     let turn = limiter.handshake_slot(client).await;
     // With TLS, this listener may be that of the relay, too.
-    let accepted = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(crate::derp::BatchReader::new(stream))).await;
+    let accepted =
+        tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(quorumscale_derp::BatchReader::new(stream))).await;
     drop(turn);
     match accepted {
         Ok(Ok(stream)) => serve(stream, ends, router, stop).await,
@@ -212,10 +213,10 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::limits::Limits;
-    use crate::web::TrustedProxies;
     use axum::Extension;
     use axum::routing::get;
+    use quorumscale_limits::Limits;
+    use quorumscale_web::TrustedProxies;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     /// Returns the server's response on this connection, or `None` if it was closed.

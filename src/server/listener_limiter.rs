@@ -1,8 +1,8 @@
 //! Limits the connections of a listener according to the available file descriptors, and divides
 //! them fairly when there are too many.
 
-use crate::limits::{ConnectionLimiter, ConnectionPermit, FairQueue, Limits, QueueSlot, SourceNetwork};
-use crate::web::{ConnectionEnds, TrustedProxies};
+use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, FairQueue, Limits, QueueSlot, SourceNetwork};
+use quorumscale_web::{ConnectionEnds, TrustedProxies};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

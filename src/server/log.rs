@@ -2,8 +2,8 @@
 
 mod format;
 
-use crate::config::LogConfig;
 use format::{BoundedFields, BoundedJson};
+use quorumscale_config::LogConfig;
 use std::io::IsTerminal;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;

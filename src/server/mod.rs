@@ -31,16 +31,16 @@ mod sockets;
 mod startup_files;
 mod tls_files;
 
-use crate::cluster::Cluster;
-use crate::config::{Config, PolicySource, Tls};
-use crate::journal::Journal;
-use crate::live::Live;
-use crate::netmap::{ClientSettings, Environment, Hub};
-use crate::policy::CompiledPolicies;
-use crate::settings::TailnetSettings;
-use crate::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
-use crate::{api, cluster, metrics, oidc, web};
+use crate::metrics;
 use futures::future::LocalBoxFuture;
+use quorumscale_cluster::Cluster;
+use quorumscale_cluster::journal::Journal;
+use quorumscale_config::{Config, PolicySource, Tls};
+use quorumscale_netmap::{ClientSettings, Environment, Hub};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_settings::TailnetSettings;
+use quorumscale_util::live::Live;
+use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
 use routers::{Edges, Routers};
 pub use startup_files::check as check_files;
 use std::sync::Arc;
@@ -102,7 +102,8 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         policy_file::check_first(path, &cluster.view()).await?;
     }
     let stop = CancellationToken::new();
-    let settings = TailnetSettings::new(cluster.clone(), config.clone());
+    let settings = TailnetSettings::new(cluster.clone(), config.clone())
+        .with_provider_check(|issuer| Box::pin(quorumscale_oidc::discovery_problem(issuer)));
     let live = start_settings(&settings, &cluster, &stop).await;
     let policies = Arc::new(CompiledPolicies::default());
     let relay = relay::RelayParts::new(&config, &cluster)?;
@@ -125,7 +126,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
 
     // One for each that is told: a notification is for one waiter.
     let (reload, reload_certificate) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-    let environment = oidc::Environment {
+    let environment = quorumscale_oidc::Environment {
         cluster: cluster.clone(),
         policies: policies.clone(),
         server_url: routers::server_url(&live),
@@ -145,7 +146,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         hub: &hub,
         policies: &policies,
         relay: relay.as_ref(),
-        local: api::types::LocalSettings {
+        local: quorumscale_api::types::LocalSettings {
             dns,
             derp_map,
             certificate_end: Arc::new(move || from_files.as_ref()?.end()),
@@ -161,7 +162,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let routers = edges.routers(recorder);
     let relay_handle = relay.as_ref().map(|parts| parts.relay.clone());
     let identity = identity::of(&config, &cluster, relay.as_ref());
-    let proxies = Arc::new(web::TrustedProxies::new(config.trusted_proxies.clone()));
+    let proxies = Arc::new(quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()));
     let certificate = sockets.certificate.clone();
     let tls = certificate.as_ref().map(tls_files::TlsReload::acceptor).or(acme.as_ref().map(acme::Acme::acceptor));
     if let Some(certificate) = certificate {
@@ -189,7 +190,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, event_recorder::run(cluster.clone(), journal));
     let stop_access = stop.child_token();
-    let access = crate::client_access::run(cluster.clone(), config.clone(), live.clone(), stop_access.clone());
+    let access = quorumscale_client_access::run(cluster.clone(), config.clone(), live.clone(), stop_access.clone());
     let access = tokio::spawn(supervised_until(stop_access.clone(), access));
     if let PolicySource::File(Some(path)) = &config.policy {
         let memory = config.data_dir.join("policy-proposed");
@@ -202,7 +203,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
 
     signals.wait(&[&reload, &reload_certificate]).await;
     tracing::info!("stopping");
-    cluster::end_process_after(STOP_TIMEOUT);
+    quorumscale_cluster::end_process_after(STOP_TIMEOUT);
     // Handing over the virtual IP needs a write, so it comes first.
     stop_access.cancel();
     let _ = access.await;
@@ -223,7 +224,7 @@ async fn start_settings(
     settings: &TailnetSettings,
     cluster: &Cluster,
     stop: &CancellationToken,
-) -> crate::config::LiveConfig {
+) -> quorumscale_config::LiveConfig {
     // The first clients should already get the settings from `setup`, but a start does not depend on a quorum.
     let initial = tokio::spawn(supervised(settings.clone().store_initial()));
     let _ = tokio::time::timeout(INITIAL_SETTINGS_TIMEOUT, initial).await;

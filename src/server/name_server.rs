@@ -1,11 +1,11 @@
 //! Starts the authoritative name server of the tailnet's domain.
 
 use super::{StartError, sockets};
-use crate::cluster::Cluster;
-use crate::config::{Authoritative, Config, LiveConfig};
-use crate::dns::authoritative::{NameServer, ZoneSettings, serve_tcp, serve_udp};
-use crate::live::Live;
-use crate::supervisor::spawn_until;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{Authoritative, Config, LiveConfig};
+use quorumscale_dns::authoritative::{NameServer, ZoneSettings, serve_tcp, serve_udp};
+use quorumscale_util::live::Live;
+use quorumscale_util::supervisor::spawn_until;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio_util::sync::CancellationToken;
 

@@ -7,10 +7,10 @@
 //! reports if the file differs from the policy in force.
 
 use super::StartError;
-use crate::cluster::{Cluster, WriteError};
-use crate::policy::{Policy, PolicyError};
-use crate::state::{Command, Origin, SecretHash, State};
-use crate::text_file;
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_policy::{Policy, PolicyError};
+use quorumscale_state::{Command, Origin, SecretHash, State};
+use quorumscale_util::text_file;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -183,7 +183,7 @@ async fn read(path: &Path) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::{Allocation, Settings};
+    use quorumscale_state::{Allocation, Settings};
 
     fn follower(dir: &Path) -> PolicyFileWatcher {
         let cluster = Cluster::in_memory(Settings {

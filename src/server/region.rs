@@ -1,8 +1,8 @@
 //! Gives each replica's relay its own region, even if all replicas have the same configuration file
 //! with the same region: clients in one region expect to use the same relay.
 
-use crate::config::own_region;
-use crate::state::{Relay, ReplicaId};
+use quorumscale_config::own_region;
+use quorumscale_state::{Relay, ReplicaId};
 
 /// Assigns a region that only this replica uses if another replica's relay has the same one as
 /// `relay`. Returns whether the region changed. The replica's record then has to be written again.

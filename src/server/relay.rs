@@ -1,10 +1,10 @@
 //! Sets up the embedded relay.
 
 use super::{StartError, directory_permissions};
-use crate::cluster::Cluster;
-use crate::config::{Config, RelayConfig, RelayListener};
-use crate::derp::{self, Bootstrap, Certificate, FileError, Relay};
-use crate::supervisor::supervised;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{Config, RelayConfig, RelayListener};
+use quorumscale_derp::{Bootstrap, Certificate, FileError, Relay};
+use quorumscale_util::supervisor::supervised;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -29,19 +29,23 @@ impl RelayParts {
     pub fn new(config: &Config, cluster: &Cluster) -> Result<Option<Self>, StartError> {
         let Some(section) = config.derp.server.clone() else { return Ok(None) };
         const KEY: &str = "derp.server.private_key_path";
-        let key = derp::load_or_make_key(Some(&section.private_key_path)).map_err(|error| match error {
+        let key = quorumscale_derp::load_or_make_key(Some(&section.private_key_path)).map_err(|error| match error {
             FileError::Write { path, source } => directory_permissions::refused(KEY, &path, source),
             error => StartError::new(KEY, error),
         })?;
-        let relay = Relay::new(derp::Options {
+        let relay = Relay::new(quorumscale_derp::Options {
             key,
-            admit: if section.verify_clients { derp::verify_against(cluster) } else { derp::admit_all() },
+            admit: if section.verify_clients {
+                quorumscale_derp::verify_against(cluster)
+            } else {
+                quorumscale_derp::admit_all()
+            },
             bootstrap: bootstrap(config, cluster),
             max_clients: MAX_CLIENTS,
             max_handshakes: config.limits.relay_handshakes,
         });
         if section.verify_clients {
-            tokio::spawn(supervised(derp::disconnect_revoked(relay.clone(), cluster.clone())));
+            tokio::spawn(supervised(quorumscale_derp::disconnect_revoked(relay.clone(), cluster.clone())));
         }
         let (listener, cert_sha256) = match section.listener {
             RelayListener::Main => (None, None),
@@ -58,14 +62,14 @@ impl RelayParts {
 
     /// Returns the relay's routes.
     pub fn router(&self) -> axum::Router {
-        derp::router(self.relay.clone())
+        quorumscale_derp::router(self.relay.clone())
     }
 
     /// Returns the relay's record for the state, from which the other replicas announce it to their
     /// clients. Returns `None` if it should not be announced.
-    pub fn record(&self) -> Option<crate::state::Relay> {
+    pub fn record(&self) -> Option<quorumscale_state::Relay> {
         let section = &self.config;
-        section.in_map.then(|| crate::state::Relay {
+        section.in_map.then(|| quorumscale_state::Relay {
             region_id: section.region_id,
             region_code: section.region_code.clone(),
             region_name: section.region_name.clone(),

@@ -1,12 +1,12 @@
 //! Loads the maps of other relays, and loads them again when their settings change.
 
 use super::StartError;
-use crate::cluster::Cluster;
-use crate::config::{Config, Derp, LiveConfig};
-use crate::derp::{self, LoadedMap, MapError, MapLoader, MapSources};
-use crate::settings::restart_on_change;
-use crate::supervisor::spawn_cancellable;
-use crate::tailcfg::DerpMap;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{Config, Derp, LiveConfig};
+use quorumscale_derp::{LoadedMap, MapError, MapLoader, MapSources};
+use quorumscale_settings::restart_on_change;
+use quorumscale_tailcfg::DerpMap;
+use quorumscale_util::supervisor::spawn_cancellable;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -38,7 +38,7 @@ pub async fn start(
                 Some((_, loader, is_complete)) => (loader, is_complete),
                 None => switch(loader(&section, &data_dir, cluster), &sender).await,
             };
-            derp::keep_current(loader, section.update_every, is_complete, sender).await;
+            quorumscale_derp::keep_current(loader, section.update_every, is_complete, sender).await;
         }
     };
     spawn_cancellable(stop, restart_on_change(config.clone(), |config| config.derp.clone(), run));
@@ -93,7 +93,7 @@ pub fn no_relay(failed: &[MapError]) -> StartError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Environment, load};
+    use quorumscale_config::{Environment, load};
 
     #[tokio::test]
     async fn start_without_any_relay_names_the_unreadable_map() {
@@ -107,7 +107,7 @@ mod tests {
         let env = env.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let surroundings = Environment { env, directories: Vec::new(), root: false, package: None };
         let config = load(None, &surroundings).unwrap().config;
-        let cluster = Cluster::in_memory(crate::settings::core_settings(&config));
+        let cluster = Cluster::in_memory(quorumscale_settings::core_settings(&config));
         let error = start(&watch::channel(Arc::new(config)).1, &cluster, &CancellationToken::new()).await.unwrap_err();
         assert!(error.to_string().contains(&format!("could not be read ({url}: connecting")), "{error}");
     }

@@ -5,10 +5,10 @@
 //! changes or a new leader starts. If an administrator withdraws an approval, it stays withdrawn
 //! until then.
 
-use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
-use crate::policy::CompiledPolicies;
-use crate::state::{Batch, Change, Command, Node, NodeId, State};
 use ipnet::IpNet;
+use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::{Batch, Change, Command, Node, NodeId, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::broadcast::error::RecvError;
@@ -128,8 +128,8 @@ fn missing(policies: &CompiledPolicies, view: &State, node: &Node) -> BTreeSet<I
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::{Allocation, Owner, Registration, SecretHash, Settings, Tag};
-    use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+    use quorumscale_state::{Allocation, Owner, Registration, SecretHash, Settings, Tag};
+    use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 
     const POLICY: &str = r#"{"tagOwners": {"tag:r": []},
         "autoApprovers": {"routes": {"10.0.0.0/8": ["tag:r"]}, "exitNode": ["tag:r"]}}"#;

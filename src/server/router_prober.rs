@@ -3,11 +3,11 @@
 //! Each replica checks the routers whose streams it has, and writes to the state when one stops
 //! answering or answers again. All replicas derive from the state which router serves a route.
 
-use crate::cluster::{Cluster, Unavailable, WriteError};
-use crate::config::RouterProbing;
-use crate::netmap::{Hub, PingOutcome};
-use crate::state::{Command, Probe, SessionId};
 use futures::future::join_all;
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_config::RouterProbing;
+use quorumscale_netmap::{Hub, PingOutcome};
+use quorumscale_state::{Command, Probe, SessionId};
 use std::collections::BTreeSet;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
@@ -67,7 +67,7 @@ async fn report(cluster: &Cluster, probes: Vec<Probe>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::{NodeId, ReplicaId};
+    use quorumscale_state::{NodeId, ReplicaId};
     use std::time::Duration;
 
     fn session(number: u64) -> SessionId {

@@ -1,16 +1,16 @@
 //! Builds the router of each listener.
 
 use super::{acme, debug, relay};
-use crate::cluster::Cluster;
-use crate::config::{Config, LiveConfig, PolicySource};
-use crate::journal::Journal;
-use crate::live::Live;
-use crate::netmap::Hub;
-use crate::oidc::Oidc;
-use crate::policy::CompiledPolicies;
-use crate::settings::TailnetSettings;
-use crate::{api, console, control, derp, metrics, web};
+use crate::metrics;
 use axum::Extension;
+use quorumscale_cluster::Cluster;
+use quorumscale_cluster::journal::Journal;
+use quorumscale_config::{Config, LiveConfig, PolicySource};
+use quorumscale_netmap::Hub;
+use quorumscale_oidc::Oidc;
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_settings::TailnetSettings;
+use quorumscale_util::live::Live;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
@@ -32,7 +32,7 @@ pub(super) struct Edges<'a> {
     pub hub: &'a Hub,
     pub policies: &'a Arc<CompiledPolicies>,
     pub relay: Option<&'a relay::RelayParts>,
-    pub local: api::types::LocalSettings,
+    pub local: quorumscale_api::types::LocalSettings,
     pub oidc: Live<Option<Arc<Oidc>>>,
     pub settings: &'a TailnetSettings,
     pub live: &'a LiveConfig,
@@ -45,23 +45,23 @@ impl Edges<'_> {
         let Self { journal, config, cluster, hub, policies, relay, local, oidc, settings, live, acme, stop } = self;
         let (server_url, providers) = (server_url(live), oidc.clone());
         let has_provider = Live::new(move || providers.get().is_some());
-        let api = api::Options {
+        let api = quorumscale_api::Options {
             cluster: cluster.clone(),
             policies: policies.clone(),
             policy_mode: match config.policy {
-                PolicySource::Database => api::PolicyMode::Database,
-                PolicySource::File(_) => api::PolicyMode::File,
+                PolicySource::Database => quorumscale_api::PolicyMode::Database,
+                PolicySource::File(_) => quorumscale_api::PolicyMode::File,
             },
             has_tls: config.tls.is_some(),
             server_url: server_url.clone(),
             has_provider: has_provider.clone(),
             settings: settings.clone(),
             journal,
-            outage_sessions: api::OutageSessions::new(config.listen_addr),
+            outage_sessions: quorumscale_api::OutageSessions::new(config.listen_addr),
         };
         let hosts =
             hosts(config, cluster).with_server_host(Live::derived(live, |config| config.server_url.host().into()));
-        let pages = web::Options {
+        let pages = quorumscale_pages::Options {
             cluster: cluster.clone(),
             server_url: server_url.clone(),
             hosts: hosts.clone(),
@@ -69,8 +69,8 @@ impl Edges<'_> {
             has_console: config.console.enabled,
             oidc,
         };
-        let mut public = web::router(pages)
-            .merge(control::router(control::Options {
+        let mut public = quorumscale_pages::router(pages)
+            .merge(quorumscale_control::router(quorumscale_control::Options {
                 cluster: cluster.clone(),
                 hub: hub.clone(),
                 policies: policies.clone(),
@@ -79,14 +79,17 @@ impl Edges<'_> {
                 by_provider: has_provider,
                 stop: stop.clone(),
             }))
-            .merge(derp::verify_router(derp::verify_against(cluster)))
-            .merge(web::no_foreign_origin(
-                api::limited(api::authenticated(api.clone()), cluster.clone(), config.limits)
+            .merge(quorumscale_derp::verify_router(quorumscale_derp::verify_against(cluster)))
+            .merge(quorumscale_web::no_foreign_origin(
+                quorumscale_api::limited(quorumscale_api::authenticated(api.clone()), cluster.clone(), config.limits)
                     .layer(Extension(local.clone())),
                 hosts.clone(),
             ));
         if config.console.enabled {
-            public = public.merge(web::inside(console::router().layer(Extension(cluster.clone())), hosts.clone()));
+            public = public.merge(quorumscale_web::inside(
+                quorumscale_console::router().layer(Extension(cluster.clone())),
+                hosts.clone(),
+            ));
         }
         if let Some(parts) = relay.filter(|parts| parts.listener.is_none()) {
             public = public.merge(parts.router());
@@ -105,21 +108,24 @@ impl Edges<'_> {
         let prefixes = [prefixes.v4.map(Into::into), prefixes.v6.map(Into::into)];
         let access = debug::DebugAccess::of_this_process(prefixes.into_iter().flatten().collect());
         Routers {
-            public: web::common(public, web::TrustedProxies::new(config.trusted_proxies.clone()))
-                .layer(Extension(web::PublicOrigin::new(server_url, config.tls.is_some()))),
-            socket: api::router(api).layer(Extension(local)),
+            public: quorumscale_web::common(
+                public,
+                quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()),
+            )
+            .layer(Extension(quorumscale_web::PublicOrigin::new(server_url, config.tls.is_some()))),
+            socket: quorumscale_api::router(api).layer(Extension(local)),
             acme: acme.map(|acme| acme.router(config.server_url.as_str())),
-            metrics: web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts),
+            metrics: quorumscale_web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts),
         }
     }
 }
 
 /// Under which names browsers find this replica. (Those of others are in the state.)
-fn hosts(config: &Config, cluster: &Cluster) -> web::KnownHosts {
+fn hosts(config: &Config, cluster: &Cluster) -> quorumscale_web::KnownHosts {
     let system = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let relay = config.derp.server.as_ref().map(|relay| relay.host_name.clone());
     let own = [config.server_url.host().to_owned(), system].into_iter().chain(relay);
-    web::KnownHosts::new(cluster.clone(), own.chain(config.trusted_hosts.iter().cloned()))
+    quorumscale_web::KnownHosts::new(cluster.clone(), own.chain(config.trusted_hosts.iter().cloned()))
 }
 
 /// Returns the URL for login links.

@@ -1,8 +1,8 @@
 //! The certificate of the main listener, from files or from a CA.
 
 use super::certificate_expiry::not_after;
-use crate::state::Time;
 use arc_swap::ArcSwapOption;
+use quorumscale_state::Time;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use std::sync::Arc;

@@ -3,10 +3,9 @@
 use super::listener_limiter::ListenerLimiter;
 use super::tls_files::TlsReload;
 use super::{Routers, StartError, directory_permissions, listen, relay};
-use crate::config::{AcmeChallenge, Config, RelayListener, Tls};
-use crate::derp;
-use crate::supervisor::spawn_until;
-use crate::web::TrustedProxies;
+use quorumscale_config::{AcmeChallenge, Config, RelayListener, Tls};
+use quorumscale_util::supervisor::spawn_until;
+use quorumscale_web::TrustedProxies;
 use socket2::{Domain, Socket, Type};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -94,11 +93,11 @@ impl Sockets {
             && let Some(tls) = parts.listener.clone()
         {
             let router = parts.router();
-            spawn_until(stop, derp::serve_relay(listener, tls, parts.relay, router, proxies));
+            spawn_until(stop, quorumscale_derp::serve_relay(listener, tls, parts.relay, router, proxies));
         }
         if let Some(socket) = self.stun {
             let stopped = stop.clone();
-            let serving = async move { _ = stopped.run_until_cancelled(derp::serve_stun(socket)).await };
+            let serving = async move { _ = stopped.run_until_cancelled(quorumscale_derp::serve_stun(socket)).await };
             spawn_until(stop, serving);
         }
     }

@@ -4,12 +4,11 @@
 //! be configured before it has a network connection.
 
 use super::{StartError, directory_permissions, policy_file, relay, tls_files::TlsReload};
-use crate::cluster::{check_secrets, has_data, import_noise_key};
-use crate::config::{Config, PolicySource, RelayListener, Tls};
-use crate::derp::{Certificate, MapLoader, MapSources, load_or_make_key};
-use crate::dns::{DnsSettings, read_extra_records};
-use crate::oidc;
-use crate::state::State;
+use quorumscale_cluster::{check_secrets, has_data, import_noise_key};
+use quorumscale_config::{Config, PolicySource, RelayListener, Tls};
+use quorumscale_derp::{Certificate, MapLoader, MapSources, load_or_make_key};
+use quorumscale_dns::{DnsSettings, read_extra_records};
+use quorumscale_state::State;
 use rustix::fs::Access;
 use std::io;
 use std::path::Path;
@@ -85,7 +84,7 @@ impl FileReport {
             }
         }
         for rules in &config.oidc {
-            self.add("login with OpenID Connect", oidc::read_secret(&rules.client_secret).map(drop));
+            self.add("login with OpenID Connect", quorumscale_oidc::read_secret(&rules.client_secret).map(drop));
         }
     }
 
@@ -122,7 +121,7 @@ impl FileReport {
         if loaded.map.regions.is_empty() && derp.urls.is_empty() && derp.map.is_none() && derp.server.is_none() {
             return self.faults.push(super::relay_maps::no_relay(&loaded.failed));
         }
-        let left_out = |failed: &crate::derp::MapError| {
+        let left_out = |failed: &quorumscale_derp::MapError| {
             format!("derp.paths {:?}: {}: the file is left out", failed.from.to_string(), failed.reason)
         };
         self.warnings.extend(loaded.failed.iter().map(left_out));

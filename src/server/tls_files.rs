@@ -3,8 +3,8 @@
 
 use super::StartError;
 use super::served_certificate::{ServedCertificate, acceptor};
-use crate::config::TlsFiles;
-use crate::derp::{Certificate, CertificateError};
+use quorumscale_config::TlsFiles;
+use quorumscale_derp::{Certificate, CertificateError};
 use rustls::sign::CertifiedKey;
 use std::sync::Arc;
 use std::time::Duration;

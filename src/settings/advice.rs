@@ -1,9 +1,10 @@
 //! Warns about changes that are valid but probably unintended.
 
-use crate::client_access::check_virtual_ip;
-use crate::config::Config;
-use crate::config::duration::display_prometheus;
-use crate::state::{ReplicaId, State};
+use crate::ProviderCheck;
+use quorumscale_client_access::check_virtual_ip;
+use quorumscale_config::Config;
+use quorumscale_config::duration::display_prometheus;
+use quorumscale_state::{ReplicaId, State};
 use std::time::Duration;
 
 /// The most new providers that are checked. Each check is a request to an address that the caller chose.
@@ -12,7 +13,7 @@ const MAX_PROVIDER_CHECKS: usize = 8;
 const SHORT_EXPIRY: Duration = Duration::from_secs(2 * 3600);
 
 /// Returns the warnings about a change from `before` to `after`.
-pub(super) async fn of(view: &State, before: &Config, after: &Config) -> Vec<String> {
+pub(super) fn of(view: &State, before: &Config, after: &Config) -> Vec<String> {
     let mut warnings = Vec::new();
     if after.server_url != before.server_url {
         warnings.extend(wrong_port(view, after));
@@ -37,7 +38,6 @@ pub(super) async fn of(view: &State, before: &Config, after: &Config) -> Vec<Str
             "there is no replica {id}, so the preference has no effect: see \"quorumscale cluster status\""
         ));
     }
-    warnings.extend(unreachable_providers(before, after).await);
     warnings
 }
 
@@ -59,10 +59,10 @@ fn virtual_ip(before: &Config, after: &Config) -> Option<String> {
 }
 
 /// A provider that does not respond may just be down, so the change is not refused.
-async fn unreachable_providers(before: &Config, after: &Config) -> Vec<String> {
+pub(super) async fn unreachable_providers(check: ProviderCheck, before: &Config, after: &Config) -> Vec<String> {
     let new = after.oidc.iter().filter(|rules| before.oidc.iter().all(|known| known.issuer != rules.issuer));
     let checks = new.take(MAX_PROVIDER_CHECKS).map(async |rules| {
-        let error = crate::oidc::discovery_problem(&rules.issuer).await?;
+        let error = check(&rules.issuer).await?;
         Some(format!(
             "identity provider {}: {error}. Logins fail until it responds: check the issuer URL",
             rules.issuer

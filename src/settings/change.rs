@@ -1,10 +1,10 @@
 //! Validates and writes changes.
 
 use super::{TailnetSettings, advice, core_record};
-use crate::cluster::{RequestContext, Unavailable, WriteError};
-use crate::config::settings::{Importable, Resolved, Setting, SettingValues};
-use crate::config::{Config, LoadError};
-use crate::state::{Command, CoreChange, Refused, SettingsEdit, State};
+use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
+use quorumscale_config::settings::{Importable, Resolved, Setting, SettingValues};
+use quorumscale_config::{Config, LoadError};
+use quorumscale_state::{Command, CoreChange, Refused, SettingsEdit, State};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -93,7 +93,10 @@ impl TailnetSettings {
             }
             let mut warnings = new_items(&before.warnings, &after.warnings);
             warnings.extend(self.values_from_file(changes));
-            warnings.extend(advice::of(&self.cluster.view(), &before.config, &after.config).await);
+            warnings.extend(advice::of(&self.cluster.view(), &before.config, &after.config));
+            if let Some(check) = self.provider_check {
+                warnings.extend(advice::unreachable_providers(check, &before.config, &after.config).await);
+            }
             return Ok(warnings);
         }
         Err(ChangeError::Invalid(vec!["the settings keep changing: try again".into()]))

@@ -1,14 +1,14 @@
 //! The settings that the outcome of commands depends on. The state has always had them in a record of their own, which
 //! is filled from the first replica's file.
 
-use crate::config::Config;
-use crate::config::duration::display;
-use crate::config::settings::{Setting, SettingValues};
-use crate::state::Settings;
+use quorumscale_config::Config;
+use quorumscale_config::duration::display;
+use quorumscale_config::settings::{Setting, SettingValues};
+use quorumscale_state::Settings;
 use serde_json::Value;
 
 /// Returns the record that a configuration describes.
-pub(crate) fn of_config(config: &Config) -> Settings {
+pub fn of_config(config: &Config) -> Settings {
     Settings {
         prefix_v4: config.prefixes.v4,
         prefix_v6: config.prefixes.v6,

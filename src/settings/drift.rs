@@ -1,8 +1,8 @@
 //! Reports the tailnet-wide values in this replica's file, so that `cluster status` can compare the replicas.
 
 use super::{FORMAT, TailnetSettings, core_record};
-use crate::config::settings::{ComparedValue, Setting};
-use crate::state::{Command, FileSetting, FileSettings, State};
+use quorumscale_config::settings::{ComparedValue, Setting};
+use quorumscale_state::{Command, FileSetting, FileSettings, State};
 use std::time::Duration;
 
 /// How often the files that the configuration refers to are read.

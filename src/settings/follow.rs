@@ -1,9 +1,9 @@
 //! Publishes this replica's configuration whenever the stored settings change.
 
 use super::TailnetSettings;
-use crate::config::settings::SettingValues;
-use crate::config::{Config, LiveConfig};
-use crate::state::State;
+use quorumscale_config::settings::SettingValues;
+use quorumscale_config::{Config, LiveConfig};
+use quorumscale_state::State;
 use std::sync::Arc;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::watch;

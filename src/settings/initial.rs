@@ -1,8 +1,8 @@
 //! Stores the settings that `setup` left for the first start.
 
 use super::{ChangeError, Changes, TailnetSettings};
-use crate::cluster::WriteError;
-use crate::state::Origin;
+use quorumscale_cluster::WriteError;
+use quorumscale_state::Origin;
 use std::path::Path;
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ impl TailnetSettings {
     }
 
     async fn store_file(&self, path: &Path) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-        let values: serde_json::Map<_, _> = serde_json::from_str(&crate::text_file::read(path)?)?;
+        let values: serde_json::Map<_, _> = serde_json::from_str(&quorumscale_util::text_file::read(path)?)?;
         let changes = Changes::parse(values)?;
         let context = Origin::new("setup", format!("replica {}", self.cluster.id())).into();
         loop {

@@ -1,7 +1,7 @@
 use super::*;
-use crate::cluster::RequestContext;
-use crate::state::testing::replica;
-use crate::state::{Command, ReplicaId};
+use quorumscale_cluster::RequestContext;
+use quorumscale_state::testing::replica;
+use quorumscale_state::{Command, ReplicaId};
 use serde_json::json;
 
 /// A replica with its own file, in a cluster in memory.
@@ -23,7 +23,11 @@ impl World {
         }
         let file = Config::of_file(&directory.path().join("config.yaml"));
         let cluster = cluster.cloned().unwrap_or_else(|| Cluster::in_memory(core_settings(&file)));
-        Self { directory, settings: TailnetSettings::new(cluster, file) }
+        Self {
+            directory,
+            settings: TailnetSettings::new(cluster, file)
+                .with_provider_check(|_| Box::pin(async { Some("connection refused".into()) })),
+        }
     }
 
     fn view(&self) -> Arc<State> {
@@ -156,7 +160,7 @@ async fn secrets_are_encrypted_and_survive_an_edit() {
     world.set(json!({"oidc.providers": shown})).await.unwrap();
     let rules = &world.config().oidc[0];
     assert_eq!(rules.client_id, "other");
-    assert_eq!(*crate::oidc::read_secret(&rules.client_secret).unwrap(), "hunter2");
+    assert_eq!(*quorumscale_oidc::read_secret(&rules.client_secret).unwrap(), "hunter2");
 }
 
 #[tokio::test]
@@ -164,7 +168,7 @@ async fn stored_roles_replace_the_older_keys() {
     let world = World::new(&format!("{PROVIDER}console: {{admins: [ann@example.com]}}\n"));
     assert_eq!(world.current("oidc.roles.admin"), (Some(json!(["ann@example.com"])), ValueSource::File));
     world.set(json!({"oidc.roles.admin": "bob@example.com"})).await.unwrap();
-    assert_eq!(world.config().oidc[0].roles, [(crate::state::Role::Admin, "bob@example.com".to_owned())]);
+    assert_eq!(world.config().oidc[0].roles, [(quorumscale_state::Role::Admin, "bob@example.com".to_owned())]);
 }
 
 #[tokio::test]

@@ -122,7 +122,7 @@ fn mix(seed: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::NodeId;
+    use crate::NodeId;
     use std::time::Duration;
 
     fn settings(allocation: Allocation) -> Settings {

@@ -7,8 +7,8 @@ use super::{
     ProviderUser, RefreshToken, ReplicaId, Role, Scope, SettingsEdit, SshCheck, Time, UserAccess, UserId,
     WireguardPeer,
 };
-use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use ipnet::{IpNet, Ipv4Net};
+use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -1,8 +1,10 @@
 //! DNS records and name servers that administrators manage, in addition to those of the configuration file.
 
 mod index;
+mod profile;
 
 pub(super) use index::{ClaimKind, DnsIndex};
+pub use profile::DnsProfile;
 
 use super::ReplicaId;
 use serde::{Deserialize, Serialize};

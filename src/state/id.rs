@@ -10,7 +10,7 @@ macro_rules! id {
         #[serde(transparent)]
         pub struct $name(pub u64);
 
-        impl crate::id_map::Id for $name {
+        impl quorumscale_util::id_map::Id for $name {
             fn number(self) -> u64 {
                 self.0
             }

@@ -3,9 +3,9 @@
 use super::User;
 use super::record::{ApiKey, Node, Owner, PreAuthKey, Settings, Tag};
 use super::{ApiKeyId, AuthKeyId, KeyHash, OauthClient, SecretHash, Time};
-use crate::tailcfg::MachineKey;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use quorumscale_tailcfg::MachineKey;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::io::Read;

@@ -4,9 +4,9 @@
 use super::bookkeeping::{Incarnation, RememberedRequest};
 use super::dns::{ClaimKind, DnsIndex};
 use super::*;
-use crate::tailcfg::{MachineKey, NodeKey};
 use imbl::{OrdMap, OrdSet};
 use ipnet::IpNet;
+use quorumscale_tailcfg::{MachineKey, NodeKey};
 use smol_str::SmolStr;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;

@@ -11,8 +11,8 @@
 //! `tests/fixtures/golden` holds the bytes that each release writes.
 
 use super::{ApiKeyId, AuthId, AuthKeyId, KeyHash, KeyNote, NodeId, ReplicaId, Role, Time, UserId, Wireguard};
-use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

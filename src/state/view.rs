@@ -3,10 +3,10 @@
 use super::index::Indexes;
 use super::table::{self, Tables};
 use super::*;
-use crate::id_map::Difference;
-use crate::tailcfg::{MachineKey, NodeKey};
 use imbl::OrdSet;
 use ipnet::IpNet;
+use quorumscale_tailcfg::{MachineKey, NodeKey};
+use quorumscale_util::id_map::Difference;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
@@ -95,7 +95,7 @@ impl State {
     }
 
     /// Changes one byte of the first user's name, as bad memory might.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn corrupt_a_user(&mut self) {
         let (id, user) = self.tables.users.iter().next().map(|(id, user)| (id, user.clone())).expect("a user");
         let mut name = user.name.clone().into_bytes();

@@ -1,8 +1,8 @@
 //! Plain WireGuard peers: nodes without a Tailscale client, which an administrator describes.
 
 use super::{NodeId, Owner};
-use crate::tailcfg::{Hostinfo, NodeKey};
 use ipnet::Ipv4Net;
+use quorumscale_tailcfg::{Hostinfo, NodeKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

@@ -3,8 +3,6 @@
 
 use super::VERSION;
 use super::dialer::{Dialer, Transport};
-use crate::control::{InitiateError, Initiator};
-use crate::tailcfg::{MachineKey, PrivateKey};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -12,6 +10,8 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use quorumscale_control::{InitiateError, Initiator};
+use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;

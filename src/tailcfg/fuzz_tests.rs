@@ -1,7 +1,7 @@
 //! Whatever machines send as requests.
 
 use super::{MapRequest, RegisterRequest};
-use crate::fuzzing::{Bent, bent, bent_json};
+use quorumscale_testing::fuzzing::{Bent, bent, bent_json};
 use serde_json::{Value, json};
 
 fn good() -> Vec<Value> {

@@ -4,7 +4,7 @@ use std::fmt::{self, Display, Write};
 
 /// Returns `text` as one line of at most `limit` bytes, followed by a note if the rest was omitted. Control characters,
 /// line separators and changes of writing direction are escaped.
-pub(crate) fn one_line(text: impl Display, limit: usize) -> String {
+pub fn one_line(text: impl Display, limit: usize) -> String {
     let mut line = Line { text: String::new(), limit, omitted: 0 };
     // Only a failing `Display` implementation returns an error, and its partial output is still useful.
     let _ = write!(line, "{text}");

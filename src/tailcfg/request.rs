@@ -4,8 +4,8 @@
 use super::go_json::{FieldType, StructSchema, fold, peek_int};
 use super::hostinfo_parse::HOSTINFO;
 use super::{CapVer, DiscoKey, Hostinfo, KeyParseError, NodeKey};
-use crate::sensitive::Sensitive;
 use jiff::Timestamp;
+use quorumscale_util::sensitive::Sensitive;
 use serde_json::{Map, Value};
 use std::net::SocketAddr;
 use std::str::FromStr;

@@ -7,14 +7,14 @@
 
 use super::error::error_page;
 use super::origin::Origin;
-use crate::cluster::Cluster;
-use crate::live::Live;
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, COOKIE, HOST, ORIGIN};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use quorumscale_cluster::Cluster;
+use quorumscale_util::live::Live;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -3,10 +3,10 @@
 //! Browsers send a host's cookies to all of its ports, and `SameSite` ignores ports too. A request that relies on a
 //! cookie must therefore come from the same scheme, host and port.
 
-use crate::live::Live;
 use axum::extract::Request;
 use axum::http::header::HOST;
 use axum::http::uri::{Authority, Uri};
+use quorumscale_util::live::Live;
 
 /// Describes how browsers reach the public listener. It is an extension of each request on that listener.
 #[derive(Clone, Debug)]

@@ -7,14 +7,14 @@
 use super::credentials::{ClientSecret, PresentedKey};
 use super::key_usage::KeyUsage;
 use super::token::Token;
-use crate::api::console::SESSION_START;
-use crate::api::problem::ApiError;
-use crate::cluster::{Cluster, Unavailable};
-use crate::import::first_use::{self, FirstUseError};
-use crate::state::{
+use crate::console::SESSION_START;
+use crate::problem::ApiError;
+use axum::http::StatusCode;
+use quorumscale_cluster::first_use::{self, FirstUseError};
+use quorumscale_cluster::{Cluster, Unavailable};
+use quorumscale_state::{
     AdoptedKey, ApiKey, Authority, ConsoleSession, KeyHash, OauthClient, Refused, SecretHash, State, Time, key_parts,
 };
-use axum::http::StatusCode;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore, watch};

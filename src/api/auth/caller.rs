@@ -6,10 +6,10 @@ use super::lease::Credential;
 use super::outage::OutageSessions;
 use super::principal::{Operator, Principal};
 use super::token;
-use crate::api::problem::ApiError;
-use crate::state::{Actor, ApiKey, Authority, ConsoleSession, Issuer, Role, Root, State, Time};
+use crate::problem::ApiError;
 use axum::http::request::Parts;
 use axum::http::{Method, header};
+use quorumscale_state::{Actor, ApiKey, Authority, ConsoleSession, Issuer, Role, Root, State, Time};
 use std::sync::Arc;
 
 /// An authenticated caller on the network.

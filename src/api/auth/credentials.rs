@@ -1,10 +1,10 @@
 //! Parses the credentials that a request carries.
 
-use crate::api::console::COOKIE;
-use crate::sensitive::Sensitive;
-use crate::state::{SecretHash, key_parts};
+use crate::console::COOKIE;
 use axum::http::{HeaderMap, header};
 use base64::Engine;
+use quorumscale_state::{SecretHash, key_parts};
+use quorumscale_util::sensitive::Sensitive;
 
 /// An API key from a request.
 pub struct PresentedKey {
@@ -17,7 +17,7 @@ pub struct PresentedKey {
 impl PresentedKey {
     /// Returns `None` if the text does not have the form of a key.
     pub fn parse(text: &str) -> Option<Self> {
-        let (prefix, secret) = match text.strip_prefix(crate::api::apikeys::KEY_START) {
+        let (prefix, secret) = match text.strip_prefix(crate::apikeys::KEY_START) {
             Some(rest) => key_parts(rest)?,
             None => text.split_once('.').filter(|(prefix, secret)| (prefix.len(), secret.len()) == OLD_FORM)?,
         };

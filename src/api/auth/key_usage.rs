@@ -1,7 +1,7 @@
 //! When API keys were used last: to the minute, and without a write for each request.
 
-use crate::cluster::Cluster;
-use crate::state::{ApiKey, ApiKeyId, Command, Time};
+use quorumscale_cluster::Cluster;
+use quorumscale_state::{ApiKey, ApiKeyId, Command, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

@@ -2,10 +2,10 @@
 
 use super::authenticator::now;
 use super::outage::OutageSessions;
-use crate::cluster::Cluster;
-use crate::state::{ApiKeyId, Role, Time};
 use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
+use quorumscale_cluster::Cluster;
+use quorumscale_state::{ApiKeyId, Role, Time};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;

@@ -2,17 +2,17 @@
 
 use super::credentials::{PresentedKey, presented};
 use super::token::Token;
-use crate::api::console;
-use crate::api::problem::ApiError;
-use crate::api::v2::oauth;
-use crate::cluster::Cluster;
-use crate::limits::{FailureLimiter, Limits, SourceNetwork};
-use crate::web::ClientIp;
+use crate::console;
+use crate::problem::ApiError;
+use crate::v2::oauth;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use quorumscale_cluster::Cluster;
+use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
+use quorumscale_web::ClientIp;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +46,7 @@ impl AuthAttempts {
     }
 }
 
-/// Wraps the API of the network ([`crate::api::authenticated`]). A key that this replica knows is
+/// Wraps the API of the network ([`crate::authenticated`]). A key that this replica knows is
 /// always heard; of an address that failed too often no other is, since each costs a
 /// question to the leader.
 pub fn limited(api: Router, cluster: Cluster, limits: Limits) -> Router {
@@ -89,8 +89,8 @@ fn later(wait: Duration) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::apikeys::KEY_START;
-    use crate::api::tests::World;
+    use crate::apikeys::KEY_START;
+    use crate::tests::World;
     use axum::body::Body;
     use futures::FutureExt;
     use serde_json::json;

@@ -4,13 +4,13 @@
 //! [`Principal::member`](super::Principal::member) itself.
 
 use super::Permission;
-use crate::api::problem::ApiError;
-use crate::api::request;
-use crate::cluster::Cluster;
-use crate::limits::FailureLimiter;
-use crate::state::{Command, Expiry, Node, NodeId, Owner, State, Time, User, UserId};
+use crate::problem::ApiError;
+use crate::request;
 use axum::extract::{FromRequestParts, RawPathParams};
 use axum::http::request::Parts;
+use quorumscale_cluster::Cluster;
+use quorumscale_limits::FailureLimiter;
+use quorumscale_state::{Command, Expiry, Node, NodeId, Owner, State, Time, User, UserId};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `permission` | the table of what each role and scope allows |
 //! | `credentials`, `token` | the formats of keys, cookies and OAuth tokens |
-//! | `authenticator` | verifies a credential against current state, with [`State::session_authority`](crate::state::State) |
+//! | `authenticator` | verifies a credential against current state, with [`State::session_authority`](quorumscale_state::State) |
 //! | `caller`, `principal` | who makes a request, for permission checks and the audit log |
 //! | `members` | restricts members to their own resources |
 //! | `outage` | read-only sessions that the socket starts while there is no quorum |
@@ -35,8 +35,6 @@ pub use principal::Principal;
 use super::problem::ApiError;
 use super::request::{AllowStale, RequestAuthor, SocketUser, peer_address};
 use super::{Options, ROOT, events, v2};
-use crate::journal::Journal;
-use crate::state::{Actor, Issuer, Origin, ReplicaId, Role};
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{Extensions, Method, StatusCode};
 use axum::middleware::Next;
@@ -44,6 +42,8 @@ use axum::response::Response;
 use lease::{Credential, Ending, Lease};
 use members::MemberGate;
 use principal::Operator;
+use quorumscale_cluster::journal::Journal;
+use quorumscale_state::{Actor, Issuer, Origin, ReplicaId, Role};
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;

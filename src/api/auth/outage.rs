@@ -6,9 +6,9 @@
 //! browser's regular session works again after the outage.
 
 use super::credentials::cookie;
-use crate::sensitive::Sensitive;
-use crate::state::{ConsoleSession, ConsoleSessionKind, Issuer, Role, SecretHash, Time, key_parts};
 use axum::http::HeaderMap;
+use quorumscale_state::{ConsoleSession, ConsoleSessionKind, Issuer, Role, SecretHash, Time, key_parts};
+use quorumscale_util::sensitive::Sensitive;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -43,17 +43,17 @@ impl OutageSessions {
         Self { listen_addr: Some(listen_addr), sessions: Arc::default() }
     }
 
-    pub(in crate::api) fn listen_addr(&self) -> Option<SocketAddr> {
+    pub(crate) fn listen_addr(&self) -> Option<SocketAddr> {
         self.listen_addr
     }
 
     /// Creates a link that starts one session.
-    pub(in crate::api) fn create_link(&self, owner: String, lifetime: Duration, now: Time) -> Issued {
+    pub(crate) fn create_link(&self, owner: String, lifetime: Duration, now: Time) -> Issued {
         self.issue(ConsoleSessionKind::Link, owner, lifetime, now)
     }
 
     /// Uses up a link and starts its session. Returns `None` if the link is not valid.
-    pub(in crate::api) fn redeem(&self, key: &str, now: Time) -> Option<Issued> {
+    pub(crate) fn redeem(&self, key: &str, now: Time) -> Option<Issued> {
         let link = self.find(key, now).filter(|link| link.is_link())?;
         // Of two concurrent requests, only one removes the link.
         self.end(&link.id, now)?;
@@ -61,21 +61,21 @@ impl OutageSessions {
     }
 
     /// Returns the valid session of a request's cookie.
-    pub(in crate::api) fn of_request(&self, headers: &HeaderMap, now: Time) -> Option<Arc<ConsoleSession>> {
+    pub(crate) fn of_request(&self, headers: &HeaderMap, now: Time) -> Option<Arc<ConsoleSession>> {
         self.find(&cookie(headers, COOKIE)?, now).filter(|session| !session.is_link())
     }
 
     /// Returns true if a valid session or link has this ID.
-    pub(in crate::api) fn contains(&self, id: &str, now: Time) -> bool {
+    pub(crate) fn contains(&self, id: &str, now: Time) -> bool {
         self.valid(now).iter().any(|session| session.id == id)
     }
 
-    pub(in crate::api) fn list(&self, now: Time) -> Vec<Arc<ConsoleSession>> {
+    pub(crate) fn list(&self, now: Time) -> Vec<Arc<ConsoleSession>> {
         self.valid(now).clone()
     }
 
     /// Ends a session or link, and returns it if it was valid.
-    pub(in crate::api) fn end(&self, id: &str, now: Time) -> Option<Arc<ConsoleSession>> {
+    pub(crate) fn end(&self, id: &str, now: Time) -> Option<Arc<ConsoleSession>> {
         let mut sessions = self.valid(now);
         let position = sessions.iter().position(|session| session.id == id)?;
         Some(sessions.remove(position))

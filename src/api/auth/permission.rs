@@ -2,7 +2,7 @@
 //!
 //! An [outage session](super::outage) has the auditor role, so that role must never be able to write or take a backup.
 
-use crate::state::{Role, Scope};
+use quorumscale_state::{Role, Scope};
 
 /// The roles that have a permission.
 #[derive(Clone, Copy)]
@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn manual_has_the_table() {
-        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/security.md")).unwrap();
+        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/security.md")).unwrap();
         let row = |permission: &Permission| {
             let cells = Role::ALL.map(|role| match permission.extent(role) {
                 Some(Extent::All) => "yes",

@@ -2,12 +2,12 @@
 
 use super::permission::Permission;
 use super::token::Grant;
-use crate::api::problem::ApiError;
-use crate::policy::PolicyView;
-use crate::state::{Issuer, Role, Scope, State, Tag, UserId};
+use crate::problem::ApiError;
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use quorumscale_policy::PolicyView;
+use quorumscale_state::{Issuer, Role, Scope, State, Tag, UserId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

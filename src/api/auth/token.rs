@@ -4,11 +4,11 @@
 //! make. So every replica knows a token at once, nothing is written when one is given or deleted at its end, and no
 //! number of them fills the state. It is good as long as its client is there.
 
-use crate::cluster::Cluster;
-use crate::sensitive::Sensitive;
-use crate::state::{OauthClient, Scope, Tag, Time};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use quorumscale_cluster::Cluster;
+use quorumscale_state::{OauthClient, Scope, Tag, Time};
+use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -77,7 +77,7 @@ fn code(cluster: &Cluster, said: &str) -> Sensitive<[u8; 32]> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::tests::World;
+    use crate::tests::World;
 
     #[tokio::test]
     async fn a_token_is_known_to_its_cluster_alone_and_cannot_be_changed() {

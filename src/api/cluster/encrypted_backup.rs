@@ -7,13 +7,13 @@ use super::super::body::Body;
 use super::super::problem::ApiError;
 use super::super::request::{ReadState, WriteContext};
 use super::super::schema::{ObjectSchema, PASSPHRASE, Property, PropertyType};
-use crate::cluster::Unavailable;
-use crate::cluster::backup::{BackupWriter, EncryptionKey};
-use crate::sensitive::Sensitive;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use quorumscale_cluster::Unavailable;
+use quorumscale_cluster::backup::{BackupWriter, EncryptionKey};
+use quorumscale_util::sensitive::Sensitive;
 use serde::Deserialize;
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -104,7 +104,7 @@ fn send(mut file: File, parts: &mpsc::Sender<io::Result<Bytes>>) {
 
 #[cfg(test)]
 mod tests {
-    use crate::api::tests::{World, request};
+    use crate::tests::{World, request};
     use axum::body::{Body, to_bytes};
     use serde_json::json;
     use tower::ServiceExt;

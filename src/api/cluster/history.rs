@@ -1,16 +1,16 @@
 //! Lists the events of the cluster.
 
-use crate::api::Options;
-use crate::api::problem::ApiError;
-use crate::api::query::Query;
-use crate::api::request::wrong;
-use crate::api::schema::{ObjectSchema, Property, PropertyType, TextFormat};
-use crate::api::types::{ClusterEvent as Listed, ClusterEventList};
-use crate::config::duration::display_prometheus;
-use crate::state::ClusterEventKind::*;
-use crate::state::{ClusterEvent, ClusterHistory, MAX_CLUSTER_EVENTS};
+use crate::Options;
+use crate::problem::ApiError;
+use crate::query::Query;
+use crate::request::wrong;
+use crate::schema::{ObjectSchema, Property, PropertyType, TextFormat};
+use crate::types::{ClusterEvent as Listed, ClusterEventList};
 use axum::Json;
 use axum::extract::State;
+use quorumscale_config::duration::display_prometheus;
+use quorumscale_state::ClusterEventKind::*;
+use quorumscale_state::{ClusterEvent, ClusterHistory, MAX_CLUSTER_EVENTS};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,11 +4,11 @@ use super::super::Options;
 use super::super::openapi::{Describe, Draft};
 use super::super::request::ReadState;
 use super::super::types::{LocalSettings, NetworkSetting, NetworkSettings, RelayRegion, SettingDifference};
-use crate::dns::DnsSettings;
-use crate::state::{Relay, Settings, State as View};
-use crate::tailcfg::{DerpNode, DerpRegion};
 use axum::extract::State;
 use axum::{Extension, Json};
+use quorumscale_dns::DnsSettings;
+use quorumscale_state::{Relay, Settings, State as View};
+use quorumscale_tailcfg::{DerpNode, DerpRegion};
 use std::sync::Arc;
 
 impl Describe for Option<Extension<LocalSettings>> {
@@ -101,10 +101,10 @@ fn from_elsewhere(region: &DerpRegion, from: &str) -> RelayRegion {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::tests::{World, request, send};
-    use crate::state::Time;
-    use crate::tailcfg::DerpMap;
+    use crate::tests::{World, request, send};
     use axum::body::Body;
+    use quorumscale_state::Time;
+    use quorumscale_tailcfg::DerpMap;
     use serde_json::Value;
     use tokio::sync::watch;
 

@@ -1,14 +1,14 @@
-//! Starts, ends and audits the read-only sessions of [`OutageSessions`](crate::api::OutageSessions).
+//! Starts, ends and audits the read-only sessions of [`OutageSessions`](crate::OutageSessions).
 
 use super::{LINK_LIFETIME, SignedIn, link_url, shown};
-use crate::api::audit::admin_action;
-use crate::api::auth::Caller;
-use crate::api::auth::outage::{COOKIE, Issued, SESSION_LIFETIME};
-use crate::api::cluster::own_url;
-use crate::api::problem::ApiError;
-use crate::api::{Options, types};
-use crate::state::{ConsoleSession, Origin, Time};
+use crate::audit::admin_action;
+use crate::auth::Caller;
+use crate::auth::outage::{COOKIE, Issued, SESSION_LIFETIME};
+use crate::cluster::own_url;
+use crate::problem::ApiError;
+use crate::{Options, types};
 use axum::http::{StatusCode, Uri};
+use quorumscale_state::{ConsoleSession, Origin, Time};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// No more links are created while this many audit entries wait for a quorum.

@@ -1,6 +1,6 @@
 //! The description for people: a page that needs nothing from elsewhere.
 
-use crate::web::{Page, escape};
+use quorumscale_web::{Page, escape};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt::Write;

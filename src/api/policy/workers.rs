@@ -3,9 +3,9 @@
 //! A [`Budget`] limits one request, and these queues limit how many run together, which bounds the total memory.
 
 use super::super::problem::ApiError;
-use crate::policy::{Budget, Cancellation};
-use crate::state::State as View;
 use axum::http::StatusCode;
+use quorumscale_policy::{Budget, Cancellation};
+use quorumscale_state::State as View;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 

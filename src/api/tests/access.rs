@@ -3,8 +3,8 @@
 use super::super::auth::{Permission, permissions};
 use super::super::{Operation, operations};
 use super::*;
-use crate::state::Role;
 use axum::http::Method;
+use quorumscale_state::Role;
 
 /// A path of this template that names something.
 pub fn example(template: &str) -> String {
@@ -122,7 +122,7 @@ async fn unlisted_route_needs_an_admin() {
 #[tokio::test]
 async fn a_key_of_an_older_release_is_an_admins() {
     let old = json!({"id": 1, "prefix": "0123456789ab", "hash": "00".repeat(32), "expiration": null, "created": 7});
-    let key: crate::state::ApiKey = serde_json::from_value(old.clone()).unwrap();
+    let key: quorumscale_state::ApiKey = serde_json::from_value(old.clone()).unwrap();
     assert_eq!((key.role, key.owner.as_str(), key.last_used), (Role::Admin, "", None));
     assert_eq!(serde_json::to_value(&key).unwrap(), old, "and is stored as that release wrote it");
 }

@@ -101,7 +101,7 @@ async fn a_record_says_who_and_from_where_and_never_a_secret() {
 #[tokio::test]
 async fn the_socket_names_the_operating_systems_user() {
     let world = World::new();
-    let request = request("POST", "/user").extension(crate::api::SocketUser(0));
+    let request = request("POST", "/user").extension(crate::SocketUser(0));
     send(&world.api, request.body(json!({"name": "bob"}).to_string().into()).unwrap()).await;
     let record = world.ok("GET", "/audit", Value::Null).await["records"][0].clone();
     assert_eq!((&record["by"], &record["from"]), (&"root on replica 1".into(), &"socket of replica 1".into()));

@@ -2,7 +2,7 @@
 
 use super::super::{COOKIE, sign_in_from_provider};
 use super::*;
-use crate::state::{Origin, Role, UserAccess};
+use quorumscale_state::{Origin, Role, UserAccess};
 
 /// A credential as a client holds it.
 #[derive(Clone, Debug)]
@@ -72,8 +72,8 @@ impl World {
     }
 
     /// Logs a machine in with an auth key and a new node key.
-    pub async fn log_in(&self, machine: u8, auth_key: &str) -> Result<Done, crate::cluster::WriteError> {
-        let (prefix, secret) = crate::state::key_parts(auth_key.strip_prefix("hskey-auth-").unwrap()).unwrap();
+    pub async fn log_in(&self, machine: u8, auth_key: &str) -> Result<Done, quorumscale_cluster::WriteError> {
+        let (prefix, secret) = quorumscale_state::key_parts(auth_key.strip_prefix("hskey-auth-").unwrap()).unwrap();
         let hostinfo = hostinfo(&format!("machine-{machine}"));
         let registration = Registration::new(MachineKey([machine; 32]), NodeKey(rand::random()), hostinfo, CapVer::MIN);
         let hash = SecretHash::of(secret);

@@ -4,8 +4,8 @@ mod outage;
 
 use super::super::{COOKIE, Operation, sign_in_from_provider, versions};
 use super::*;
-use crate::cluster::RequestContext;
-use crate::state::{ConsoleSession, Expiry, Origin, Role};
+use quorumscale_cluster::RequestContext;
+use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// What is open to members, so that nobody opens more by mistake.

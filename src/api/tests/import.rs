@@ -1,11 +1,13 @@
 //! Moving in through the API.
 
 use super::*;
-use crate::api::limited;
-use crate::limits::Limits;
-use crate::state::{ApiKey, ApiKeyId, Import, KeyHash, KeyNote, LastNumbers, OauthClient, PackedImport, Role, User};
-use crate::tailcfg::PrivateKey;
-use crate::web::ClientIp;
+use crate::limited;
+use quorumscale_limits::Limits;
+use quorumscale_state::{
+    ApiKey, ApiKeyId, Import, KeyHash, KeyNote, LastNumbers, OauthClient, PackedImport, Role, User,
+};
+use quorumscale_tailcfg::PrivateKey;
+use quorumscale_web::ClientIp;
 
 /// Of `0123456789abcdef` four times, and of 32 characters: by Go's bcrypt, cost 10.
 const SLOW: &str = "$2b$04$abcdefghijklmnopqrstuu0gu2I/Jyh1.gpmSk3v/TzfKP53VBmV6";

@@ -1,7 +1,7 @@
 //! Invitations, as the API shows them.
 
 use super::*;
-use crate::state::InvitationStep;
+use quorumscale_state::InvitationStep;
 
 #[tokio::test]
 async fn invitations_are_listed_without_their_keys_and_revoked_once() {

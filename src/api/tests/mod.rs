@@ -22,17 +22,17 @@ mod v2;
 
 use super::types::Problem;
 use super::{Options, PolicyMode, authenticated, router};
-use crate::cluster::Cluster;
-use crate::policy::CompiledPolicies;
-use crate::state::testing::replica;
-use crate::state::{
-    Allocation, AuthId, ClientReport, Command, Done, LoginDecision, NodeId, NodeUpdate, Owner, PendingLogin,
-    Registration, ReplicaId, SecretHash, SessionId, Settings, Time, UserId,
-};
-use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, StatusCode};
+use quorumscale_cluster::Cluster;
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::testing::replica;
+use quorumscale_state::{
+    Allocation, AuthId, ClientReport, Command, Done, LoginDecision, NodeId, NodeUpdate, Owner, PendingLogin,
+    Registration, ReplicaId, SecretHash, SessionId, Settings, Time, UserId,
+};
+use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -93,7 +93,10 @@ impl World {
             has_tls: false,
             server_url: "http://127.0.0.1:8080".into(),
             has_provider: false.into(),
-            settings: crate::settings::TailnetSettings::new(cluster.clone(), crate::config::Config::of_text("")),
+            settings: quorumscale_settings::TailnetSettings::new(
+                cluster.clone(),
+                quorumscale_config::Config::of_text(""),
+            ),
             journal: Default::default(),
             outage_sessions: Default::default(),
         };

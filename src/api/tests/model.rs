@@ -6,7 +6,7 @@
 
 use super::callers::{Secret, sign_in, text, token};
 use super::*;
-use crate::state::{NodeAccess, Role};
+use quorumscale_state::{NodeAccess, Role};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};

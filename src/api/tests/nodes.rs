@@ -1,7 +1,7 @@
 //! Nodes.
 
 use super::*;
-use crate::state::Endpoint;
+use quorumscale_state::Endpoint;
 
 #[tokio::test]
 async fn a_node_looks_as_in_headscale() {

@@ -2,10 +2,10 @@
 
 use super::v2::Client;
 use super::*;
-use crate::api::limited;
-use crate::limits::Limits;
-use crate::web::ClientIp;
+use crate::limited;
 use base64::Engine;
+use quorumscale_limits::Limits;
+use quorumscale_web::ClientIp;
 
 const KEYS: &str = "/tailnet/-/keys";
 
@@ -104,7 +104,7 @@ async fn who_has_no_good_secret_gets_an_error_of_rfc_6749() {
 async fn a_token_does_what_its_scopes_say_and_nothing_else() {
     let client = Client::new().await;
     let operations = super::super::v2::operations();
-    let needed = |operation: &crate::api::Operation| {
+    let needed = |operation: &crate::Operation| {
         let areas: &[&str] = match operation.path.rsplit('/').find(|part| !part.starts_with('{')).unwrap() {
             "keys" => &["auth_keys", "oauth_keys"],
             "acl" => &["policy_file"],
@@ -117,12 +117,12 @@ async fn a_token_does_what_its_scopes_say_and_nothing_else() {
         areas.iter().map(|area| format!("{area}{suffix}")).collect::<Vec<_>>()
     };
     let mut held: Vec<String> =
-        crate::state::Scope::ASKED_FOR.iter().flat_map(|area| [(*area).into(), format!("{area}:read")]).collect();
+        quorumscale_state::Scope::ASKED_FOR.iter().flat_map(|area| [(*area).into(), format!("{area}:read")]).collect();
     held.extend(["all".into(), "all:read".into()]);
     for own in &held {
         let (_, secret) = client_of(&client, &[own], &["tag:ci"]).await;
         let program = program(&client, &secret, "").await;
-        let own: crate::state::Scope = own.parse().unwrap();
+        let own: quorumscale_state::Scope = own.parse().unwrap();
         for operation in &operations {
             let path = operation.path.replace("{tailnet}", "-").replace("{id}", "99");
             let answer = program.ask(operation.method.as_str(), &path, &[], "{}").await;

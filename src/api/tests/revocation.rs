@@ -2,9 +2,9 @@
 
 use super::callers::{Secret, sign_in, text, token};
 use super::*;
-use crate::state::{ConsoleSession, ConsoleSessionKind, Role};
 use axum::body::{BodyDataStream, Bytes};
 use futures::StreamExt;
+use quorumscale_state::{ConsoleSession, ConsoleSessionKind, Role};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// A test that waits this long has failed.
@@ -144,7 +144,7 @@ async fn slow_request_does_not_outlive_its_key() {
     let key = Secret::Bearer(text(&world.ok("POST", "/apikey", json!({})).await, "/apiKey"));
     let revoke = world.cluster.clone();
     let body = futures::stream::once(async move {
-        revoke.write(Command::DeleteApiKey { id: crate::state::ApiKeyId(1) }).await.unwrap();
+        revoke.write(Command::DeleteApiKey { id: quorumscale_state::ApiKeyId(1) }).await.unwrap();
         Ok::<_, std::io::Error>(Bytes::from("{}"))
     });
     let answer = send(&api, key.request("POST", "/apikey").body(Body::from_stream(body)).unwrap()).await;

@@ -7,12 +7,12 @@ use super::super::policy::{examine_for_write, refuse_in_file_mode, refused};
 use super::super::problem::ApiError;
 use super::super::request::{ReadState, RequestAuthor, WriteContext};
 use super::only_ours;
-use crate::cluster::WriteError;
-use crate::state::{Command, Refused, State as View};
-use crate::text_file;
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use quorumscale_cluster::WriteError;
+use quorumscale_state::{Command, Refused, State as View};
+use quorumscale_util::text_file;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
 

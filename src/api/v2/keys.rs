@@ -12,9 +12,11 @@ use super::super::request::{ReadState, WriteContext, read_id};
 use super::super::secret::{Lifetime, NewKey};
 use super::super::types::{DeviceCapabilities, Empty, KeyCapabilities, NewDevices, TailnetKey};
 use super::{only_ours, tags};
-use crate::state::{AuthKeyId, Command, Done, KeyNote, OauthClient, Owner, PreAuthKey, Scope, State as View, Time};
 use axum::Json;
 use axum::extract::{Path, Request, State};
+use quorumscale_state::{
+    AuthKeyId, Command, Done, KeyNote, OauthClient, Owner, PreAuthKey, Scope, State as View, Time,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

@@ -17,7 +17,7 @@ mod users;
 use super::auth::Permission;
 use super::operation::{Operation, group};
 use super::problem::ApiError;
-use crate::state::{Node, NodeId, State, Tag};
+use quorumscale_state::{Node, NodeId, State, Tag};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -3,13 +3,13 @@
 use super::super::auth::token::{LIFETIME, Token};
 use super::super::auth::{AuthAttempts, Authenticator, ClientSecret, basic};
 use super::super::body::read_up_to;
-use crate::sensitive::Sensitive;
-use crate::state::{OauthClient, Scope, Tag};
 use axum::extract::{Extension, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
+use quorumscale_state::{OauthClient, Scope, Tag};
+use quorumscale_util::sensitive::Sensitive;
 use serde_json::json;
 use std::collections::BTreeSet;
 

@@ -7,9 +7,9 @@ use super::super::request::{ReadState, read_id};
 use super::super::schema::{ObjectSchema, Property, PropertyType};
 use super::super::types::ZERO_TIME;
 use super::only_ours;
-use crate::state::{State as View, User, UserId};
 use axum::Json;
 use axum::extract::Path;
+use quorumscale_state::{State as View, User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

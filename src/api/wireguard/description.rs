@@ -1,11 +1,11 @@
 //! Checks an administrator's description of a WireGuard peer.
 
-use crate::api::routes;
-use crate::api::schema::{ANY_TEXT, ObjectSchema, Property, PropertyType};
-use crate::policy::PolicyView;
-use crate::state::{Owner, State, Tag, Wireguard, WireguardPeer};
-use crate::tailcfg::{Hostinfo, NodeKey};
+use crate::routes;
+use crate::schema::{ANY_TEXT, ObjectSchema, Property, PropertyType};
 use base64::Engine;
+use quorumscale_policy::PolicyView;
+use quorumscale_state::{Owner, State, Tag, Wireguard, WireguardPeer};
+use quorumscale_tailcfg::{Hostinfo, NodeKey};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};

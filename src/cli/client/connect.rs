@@ -1,8 +1,8 @@
 //! Connections to a server, by the administrators' socket, TCP or TLS.
 
 use super::url::Url;
-use crate::certificate_verifier::CertificateVerifier;
-use crate::http_client::{client_config, roots_with, the_machines_roots};
+use quorumscale_util::certificate_verifier::CertificateVerifier;
+use quorumscale_util::http_client::{client_config, roots_with, the_machines_roots};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::ServerName;
 use std::io::ErrorKind;

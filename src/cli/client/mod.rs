@@ -10,13 +10,13 @@ mod download;
 mod url;
 
 use super::error::Error;
-use crate::api::types::{Problem, ProblemDetail};
-use crate::config::CliConfig;
 use bytes::Bytes;
 use connect::{AnyStream, Connector};
 use http::{HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper_util::rt::TokioIo;
+use quorumscale_api::types::{Problem, ProblemDetail};
+use quorumscale_config::CliConfig;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! Formats the status of scheduled backups.
 
-use crate::cluster::BackupStatus;
-use crate::config::duration::display_prometheus;
+use quorumscale_cluster::BackupStatus;
+use quorumscale_config::duration::display_prometheus;
 use std::time::Duration;
 
 pub(super) fn last_backup(backup: &BackupStatus) -> String {

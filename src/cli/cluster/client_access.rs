@@ -1,7 +1,7 @@
 //! Formats how clients reach the cluster.
 
 use crate::cli::table::{Colour, paint};
-use crate::cluster::ClusterStatus;
+use quorumscale_cluster::ClusterStatus;
 
 /// Returns the lines of `cluster status` about client access.
 pub(super) fn summary(status: &ClusterStatus, colour: bool, program: &str) -> String {
@@ -50,7 +50,7 @@ pub(super) fn removal_warning(status: &ClusterStatus, id: u64) -> Option<String>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::ClientAccess;
+    use quorumscale_cluster::ClientAccess;
 
     fn status(access: ClientAccess) -> ClusterStatus {
         ClusterStatus { client_access: Some(access), ..ClusterStatus::default() }

@@ -3,9 +3,9 @@
 
 use crate::cli::context::Context;
 use crate::cli::error::Error;
-use crate::cluster::backup::EncryptionKey;
-use crate::sensitive::Sensitive;
 use clap::Args;
+use quorumscale_cluster::backup::EncryptionKey;
+use quorumscale_util::sensitive::Sensitive;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
@@ -79,6 +79,6 @@ fn typed(prompt: &str) -> Result<Sensitive<String>, Error> {
 }
 
 fn text(path: &Path) -> Result<Sensitive<String>, Error> {
-    let text = crate::text_file::read(path);
+    let text = quorumscale_util::text_file::read(path);
     text.map(Sensitive::new).map_err(|error| Error::said(format!("reading {}: {error}", path.display())))
 }

@@ -1,12 +1,12 @@
 //! The command `cluster events`: lists the history of the cluster.
 
-use crate::api::types::{ClusterEvent, ClusterEventList};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format::{self, table_time};
 use crate::cli::table::{Cell, Colour, Table};
-use crate::config::duration::display_prometheus;
 use clap::Args;
+use quorumscale_api::types::{ClusterEvent, ClusterEventList};
+use quorumscale_config::duration::display_prometheus;
 use std::time::Duration;
 
 #[derive(Debug, Args)]

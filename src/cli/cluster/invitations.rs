@@ -5,8 +5,8 @@ use super::super::error::Error;
 use super::super::go_format;
 use super::super::table::Table;
 use super::{CHANGE, ask_status, client_access};
-use crate::api::types::{InvitationList, NewInvitation};
 use clap::Args;
+use quorumscale_api::types::{InvitationList, NewInvitation};
 use serde_json::{Value, json};
 
 const PATH: &str = "/api/v1/cluster/invitation";

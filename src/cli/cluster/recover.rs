@@ -5,13 +5,12 @@ use super::{ask_status, refuse_other_user, show};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::table::{Cell, Table};
-use crate::cluster::recover::{Recovery, RecoveryPlan, Survivors};
-use crate::config;
-use crate::state::ReplicaId;
+use quorumscale_cluster::recover::{Recovery, RecoveryPlan, Survivors};
+use quorumscale_state::ReplicaId;
 use serde_json::json;
 
 pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
-    let config = config::load(context.globals.config.as_deref(), &context.surroundings)
+    let config = quorumscale_config::load(context.globals.config.as_deref(), &context.surroundings)
         .map_err(|error| Error::said(format!("loading configuration: {error}")))?
         .config;
     refuse_while_it_runs(context, &config).await?;
@@ -45,7 +44,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
 
 /// Returns an error if the server is running, because its status is more up to date than its data
 /// directory.
-async fn refuse_while_it_runs(context: &Context<'_>, config: &config::Config) -> Result<(), Error> {
+async fn refuse_while_it_runs(context: &Context<'_>, config: &quorumscale_config::Config) -> Result<(), Error> {
     if std::os::unix::net::UnixStream::connect(&config.unix_socket).is_err() {
         return Ok(());
     }

@@ -2,7 +2,7 @@
 
 use crate::cli::error::Error;
 use crate::cli::table::{Cell, Colour, Table, paint};
-use crate::cluster::{ClusterStatus, MemberStatus, Verification, VerifiedReplica};
+use quorumscale_cluster::{ClusterStatus, MemberStatus, Verification, VerifiedReplica};
 use std::collections::BTreeMap;
 
 /// Returns the status: a headline, the next steps if there is a problem, the replicas, and the

@@ -5,10 +5,9 @@ use super::encryption::EncryptionArgs;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::table::Table;
-use crate::cluster::backup::{BackupWriter, Contents, Restore, RestoreTarget, inspect};
-use crate::config;
-use crate::state::ReplicaId;
 use clap::{Args, Subcommand};
+use quorumscale_cluster::backup::{BackupWriter, Contents, Restore, RestoreTarget, inspect};
+use quorumscale_state::ReplicaId;
 use serde_json::json;
 use std::io::Write;
 use std::path::PathBuf;
@@ -112,7 +111,7 @@ async fn save(context: &mut Context<'_>, file: &File, stale: bool) -> Result<(),
 
 async fn restore(context: &mut Context<'_>, file: &File) -> Result<(), Error> {
     let path = file.path()?;
-    let config = config::load(context.globals.config.as_deref(), &context.surroundings)
+    let config = quorumscale_config::load(context.globals.config.as_deref(), &context.surroundings)
         .map_err(|error| Error::said(format!("loading configuration: {error}")))?
         .config;
     super::refuse_other_user(&config.data_dir)?;
@@ -178,6 +177,6 @@ fn size(bytes: u64) -> String {
     }
 }
 
-fn said(error: crate::cluster::backup::BackupError) -> Error {
+fn said(error: quorumscale_cluster::backup::BackupError) -> Error {
     Error::said(error.to_string())
 }

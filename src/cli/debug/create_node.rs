@@ -1,10 +1,10 @@
 //! The command `debug create-node`: creates a pending login for tests.
 
-use crate::api::types::Node;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format;
 use clap::Args;
+use quorumscale_api::types::Node;
 use serde::Deserialize;
 use serde_json::json;
 

@@ -3,9 +3,9 @@
 use super::swarm::{KEYS_AT_ONCE, OwnKey, create_key};
 use crate::cli::client::Client;
 use crate::cli::error::Error;
-use crate::swarm::AuthKeys;
-use crate::swarm::fleet::{self, FleetOwner};
 use futures::{StreamExt, TryStreamExt};
+use quorumscale_swarm::AuthKeys;
+use quorumscale_swarm::fleet::{self, FleetOwner};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,15 +2,15 @@
 
 use super::fleet;
 use super::table::table;
-use crate::api::types::PreAuthKey;
 use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format;
-use crate::config::duration;
-use crate::swarm::{AuthKeys, Dialer, LastPhase, Plan, Progress, Report, SPARES, Server};
 use clap::Args;
 use futures::{StreamExt, TryStreamExt};
+use quorumscale_api::types::PreAuthKey;
+use quorumscale_config::duration;
+use quorumscale_swarm::{AuthKeys, Dialer, LastPhase, Plan, Progress, Report, SPARES, Server};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -154,7 +154,7 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
         let (client, _) = own.as_ref().ok_or("the policy is not changed with --auth-key")?;
         fleet::set_policy(client, text).await.map_err(|error| error.to_string())
     };
-    let report = crate::swarm::run(plan, set_policy, &Progress::on_terminal()).await;
+    let report = quorumscale_swarm::run(plan, set_policy, &Progress::on_terminal()).await;
     let is_clean = clean_up(context, own.as_ref(), &args, &report, &prefix).await;
     context.show(table(&report, context.terminal.colour).trim_end(), &report)?;
     is_clean
@@ -169,7 +169,7 @@ fn bounded(flag: &str, value: u64, most: u64) -> Result<usize, Error> {
 
 /// Returns the servers. Checks that each of them answers, and may be used for a load test.
 async fn servers(args: &Swarm) -> Result<Vec<Server>, Error> {
-    let said = |error: crate::swarm::UnfitServer| Error::said(error.to_string());
+    let said = |error: quorumscale_swarm::UnfitServer| Error::said(error.to_string());
     let mut servers = Vec::new();
     for url in args.servers.concat() {
         let (_, address) = Server::resolve(&url).await.map_err(said)?;
@@ -210,7 +210,8 @@ fn until(phase: &str) -> Result<LastPhase, Error> {
 fn given_keys(given: &str, nodes: usize) -> Result<AuthKeys, Error> {
     let Some(file) = given.strip_prefix('@') else { return Ok(AuthKeys::One(given.into())) };
     let path = std::path::Path::new(file);
-    let text = crate::text_file::read(path).map_err(|error| Error::said(go_format::open_error(path, &error)))?;
+    let text =
+        quorumscale_util::text_file::read(path).map_err(|error| Error::said(go_format::open_error(path, &error)))?;
     let keys: Vec<String> = text.split_whitespace().map(String::from).collect();
     match keys.len() {
         few if few < nodes => Err(Error::said(format!("{file} has {few} keys, and there are {nodes} nodes"))),

@@ -1,7 +1,7 @@
 //! Formats the results of a swarm as tables.
 
 use crate::cli::table::Table;
-use crate::swarm::{Kind, Phase, Quantiles, Report};
+use quorumscale_swarm::{Kind, Phase, Quantiles, Report};
 
 /// Returns a line for each result, followed by the errors.
 pub(super) fn table(report: &Report, colour: bool) -> String {
@@ -172,11 +172,11 @@ fn quantiles(latency: &Quantiles) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::swarm::Join;
+    use quorumscale_swarm::Join;
 
     #[test]
     fn reports_side_by_side_have_a_line_for_each_figure_of_any() {
-        let flap = crate::swarm::Flap { returned: 3, latency: Quantiles::default() };
+        let flap = quorumscale_swarm::Flap { returned: 3, latency: Quantiles::default() };
         let flap = Some(Phase { result: flap, ..Phase::default() });
         let reports = [Report { nodes: 10, ..Report::default() }, Report { nodes: 30, flap, ..Report::default() }];
         let text = side_by_side(&reports);

@@ -14,8 +14,8 @@ pub(super) use welcome::welcome;
 
 use super::context::Context;
 use super::error::Error;
-use crate::config::ServerUrl;
 use clap::Args;
+use quorumscale_config::ServerUrl;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
 /// Flags of both commands.
@@ -78,8 +78,8 @@ fn address_towards(other: SocketAddr) -> Option<IpAddr> {
 }
 
 /// Prints the warnings about a new configuration.
-fn print_warnings(context: &mut Context<'_>, notes: &[crate::config::Notice]) {
-    for note in notes.iter().filter(|note| matches!(note, crate::config::Notice::Warning(_))) {
+fn print_warnings(context: &mut Context<'_>, notes: &[quorumscale_config::Notice]) {
+    for note in notes.iter().filter(|note| matches!(note, quorumscale_config::Notice::Warning(_))) {
         context.say(&note.to_string());
     }
 }

@@ -3,9 +3,9 @@
 use super::super::context::Context;
 use super::super::error::Error;
 use super::InitialSettings;
-use crate::cluster::NEW_CLUSTER;
-use crate::config::{self, Config};
-use crate::settings::INITIAL_SETTINGS;
+use quorumscale_cluster::NEW_CLUSTER;
+use quorumscale_config::Config;
+use quorumscale_settings::INITIAL_SETTINGS;
 use rustix::fs::Access;
 use std::fs;
 use std::io::{self, Write};
@@ -91,7 +91,7 @@ impl Place {
 
     /// Moves a server's data to another directory, and returns its path.
     pub(in crate::cli) fn move_data_away(&self) -> Result<PathBuf, Error> {
-        let now = crate::state::Time::now().0 / 1000;
+        let now = quorumscale_state::Time::now().0 / 1000;
         let away = PathBuf::from(format!("{}.before-{now}", self.data_dir.display()));
         let moved = || {
             let before = fs::metadata(&self.data_dir)?;
@@ -121,7 +121,7 @@ impl Place {
         let new = self.config.with_extension("yaml.new");
         let group = self.server_user().map(|(_, group)| (0, group));
         self.write(&new, text, if group.is_some() { 0o640 } else { 0o600 }, group)?;
-        let loaded = config::load(Some(&new), &context.surroundings);
+        let loaded = quorumscale_config::load(Some(&new), &context.surroundings);
         let loaded = loaded.map_err(|error| {
             let _ = fs::remove_file(&new);
             Error::said(format!("the new configuration is wrong: {error}"))

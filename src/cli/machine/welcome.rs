@@ -2,11 +2,10 @@
 
 use super::super::context::Context;
 use super::super::error::Error;
-use crate::api::types::InvitationList;
 use crate::cli::client::Client;
-use crate::cluster::{ClusterStatus, MemberStatus};
-use crate::config;
-use crate::settings::INITIAL_SETTINGS;
+use quorumscale_api::types::InvitationList;
+use quorumscale_cluster::{ClusterStatus, MemberStatus};
+use quorumscale_settings::INITIAL_SETTINGS;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -37,7 +36,7 @@ enum Stage {
 
 /// Prints the progress until the replica is a voter, and then the next steps.
 pub(in crate::cli) async fn welcome(context: &mut Context<'_>) -> Result<(), Error> {
-    let loaded = config::load(context.globals.config.as_deref(), &context.surroundings);
+    let loaded = quorumscale_config::load(context.globals.config.as_deref(), &context.surroundings);
     let config = loaded.map_err(|error| Error::said(format!("loading configuration: {error}")))?.config;
     let client = context.client()?;
     let begun = Instant::now();
@@ -70,7 +69,7 @@ pub(in crate::cli) async fn welcome(context: &mut Context<'_>) -> Result<(), Err
 async fn finish(
     context: &mut Context<'_>,
     client: &Client,
-    config: &config::Config,
+    config: &quorumscale_config::Config,
     status: ClusterStatus,
 ) -> Result<(), Error> {
     let mut status = await_replacement(context, client, status).await;

@@ -1,10 +1,10 @@
 //! Formats nodes as tables.
 
-use crate::api::types::Node;
 use crate::cli::go_format;
 use crate::cli::table::{Cell, Colour, Table};
-use crate::tailcfg::{MachineKey, NodeKey};
 use jiff::Timestamp;
+use quorumscale_api::types::Node;
+use quorumscale_tailcfg::{MachineKey, NodeKey};
 
 /// Returns the table of `nodes list`. `now` determines which nodes are expired.
 pub(super) fn nodes(nodes: &[Node], now: Timestamp) -> Table {

@@ -89,7 +89,7 @@ pub(super) async fn add(context: &mut Context<'_>, args: &Add) -> Result<(), Err
 }
 
 fn read(path: &Path) -> Result<Vec<Map<String, Value>>, String> {
-    let text = crate::text_file::read(path).map_err(|error| error.to_string())?;
+    let text = quorumscale_util::text_file::read(path).map_err(|error| error.to_string())?;
     // Without strict booleans, Norway's country code would be false.
     let yaml = |_| serde_saphyr::from_str_with_options(&text, serde_saphyr::options! { strict_booleans: true });
     jsonc_parser::parse_to_serde_value(&text, &Default::default())

@@ -4,11 +4,11 @@ use super::super::context::Context;
 use super::super::error::Error;
 use super::super::table::{Cell, Table};
 use super::read;
-use crate::policy::explain::{
+use clap::Args;
+use quorumscale_policy::explain::{
     AccessExplanation, AccessVerdict, End, Explanation, NearMiss, Place, RouteExplanation, RuleMatch, SshExplanation,
     TagExplanation, Trials,
 };
-use clap::Args;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 

@@ -5,8 +5,8 @@ use super::super::error::Error;
 use super::super::go_format;
 use super::super::output::Format;
 use super::super::table::{Cell, Colour, Table, paint};
-use crate::api::types::{PolicyDiff, PolicyHistory, PolicyOfVersion, PolicyVersion};
 use clap::Args;
+use quorumscale_api::types::{PolicyDiff, PolicyHistory, PolicyOfVersion, PolicyVersion};
 use serde_json::json;
 
 #[derive(Debug, Args)]

@@ -3,7 +3,7 @@
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::machine::{InitialSettings, parse_url};
-use crate::config::{NewReplica, ServerUrl};
+use quorumscale_config::{NewReplica, ServerUrl};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;
@@ -161,7 +161,7 @@ pub(super) fn parse_virtual_ip(text: &str, own: IpAddr) -> Result<IpAddr, Error>
     if ip.is_loopback() {
         return Err(invalid(&"a loopback address cannot move between replicas: choose one on this machine's subnet"));
     }
-    crate::client_access::check_virtual_ip(ip)
+    quorumscale_client_access::check_virtual_ip(ip)
         .map_err(|error| invalid(&format_args!("this replica cannot hold it: {error}")))?;
     Ok(ip)
 }

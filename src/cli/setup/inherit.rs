@@ -4,9 +4,9 @@ use super::entry_point::{EntryPoint, LOAD_BALANCER, Route, SERVER_URL, VIRTUAL_I
 use super::source::OpenedBackup;
 use crate::cli::error::Error;
 use crate::cli::machine::InitialSettings;
-use crate::cluster::backup::EncryptionKey;
-use crate::config::ServerUrl;
-use crate::state::State;
+use quorumscale_cluster::backup::EncryptionKey;
+use quorumscale_config::ServerUrl;
+use quorumscale_state::State;
 use std::net::IpAddr;
 
 const APPROVAL: &str = "devices.approval";

@@ -3,10 +3,10 @@
 use crate::cli::cluster::encryption::EncryptionArgs;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
-use crate::cluster::backup::{
+use quorumscale_cluster::backup::{
     Backup, BackupError, EncryptionKey, InvalidS3Location, RemoteBackup, S3Credentials, S3Location,
 };
-use crate::sensitive::Sensitive;
+use quorumscale_util::sensitive::Sensitive;
 use std::path::Path;
 use std::str::FromStr;
 use std::time::{Duration, Instant};

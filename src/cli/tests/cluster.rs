@@ -1,7 +1,7 @@
 //! Tests of the commands that show or change the replicas.
 
 use super::*;
-use crate::cluster::{
+use quorumscale_cluster::{
     BackupStatus, ClusterStatus, LastBackup, MemberStatus, Problem, ProblemKind, RoundTrip, Verification,
     VerifiedReplica,
 };

@@ -10,8 +10,8 @@ mod servers;
 
 use super::terminal::Terminal;
 use super::{Serve, execute};
-use crate::config::Environment;
 use fake::Fake;
+use quorumscale_config::Environment;
 use std::future::ready;
 use std::io::Write;
 use std::sync::{Arc, Mutex};

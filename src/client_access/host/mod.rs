@@ -7,9 +7,9 @@ mod netlink;
 
 use super::LEASE;
 use super::obstacle::Obstacle;
-use crate::config::Config;
 use interfaces::{Address, Interface};
 use ipnet::IpNet;
+use quorumscale_config::Config;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 use std::{fmt, io};

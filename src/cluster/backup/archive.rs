@@ -4,10 +4,10 @@
 //! ends them. The last frame has the [`Totals`] in JSON.
 
 use super::Kind;
-use crate::cluster::wire;
-use crate::sensitive::Sensitive;
-use crate::state::{Row, State};
+use crate::wire;
 use prost::Message;
+use quorumscale_state::{Row, State};
+use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read, Write};
 

@@ -3,7 +3,7 @@
 use super::file::inspect;
 use super::names::BackupNames;
 use super::{BackupError, Contents, EncryptionKey};
-use crate::state::Time;
+use quorumscale_state::Time;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -127,7 +127,7 @@ fn read(path: &Path, key: &EncryptionKey) -> Result<SavedBackup, BackupError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::backup::tests::{key, save};
+    use crate::backup::tests::{key, save};
 
     const START: Time = Time(1_798_000_000_000);
 

@@ -8,12 +8,12 @@
 //! file (32 random bytes). The header is authenticated with every chunk.
 
 use super::BackupError;
-use crate::cluster::keys::derive;
-use crate::sensitive::Sensitive;
+use crate::keys::derive;
 use aead_stream::{DecryptorBE32, EncryptorBE32};
 use argon2::{Algorithm, Argon2, Params, Version};
 use chacha20poly1305::aead::Payload;
 use chacha20poly1305::{ChaCha20Poly1305, Key};
+use quorumscale_util::sensitive::Sensitive;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::io::{self, BufRead, BufReader, Read, Write};

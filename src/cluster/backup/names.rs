@@ -1,6 +1,6 @@
 //! The names of scheduled backups: `quorumscale-CLUSTER-TIME.snapshot`.
 
-use crate::state::Time;
+use quorumscale_state::Time;
 
 /// The beginning of every name.
 pub const PREFIX: &str = "quorumscale-";

@@ -3,11 +3,11 @@
 use super::archive::Manifest;
 use super::file::{self, Decoded};
 use super::{BackupError, Contents, EncryptionKey};
-use crate::cluster::keys::Keyring;
-use crate::cluster::new_identity::{NewIdentityError, renew};
-use crate::cluster::secret::Secrets;
-use crate::cluster::store::{InitialContents, OfflineStore};
-use crate::state::{ReplicaId, State};
+use crate::keys::Keyring;
+use crate::new_identity::{NewIdentityError, renew};
+use crate::secret::Secrets;
+use crate::store::{InitialContents, OfflineStore};
+use quorumscale_state::{ReplicaId, State};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;

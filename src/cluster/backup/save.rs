@@ -4,8 +4,8 @@
 use super::directory::SavedBackup;
 use super::keeper::{Keeper, remove_outgoing};
 use super::schedule::BackupSchedule;
-use crate::cluster::replica::Replica;
-use crate::cluster::{Cluster, wire};
+use crate::replica::Replica;
+use crate::{Cluster, wire};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;

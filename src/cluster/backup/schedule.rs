@@ -6,11 +6,11 @@
 
 use super::directory::SavedBackup;
 use super::{BackupError, EncryptionKey, S3Location};
-use crate::cluster::peer::ConnectionPurpose;
-use crate::cluster::peer_monitor::PeerAnswers;
-use crate::cluster::replica::Replica;
-use crate::cluster::{BackupStatus, LastBackup, wire};
-use crate::state::{ReplicaId, Time};
+use crate::peer::ConnectionPurpose;
+use crate::peer_monitor::PeerAnswers;
+use crate::replica::Replica;
+use crate::{BackupStatus, LastBackup, wire};
+use quorumscale_state::{ReplicaId, Time};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -217,7 +217,7 @@ impl From<&SavedBackup> for wire::backups::Saved {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::peer_monitor::PeerAnswer;
+    use crate::peer_monitor::PeerAnswer;
 
     const HOUR: Duration = Duration::from_secs(3600);
     const NOW: Time = Time(1_798_000_000_000);

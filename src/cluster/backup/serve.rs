@@ -1,11 +1,11 @@
 //! Streams a backup from a replica: an archive of a view as a stream of bytes.
 
 use super::archive::{self, DataKey, Manifest};
-use crate::cluster::keys::Keyring;
-use crate::cluster::replica::Replica;
-use crate::sensitive::Sensitive;
-use crate::state::{ReplicaId, State, Time};
+use crate::keys::Keyring;
+use crate::replica::Replica;
 use bytes::Bytes;
+use quorumscale_state::{ReplicaId, State, Time};
+use quorumscale_util::sensitive::Sensitive;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -50,7 +50,7 @@ pub fn manifest(view: &State, keyring: &Keyring, replica: ReplicaId, term: u64) 
 }
 
 impl Replica {
-    /// Returns a backup: see [`crate::cluster::Cluster::backup`].
+    /// Returns a backup: see [`crate::Cluster::backup`].
     pub fn backup(&self, view: Arc<State>) -> Option<mpsc::Receiver<io::Result<Bytes>>> {
         stream(view, &*self.keyring()?, self.id, self.metrics().current_term)
     }

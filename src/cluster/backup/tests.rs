@@ -1,10 +1,10 @@
 //! Tests that backups are either complete or refused.
 
 use super::*;
-use crate::cluster::Cluster;
-use crate::cluster::tests::{settings, user};
-use crate::sensitive::Sensitive;
-use crate::state::ReplicaId;
+use crate::Cluster;
+use crate::tests::{settings, user};
+use quorumscale_state::ReplicaId;
+use quorumscale_util::sensitive::Sensitive;
 use std::io::Write;
 use std::path::Path;
 

@@ -1,9 +1,9 @@
 //! The leader adds the machines that accepted an invitation to the cluster.
 
-use crate::cluster::RequestContext;
-use crate::cluster::membership::{MembershipChange, members};
-use crate::cluster::replica::Replica;
-use crate::state::{Admission, Command, Invitation, InvitationStep, ReplicaId};
+use crate::RequestContext;
+use crate::membership::{MembershipChange, members};
+use crate::replica::Replica;
+use quorumscale_state::{Admission, Command, Invitation, InvitationStep, ReplicaId};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 

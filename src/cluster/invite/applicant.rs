@@ -3,10 +3,10 @@
 use super::message::{self, Answer, Application, Welcome};
 use super::reception::proof;
 use super::{ALPN, Token};
-use crate::certificate_verifier::CertificateVerifier;
-use crate::cluster::peer::authority_pin;
-use crate::sensitive::Sensitive;
-use crate::state::{COMMAND_FORMAT, Time};
+use crate::peer::authority_pin;
+use quorumscale_state::{COMMAND_FORMAT, Time};
+use quorumscale_util::certificate_verifier::CertificateVerifier;
+use quorumscale_util::sensitive::Sensitive;
 use rustls::pki_types::{CertificateDer, ServerName, SignatureVerificationAlgorithm, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore};

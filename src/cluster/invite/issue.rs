@@ -1,11 +1,11 @@
 //! Creates invitations.
 
 use super::Token;
-use crate::cluster::membership::members;
-use crate::cluster::replica::Replica;
-use crate::cluster::{MembershipError, RequestContext, Unavailable, WriteError};
-use crate::sensitive::Sensitive;
-use crate::state::{Command, InvitationStep, ReplicaId, SecretHash, Time};
+use crate::membership::members;
+use crate::replica::Replica;
+use crate::{MembershipError, RequestContext, Unavailable, WriteError};
+use quorumscale_state::{Command, InvitationStep, ReplicaId, SecretHash, Time};
+use quorumscale_util::sensitive::Sensitive;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

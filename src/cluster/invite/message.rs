@@ -1,7 +1,7 @@
 //! The messages between a new machine and a member: one question and one answer for each
 //! connection, as JSON after its length. A later release may add fields.
 
-use crate::sensitive::Sensitive;
+use quorumscale_util::sensitive::Sensitive;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -66,7 +66,7 @@ pub struct Welcome {
 /// Serializes secrets in plain text. Only for these messages, which are sent over TLS with a pinned
 /// certificate authority.
 mod revealed {
-    use crate::sensitive::Sensitive;
+    use quorumscale_util::sensitive::Sensitive;
     use serde::{Deserialize, Deserializer, Serializer};
 
     pub fn serialize<S: Serializer>(secret: &Sensitive<String>, serializer: S) -> Result<S::Ok, S::Error> {

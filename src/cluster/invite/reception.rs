@@ -1,12 +1,12 @@
 //! Accepts machines that want to join, on a member.
 
 use super::message::{self, Answer, Application, Welcome};
-use crate::cluster::WriteError;
-use crate::cluster::clock_skew::TOLERATED;
-use crate::cluster::membership::members;
-use crate::cluster::replica::Replica;
-use crate::sensitive::Sensitive;
-use crate::state::{Admission, Command, Invitation, InvitationStep, Origin, Refused, ReplicaId, SecretHash, Time};
+use crate::WriteError;
+use crate::clock_skew::TOLERATED;
+use crate::membership::members;
+use crate::replica::Replica;
+use quorumscale_state::{Admission, Command, Invitation, InvitationStep, Origin, Refused, ReplicaId, SecretHash, Time};
+use quorumscale_util::sensitive::Sensitive;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
@@ -106,7 +106,7 @@ impl Replica {
             secret: self.secrets.current().reveal(),
             members: membership.into_iter().map(|(id, (address, _))| (id.0, address)).collect(),
             from: self.options.advertise_addr.clone(),
-            configuration: self.shared_configuration.get().map(crate::live::Live::get).unwrap_or_default(),
+            configuration: self.shared_configuration.get().map(quorumscale_util::live::Live::get).unwrap_or_default(),
         })))
     }
 

@@ -3,11 +3,11 @@
 use super::message::{Answer, Application};
 use super::reception::proof;
 use super::*;
-use crate::cluster::membership::members;
-use crate::cluster::tests::{TestReplicas, create, eventually};
-use crate::cluster::{ClusterStatus, MembershipError, RequestContext};
-use crate::sensitive::Sensitive;
-use crate::state::{COMMAND_FORMAT, ReplicaId, Time};
+use crate::membership::members;
+use crate::tests::{TestReplicas, create, eventually};
+use crate::{ClusterStatus, MembershipError, RequestContext};
+use quorumscale_state::{COMMAND_FORMAT, ReplicaId, Time};
+use quorumscale_util::sensitive::Sensitive;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -207,7 +207,7 @@ async fn a_machine_says_why_no_member_answers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_listens_to_nobody_says_what_to_do_first() {
     let replicas = TestReplicas::new(1, 1);
-    let options = crate::cluster::Options { listen_addr: None, peers: Vec::new(), ..replicas.options(1) };
+    let options = crate::Options { listen_addr: None, peers: Vec::new(), ..replicas.options(1) };
     let cluster = replicas.try_start(options).await.unwrap();
     let refused = cluster.invite(RequestContext::default(), InvitationRequest::default()).await;
     let Err(MembershipError::Refused(why)) = refused else { panic!("{refused:?}") };

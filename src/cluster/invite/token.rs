@@ -1,8 +1,8 @@
 //! The token of an invitation: one word that is copied to the new machine.
 
-use crate::sensitive::Sensitive;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use quorumscale_util::sensitive::Sensitive;
 use std::fmt;
 use std::str::FromStr;
 

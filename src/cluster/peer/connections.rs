@@ -3,12 +3,12 @@
 use super::MESSAGE_LIMIT;
 use super::identity::Sender;
 use super::tls::{self, PeerTls};
-use crate::cluster::feed::Feed;
-use crate::cluster::round_trips::RoundTrips;
-use crate::cluster::wire::peer_client::PeerClient;
-use crate::state::ReplicaId;
+use crate::feed::Feed;
+use crate::round_trips::RoundTrips;
+use crate::wire::peer_client::PeerClient;
 use arc_swap::ArcSwap;
 use hyper_util::rt::TokioIo;
+use quorumscale_state::ReplicaId;
 use std::collections::HashMap;
 use std::io;
 use std::path::PathBuf;
@@ -38,13 +38,13 @@ pub type MemberClient = PeerClient<InterceptedService<Transport, Sender>>;
 #[cfg(not(test))]
 type Transport = Channel;
 #[cfg(test)]
-type Transport = crate::cluster::sim::wire::Transport;
+type Transport = crate::sim::wire::Transport;
 
 /// How connections are made.
 enum Dialer {
     Tls(PeerTls),
     #[cfg(test)]
-    Simulated(crate::cluster::sim::wire::Dialer),
+    Simulated(crate::sim::wire::Dialer),
 }
 
 /// The purpose of a connection. Each purpose has its own connection, so that a snapshot or many log
@@ -92,7 +92,7 @@ impl PeerConnections {
 
     /// Uses a simulated network.
     #[cfg(test)]
-    pub fn simulated(own: ReplicaId, dialer: crate::cluster::sim::wire::Dialer, feed: Arc<Feed>) -> Self {
+    pub fn simulated(own: ReplicaId, dialer: crate::sim::wire::Dialer, feed: Arc<Feed>) -> Self {
         Self::over(Dialer::Simulated(dialer), own, PathBuf::from("secret"), feed)
     }
 

@@ -2,9 +2,9 @@
 
 use super::listen::PeerInfo;
 use super::tls;
-use crate::cluster::feed::Feed;
-use crate::cluster::wire::ErrorCode;
-use crate::state::ReplicaId;
+use crate::feed::Feed;
+use crate::wire::ErrorCode;
+use quorumscale_state::ReplicaId;
 use std::sync::Arc;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 use tonic::{Request, Status};

@@ -4,11 +4,11 @@
 use super::identity::Checker;
 use super::listen::PeerInfo;
 use super::tls::{PeerTls, certificate};
-use crate::certificate_verifier::CertificateVerifier;
-use crate::cluster::feed::Feed;
-use crate::cluster::keys::Keyring;
-use crate::cluster::secret::{Secret, Secrets};
-use crate::state::{Allocation, Command, Proposal, ReplicaId, RequestId, Settings, State, Time};
+use crate::feed::Feed;
+use crate::keys::Keyring;
+use crate::secret::{Secret, Secrets};
+use quorumscale_state::{Allocation, Command, Proposal, ReplicaId, RequestId, Settings, State, Time};
+use quorumscale_util::certificate_verifier::CertificateVerifier;
 use rcgen::{CertificateParams, KeyPair, PKCS_ED25519};
 use rustls::ClientConfig;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};

@@ -4,9 +4,9 @@ use super::MESSAGE_LIMIT;
 use super::identity::Checker;
 use super::server::PeerService;
 use super::tls::{self, PeerTls};
-use crate::cluster::invite::{self, InvitationService};
-use crate::cluster::wire::peer_server::PeerServer;
-use crate::limits::{ConnectionLimiter, SourceNetwork};
+use crate::invite::{self, InvitationService};
+use crate::wire::peer_server::PeerServer;
+use quorumscale_limits::{ConnectionLimiter, SourceNetwork};
 use rustls::pki_types::CertificateDer;
 use std::io;
 use std::net::SocketAddr;
@@ -36,7 +36,7 @@ const CONNECTION_WINDOW: u32 = 8 << 20;
 /// many as a replica can have in progress. With more, HTTP/2 closes the whole connection with all
 /// its calls. The default of 20 was exceeded when a thousand clients registered at once on a busy
 /// machine.
-const GIVEN_UP: usize = crate::cluster::propose::IN_FLIGHT;
+const GIVEN_UP: usize = crate::propose::IN_FLIGHT;
 
 /// The listening port.
 pub struct Listener {

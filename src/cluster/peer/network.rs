@@ -3,13 +3,11 @@
 use super::connections::{ConnectionPurpose, MemberClient, PeerConnections};
 use super::identity::is_given_up;
 use super::voter_logs::VoterLogs;
-use crate::cluster::blocking::blocking;
-use crate::cluster::fatal::die;
-use crate::cluster::store::SnapshotFile;
-use crate::cluster::timing::response_timeout;
-use crate::cluster::types::{TypeConfig, Vote};
-use crate::cluster::wire::{self, AppendResult, TransferResult, WireError};
-use crate::state::ReplicaId;
+use crate::blocking::blocking;
+use crate::store::SnapshotFile;
+use crate::timing::response_timeout;
+use crate::types::{TypeConfig, Vote};
+use crate::wire::{self, AppendResult, TransferResult, WireError};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
@@ -21,6 +19,8 @@ use openraft::raft::{
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{BasicNode, OptionalSend};
+use quorumscale_state::ReplicaId;
+use quorumscale_util::process::die;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,16 +1,16 @@
 //! Answers the calls of other replicas.
 
 use super::identity::Caller;
-use crate::cluster::blocking::blocking;
-use crate::cluster::invite::InvitationService;
-use crate::cluster::replica::Replica;
-use crate::cluster::wire::peer_server;
-use crate::cluster::wire::{self, AppendResult, ErrorCode, TransferResult};
-use crate::state::ReplicaId;
+use crate::blocking::blocking;
+use crate::invite::InvitationService;
+use crate::replica::Replica;
+use crate::wire::peer_server;
+use crate::wire::{self, AppendResult, ErrorCode, TransferResult};
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use openraft::alias::SnapshotOf;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
+use quorumscale_state::ReplicaId;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -111,7 +111,7 @@ impl peer_server::Peer for PeerService {
         replica.admit(caller.id, caller.knows_us).await?;
         let (vote, file) = receive(&replica, request.into_inner()).await?;
         let path = file.path().to_owned();
-        let snapshot = SnapshotOf::<crate::cluster::types::TypeConfig, _>::from(file);
+        let snapshot = SnapshotOf::<crate::types::TypeConfig, _>::from(file);
         let answer = replica.raft.install_full_snapshot(vote, snapshot).await;
         // If the snapshot was installed, its file was renamed, and this fails. Otherwise the file
         // is useless.
@@ -217,7 +217,7 @@ impl wire::NotLeader {
 async fn receive(
     replica: &Replica,
     mut chunks: Streaming<wire::SnapshotChunk>,
-) -> Result<(crate::cluster::types::Vote, crate::cluster::store::SnapshotFile), Status> {
+) -> Result<(crate::types::Vote, crate::store::SnapshotFile), Status> {
     use wire::snapshot_chunk::Part;
     let failed = |e: std::io::Error| Status::internal(format!("cannot take the snapshot: {e}"));
     let Some(Part::Start(start)) = next_part(&mut chunks).await? else {

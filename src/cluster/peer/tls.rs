@@ -8,11 +8,11 @@
 //! uses the certificate of the secret that encrypts the cluster's data key, so that all replicas
 //! switch to the new secret at the same log index.
 
-use crate::cluster::invite;
-use crate::cluster::secret::{Secret, SecretSlot, Secrets};
-use crate::sensitive::Sensitive;
-use crate::state::ReplicaId;
+use crate::invite;
+use crate::secret::{Secret, SecretSlot, Secrets};
 use arc_swap::ArcSwap;
+use quorumscale_state::ReplicaId;
+use quorumscale_util::sensitive::Sensitive;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ED25519,

@@ -1,11 +1,11 @@
 //! Asks other replicas for their status.
 
-use crate::cluster::membership::members;
-use crate::cluster::peer::{ConnectionPurpose, PeerConnections, never_sent};
-use crate::cluster::replica::Replica;
-use crate::cluster::wire::{self, ErrorCode};
-use crate::state::ReplicaId;
+use crate::membership::members;
+use crate::peer::{ConnectionPurpose, PeerConnections, never_sent};
+use crate::replica::Replica;
+use crate::wire::{self, ErrorCode};
 use futures::future::join_all;
+use quorumscale_state::ReplicaId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,11 +1,11 @@
 //! Determines which members are alive, from their answers to this leader's heartbeats.
 
-use crate::cluster::PeerContact;
-use crate::cluster::peer::ConnectProblem;
-use crate::cluster::replica::{Metrics, Replica};
-use crate::cluster::types;
-use crate::state::ReplicaId;
+use crate::PeerContact;
+use crate::peer::ConnectProblem;
+use crate::replica::{Metrics, Replica};
+use crate::types;
 use openraft::ServerState;
+use quorumscale_state::ReplicaId;
 use std::time::Duration;
 
 /// A member that answered the leader within this time and four round trips is alive.

@@ -1,10 +1,10 @@
 //! Explains why a replica is not part of a cluster that may work without it, and what to do.
 
 use super::{PeerAnswers, TIMEOUT};
-use crate::cluster::StartError;
-use crate::cluster::membership::members;
-use crate::cluster::replica::Replica;
-use crate::cluster::wire::{self, ErrorCode};
+use crate::StartError;
+use crate::membership::members;
+use crate::replica::Replica;
+use crate::wire::{self, ErrorCode};
 use futures::future::join_all;
 use std::time::Duration;
 

@@ -1,10 +1,10 @@
 //! Determines whether this replica is connected to a quorum.
 
-use crate::cluster::replica::{Metrics, Replica};
-use crate::cluster::types;
-use crate::state::ReplicaId;
+use crate::replica::{Metrics, Replica};
+use crate::types;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
+use quorumscale_state::ReplicaId;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -28,7 +28,7 @@ pub struct Quorum {
     /// Whether this replica was removed. It then has no quorum again.
     removed: AtomicBool,
     /// Whether a test simulates the loss of the quorum.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub taken_away: AtomicBool,
 }
 
@@ -46,7 +46,7 @@ impl Default for Quorum {
             contact: Mutex::new(Contact { heard: Instant::now(), timeout: TIMEOUT, established: false }),
             is_there: watch::Sender::new(false),
             removed: AtomicBool::new(false),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             taken_away: AtomicBool::new(false),
         }
     }
@@ -80,7 +80,7 @@ impl Quorum {
 
     /// Returns whether there was no news of a quorum for the whole [`TIMEOUT`].
     pub fn is_lost(&self) -> bool {
-        #[cfg(test)]
+        #[cfg(any(test, feature = "testing"))]
         if self.taken_away.load(Ordering::Relaxed) {
             return true;
         }
@@ -91,7 +91,7 @@ impl Quorum {
     /// Returns whether a request that was started at `begun` and is not finished yet should be
     /// given up.
     pub fn should_give_up(&self, begun: tokio::time::Instant) -> bool {
-        #[cfg(test)]
+        #[cfg(any(test, feature = "testing"))]
         if self.taken_away.load(Ordering::Relaxed) {
             return true;
         }
@@ -99,7 +99,7 @@ impl Quorum {
     }
 
     /// Simulates the loss of the quorum, or ends that.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn take_away(&self, taken_away: bool) {
         self.taken_away.store(taken_away, Ordering::Relaxed);
         self.set(!taken_away);
@@ -114,7 +114,7 @@ impl Quorum {
         *contact = Contact { heard: contact.heard.max(at), timeout, established: true };
         let in_touch = contact.heard.elapsed() < timeout;
         drop(contact);
-        #[cfg(test)]
+        #[cfg(any(test, feature = "testing"))]
         let in_touch = in_touch && !self.taken_away.load(Ordering::Relaxed);
         if in_touch && !self.is_removed() {
             self.set(true);

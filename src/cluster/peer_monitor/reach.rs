@@ -5,11 +5,11 @@
 //! reach.
 
 use super::PeerAnswers;
-use crate::cluster::membership::members;
-use crate::cluster::replica::Replica;
-use crate::cluster::{Problem, ProblemKind};
-use crate::state::ReplicaId;
+use crate::membership::members;
+use crate::replica::Replica;
+use crate::{Problem, ProblemKind};
 use openraft::Instant as _;
+use quorumscale_state::ReplicaId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -76,7 +76,7 @@ fn is_missed_by_most(others: &BTreeSet<ReplicaId>, answers: &PeerAnswers) -> boo
 mod tests {
     use super::super::PeerAnswer;
     use super::*;
-    use crate::cluster::wire::StatusResponse;
+    use crate::wire::StatusResponse;
 
     fn ids(ids: &[u64]) -> BTreeSet<ReplicaId> {
         ids.iter().copied().map(ReplicaId).collect()

@@ -1,6 +1,6 @@
 //! Records and reports that this replica was removed from its cluster.
 
-use crate::cluster::replica::Replica;
+use crate::replica::Replica;
 use std::path::{Path, PathBuf};
 
 /// Returns the path of a file that marks the data of a removed replica. Numbers of replicas are

@@ -2,11 +2,11 @@
 //! round trips to a failover.
 
 use super::PeerAnswers;
-use crate::cluster::peer::ConnectionPurpose;
-use crate::cluster::replica::Replica;
-use crate::cluster::wire;
-use crate::state::ReplicaId;
+use crate::peer::ConnectionPurpose;
+use crate::replica::Replica;
+use crate::wire;
 use futures::future::{join, join_all};
+use quorumscale_state::ReplicaId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Determines what a recovery would do, what it would lose, and whether it must be refused.
 
-use crate::cluster::store::StoreContents;
-use crate::cluster::wire;
-use crate::state::ReplicaId;
+use crate::store::StoreContents;
+use crate::wire;
+use quorumscale_state::ReplicaId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -164,7 +164,7 @@ const QUORUM_AGE_MS: u64 = 5000;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::types::{LogId, Membership};
+    use crate::types::{LogId, Membership};
     use openraft::BasicNode;
 
     fn held(voters: &[u64], term: u64, index: u64, committed: u64) -> StoreContents {

@@ -7,7 +7,7 @@
 
 use super::clients::{Answer, Ask, ClientId};
 use super::reference::{Logged, Reference, Violation};
-use crate::state::{Command, Done, Outcome};
+use quorumscale_state::{Command, Done, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A request and its answer.

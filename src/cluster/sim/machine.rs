@@ -2,21 +2,21 @@
 //! that serves its clients. Each process has its own tokio runtime, so that dropping the runtime
 //! simulates a crash.
 
-use super::disk::SimDisk;
 use super::host;
 use super::net::{MS, MachineId, Net};
 use super::wire::{Dialer, Port};
-use crate::cluster::peer::{Checker, PeerConnections, PeerInfo, PeerService, PeerTls, service};
-use crate::cluster::replica::Replica;
-use crate::cluster::secret::Secrets;
-use crate::cluster::store::{Disk, Store};
-use crate::cluster::{Cluster, Options, start};
-use crate::dns::DnsSettings;
-use crate::netmap::{Environment, Hub};
+use crate::peer::{Checker, PeerConnections, PeerInfo, PeerService, PeerTls, service};
+use crate::replica::Replica;
+use crate::secret::Secrets;
 use crate::server::leader_tasks;
-use crate::state::testing::replica;
-use crate::state::{Command, Time};
-use crate::tailcfg::DerpMap;
+use crate::store::simulated::SimDisk;
+use crate::store::{Disk, Store};
+use crate::{Cluster, Options, start};
+use quorumscale_dns::DnsSettings;
+use quorumscale_netmap::{Environment, Hub};
+use quorumscale_state::testing::replica;
+use quorumscale_state::{Command, Time};
+use quorumscale_tailcfg::DerpMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::runtime::Runtime;
@@ -170,7 +170,7 @@ async fn boot(
     keys: (Secrets, PeerTls),
     options: Options,
     up: Slot,
-) -> Result<(), crate::cluster::StartError> {
+) -> Result<(), crate::StartError> {
     let id = options.id;
     let (store, machine, feed) = Store::on(Disk::simulated(disk), &options.data_dir, id)?;
     let links = Arc::new(PeerConnections::simulated(id, Dialer { net: net.clone(), from: id.0 }, feed.clone()));
@@ -209,7 +209,7 @@ async fn boot(
 
 /// Writes the replica's record to the state.
 async fn announce(cluster: Cluster) {
-    let replica = crate::state::Replica {
+    let replica = quorumscale_state::Replica {
         since: Time::now(),
         version: "simulated".into(),
         ..replica(cluster.id().0, cluster.incarnation())

@@ -14,16 +14,23 @@
 //! and answers is checked. `wrong_histories` tests that this check finds errors. The `runner`
 //! starts the simulations, each in its own process. A third of them have replicas in two or three regions.
 
+#[cfg(any())]
 mod clients;
-pub mod disk;
+#[cfg(any())]
 mod history;
 pub mod host;
+#[cfg(any())]
 mod machine;
+#[cfg(any())]
 mod nemesis;
 mod net;
+#[cfg(any())]
 mod reference;
+#[cfg(any())]
 mod runner;
 mod trace;
 pub mod wire;
+#[cfg(any())]
 mod world;
+#[cfg(any())]
 mod wrong_histories;

@@ -1,13 +1,13 @@
 //! The reference for all replicas: applies the committed log to its own state, and checks after
 //! every step that each replica is consistent with it.
 
-use super::disk::News;
 use super::machine::Machine;
 use super::net::MachineId;
-use crate::cluster::wire;
-use crate::state::{Outcome, Proposal, State};
+use crate::store::simulated::News;
+use crate::wire;
 use openraft::ServerState;
 use prost::Message;
+use quorumscale_state::{Outcome, Proposal, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -103,7 +103,7 @@ impl Reference {
         let rows = |state: &State| state.rows().map(|row| (row.key, row.value)).collect::<BTreeMap<_, _>>();
         let (theirs, ours) = (rows(view), rows(&self.state(applied)));
         let keys = theirs.keys().chain(ours.keys()).filter(|key| theirs.get(*key) != ours.get(*key));
-        let kinds: std::collections::BTreeSet<_> = keys.map(|key| crate::state::Row::kind(key)).collect();
+        let kinds: std::collections::BTreeSet<_> = keys.map(|key| quorumscale_state::Row::kind(key)).collect();
         format!("{kinds:?}")
     }
 
@@ -148,9 +148,9 @@ impl Reference {
         outcome
     }
 
-    fn check_raft(&mut self, machine: &Machine, metrics: &crate::cluster::replica::Metrics) -> Result<(), Violation> {
+    fn check_raft(&mut self, machine: &Machine, metrics: &crate::replica::Metrics) -> Result<(), Violation> {
         let id = machine.id;
-        let index = |log_id: Option<crate::cluster::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
+        let index = |log_id: Option<crate::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
         let (applied, committed) = (index(metrics.last_applied), index(metrics.local_committed));
         // A snapshot is applied before the committed index is updated.
         if applied > committed.max(index(metrics.snapshot)) {

@@ -4,8 +4,8 @@
 //! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` runs n new ones, and `SIM_SECONDS=n` runs new ones for
 //! n seconds. The last two first run all seeds that have found an error before.
 
-use super::disk::Fault;
 use super::world::{self, Plan};
+use crate::store::simulated::Fault;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};

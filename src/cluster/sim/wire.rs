@@ -2,14 +2,14 @@
 //! Messages are encoded, checked and decoded as in production.
 
 use super::net::{CallId, Lane, MachineId, Net, What};
-use crate::cluster::peer::{Checker, PeerInfo, PeerService};
-use crate::cluster::wire::peer_server::PeerServer;
-use crate::state::ReplicaId;
+use crate::peer::{Checker, PeerInfo, PeerService};
+use crate::wire::peer_server::PeerServer;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::body::Frame;
+use quorumscale_state::ReplicaId;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;

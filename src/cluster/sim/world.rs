@@ -3,18 +3,18 @@
 mod regions;
 
 use super::clients::{self, Answer, Answers, Ask, Busy, Client, Knowledge};
-use super::disk::{self, SimDisk};
 use super::history::{self, Count, Operation};
 use super::machine::Machine;
 use super::nemesis::{Fault, Nemesis};
 use super::net::{MS, MachineId, Net, Presence, Task, Weather};
 use super::reference::{Reference, Violation};
 use super::trace::Trace;
-use crate::cluster::peer::{PeerInfo, PeerTls, certificate};
-use crate::cluster::replica::Replica;
-use crate::cluster::secret::{Secret, Secrets};
-use crate::cluster::{Cluster, Options, membership};
-use crate::state::ReplicaId;
+use crate::peer::{PeerInfo, PeerTls, certificate};
+use crate::replica::Replica;
+use crate::secret::{Secret, Secrets};
+use crate::store::simulated::{self, SimDisk};
+use crate::{Cluster, Options, membership};
+use quorumscale_state::ReplicaId;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
@@ -301,7 +301,7 @@ impl World {
             peers: self.voters.iter().map(|id| (ReplicaId(*id), address(*id))).collect(),
             snapshot_every: 40,
             keep_log: 12,
-            ..Options::for_tests(ReplicaId(id), data_dir, crate::cluster::tests::settings())
+            ..Options::for_tests(ReplicaId(id), data_dir, crate::tests::settings())
         }
     }
 

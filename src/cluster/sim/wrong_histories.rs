@@ -5,12 +5,12 @@
 use super::clients::{Answer, Ask};
 use super::history::{self, Count, Operation};
 use super::reference::{Logged, Reference, Violation};
-use crate::cluster::tests::user;
-use crate::state::{
+use crate::tests::user;
+use quorumscale_state::{
     COMMAND_FORMAT, Command, Done, NodeId, Outcome, Owner, Proposal, Refused, Registration, RequestId, SecretHash,
     ServerKeys, Time, UserId,
 };
-use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use std::sync::Arc;
 
 /// A log, with requests and answers.
@@ -32,7 +32,7 @@ impl Story {
             previous_cluster_ids: Vec::new(),
         };
         let mut story = Self::default();
-        story.log(Command::Bootstrap { settings: crate::cluster::tests::settings(), keys }).expect("set up");
+        story.log(Command::Bootstrap { settings: crate::tests::settings(), keys }).expect("set up");
         story
     }
 
@@ -89,7 +89,7 @@ fn proposal(request: u64, command: Command) -> Proposal {
 
 fn made(id: u64, name: &str) -> Outcome {
     let text = String::new;
-    Ok(Done::User(crate::state::User {
+    Ok(Done::User(quorumscale_state::User {
         id: UserId(id),
         name: name.into(),
         display_name: text(),

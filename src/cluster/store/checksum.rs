@@ -43,7 +43,7 @@ fn checksum(record: &[u8]) -> [u8; 8] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::wire;
+    use crate::wire;
     use prost::Message;
 
     #[test]

@@ -5,10 +5,10 @@
 
 use super::sync_marker::SyncMarker;
 use super::{StoreError, remedy, wal_gap};
-use crate::cluster::fatal::die;
-#[cfg(test)]
-use crate::cluster::sim::disk::{Op, SimDisk, Tables};
-use crate::state::ReplicaId;
+#[cfg(any(test, feature = "testing"))]
+use crate::store::simulated::{Op, SimDisk, Tables};
+use quorumscale_state::ReplicaId;
+use quorumscale_util::process::die;
 use rocksdb::{
     BlockBasedOptions, ColumnFamilyDescriptor, ColumnFamilyRef, DB, DBCompressionType, DBIterator, DBRecoveryMode,
     Options, ReadOptions, WriteBatch,
@@ -98,7 +98,7 @@ pub struct Disk {
 
 enum Engine {
     RocksDb(DB),
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     Simulated(SimDisk),
 }
 
@@ -154,13 +154,13 @@ impl Disk {
     }
 
     /// Uses a simulated disk, which can lose writes that were not synced.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn simulated(disk: SimDisk) -> Self {
         Self { engine: Engine::Simulated(disk), mark: None }
     }
 
     /// Returns the simulated disk, if this is one.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn as_simulated(&self) -> Option<&SimDisk> {
         match &self.engine {
             Engine::RocksDb(_) => None,
@@ -198,7 +198,7 @@ impl Disk {
     pub fn get(&self, family: ColumnFamily, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         match &self.engine {
             Engine::RocksDb(db) => db.get_cf(&handle(db, family), key).map_err(io::Error::other),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Engine::Simulated(disk) => Ok(disk.tables().get(family, key)),
         }
     }
@@ -207,7 +207,7 @@ impl Disk {
     pub fn batch(&self) -> Batch<'_> {
         match &self.engine {
             Engine::RocksDb(db) => Batch::RocksDb(db, WriteBatch::default()),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Engine::Simulated(disk) => Batch::Simulated(disk, Vec::new()),
         }
     }
@@ -217,7 +217,7 @@ impl Disk {
         let (sequence, synced) = match &self.engine {
             // Writes that happen during the sync may or may not be synced.
             Engine::RocksDb(db) => (db.latest_sequence_number(), db.flush_wal(true)),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Engine::Simulated(disk) => return disk.sync(),
         };
         if let Err(error) = synced {
@@ -240,7 +240,7 @@ impl Disk {
                 let mode = rocksdb::IteratorMode::From(from, rocksdb::Direction::Forward);
                 Rows::RocksDb(db.iterator_cf_opt(&handle(db, family), options, mode))
             }
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Engine::Simulated(disk) => Rows::Simulated(disk.tables().rows(family, from, to)),
         }
     }
@@ -249,7 +249,7 @@ impl Disk {
     pub fn freeze(&self) -> DiskSnapshot<'_> {
         match &self.engine {
             Engine::RocksDb(db) => DiskSnapshot::RocksDb(db, db.snapshot()),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Engine::Simulated(disk) => DiskSnapshot::Simulated(disk.tables()),
         }
     }
@@ -261,7 +261,7 @@ impl Disk {
                 let mut rows = db.iterator_cf(&handle(db, family), rocksdb::IteratorMode::End);
                 rows.next().transpose().map_err(io::Error::other)
             }
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Engine::Simulated(disk) => Ok(disk.tables().last(family)),
         }
     }
@@ -274,7 +274,7 @@ fn handle(db: &DB, family: ColumnFamily) -> ColumnFamilyRef<'_> {
 /// An iterator over rows.
 pub enum Rows<'a> {
     RocksDb(DBIterator<'a>),
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     Simulated(std::vec::IntoIter<Pair>),
 }
 
@@ -283,7 +283,7 @@ impl Iterator for Rows<'_> {
     fn next(&mut self) -> Option<io::Result<Pair>> {
         match self {
             Self::RocksDb(rows) => rows.next().map(|row| row.map_err(io::Error::other)),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Self::Simulated(rows) => rows.next().map(Ok),
         }
     }
@@ -292,7 +292,7 @@ impl Iterator for Rows<'_> {
 /// The content of the database at one moment.
 pub enum DiskSnapshot<'a> {
     RocksDb(&'a DB, rocksdb::SnapshotWithThreadMode<'a, DB>),
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     Simulated(Tables),
 }
 
@@ -300,7 +300,7 @@ impl DiskSnapshot<'_> {
     pub fn get(&self, family: ColumnFamily, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         match self {
             Self::RocksDb(db, snapshot) => snapshot.get_cf(&handle(db, family), key).map_err(io::Error::other),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Self::Simulated(tables) => Ok(tables.get(family, key)),
         }
     }
@@ -311,7 +311,7 @@ impl DiskSnapshot<'_> {
             Self::RocksDb(db, snapshot) => {
                 Rows::RocksDb(snapshot.iterator_cf(&handle(db, family), rocksdb::IteratorMode::Start))
             }
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Self::Simulated(tables) => Rows::Simulated(tables.rows(family, &[], None)),
         }
     }
@@ -320,7 +320,7 @@ impl DiskSnapshot<'_> {
 /// Changes that are written atomically.
 pub enum Batch<'a> {
     RocksDb(&'a DB, WriteBatch),
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     Simulated(&'a SimDisk, Vec<Op>),
 }
 
@@ -328,7 +328,7 @@ impl Batch<'_> {
     pub fn put(&mut self, family: ColumnFamily, key: &[u8], value: &[u8]) {
         match self {
             Self::RocksDb(db, batch) => batch.put_cf(&handle(db, family), key, value),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Self::Simulated(_, ops) => ops.push(Op::Put(family, key.into(), value.into())),
         }
     }
@@ -336,7 +336,7 @@ impl Batch<'_> {
     pub fn delete(&mut self, family: ColumnFamily, key: &[u8]) {
         match self {
             Self::RocksDb(db, batch) => batch.delete_cf(&handle(db, family), key),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Self::Simulated(_, ops) => ops.push(Op::Delete(family, key.into())),
         }
     }
@@ -345,7 +345,7 @@ impl Batch<'_> {
     pub fn delete_range(&mut self, family: ColumnFamily, from: &[u8], to: &[u8]) {
         match self {
             Self::RocksDb(db, batch) => batch.delete_range_cf(&handle(db, family), from, to),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Self::Simulated(_, ops) => ops.push(Op::DeleteRange(family, from.into(), to.into())),
         }
     }
@@ -353,7 +353,7 @@ impl Batch<'_> {
     pub fn bytes(&self) -> usize {
         match self {
             Self::RocksDb(_, batch) => batch.size_in_bytes(),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Self::Simulated(_, ops) => ops.iter().map(Op::bytes).sum(),
         }
     }
@@ -363,7 +363,7 @@ impl Batch<'_> {
     pub fn write(self) {
         let written = match self {
             Self::RocksDb(db, batch) => db.write(batch),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Self::Simulated(disk, ops) => return disk.write(ops),
         };
         if let Err(error) = written {

@@ -1,9 +1,9 @@
 //! Group commit: one thread syncs the disk, and each sync covers all writes that wait for one.
 
 use super::disk::Disk;
-use crate::cluster::disk_latency::SyncLatency;
-use crate::cluster::meters::METERS;
-use crate::cluster::types::TypeConfig;
+use crate::disk_latency::SyncLatency;
+use crate::meters::METERS;
+use crate::types::TypeConfig;
 use openraft::storage::IOFlushed;
 use std::io;
 use std::sync::Arc;
@@ -34,20 +34,20 @@ pub struct Flusher {
 pub enum SyncQueue {
     Thread(SyncSender<SyncJob>),
     /// A tokio task instead of a thread, because a simulation runs on a single thread.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     Task(tokio::sync::mpsc::UnboundedSender<SyncJob>),
 }
 
 impl Flusher {
     pub fn start(disk: Arc<Disk>, syncs: Arc<SyncLatency>) -> io::Result<Self> {
-        #[cfg(test)]
+        #[cfg(any(test, feature = "testing"))]
         if let Some(simulated) = disk.as_simulated() {
             let (queue, jobs) = tokio::sync::mpsc::unbounded_channel();
             tokio::spawn(run_simulated(simulated.clone(), jobs));
             return Ok(Self { queue: SyncQueue::Task(queue), thread: None });
         }
         let (queue, jobs) = sync_channel(WAITING);
-        let work = move || crate::supervisor::supervised_thread(|| run(&disk, &syncs, &jobs));
+        let work = move || quorumscale_util::supervisor::supervised_thread(|| run(&disk, &syncs, &jobs));
         let thread = std::thread::Builder::new().name("store-sync".into()).spawn(work)?;
         Ok(Self { queue: SyncQueue::Thread(queue), thread: Some(thread) })
     }
@@ -71,7 +71,7 @@ impl SyncQueue {
     fn send(&self, job: SyncJob) -> Result<(), SyncJob> {
         match self {
             Self::Thread(queue) => queue.send(job).map_err(|error| error.0),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Self::Task(queue) => queue.send(job).map_err(|error| error.0),
         }
     }
@@ -97,9 +97,9 @@ fn stopped() -> io::Error {
 
 /// Does the same as [`run`] on a simulated disk. A sync takes some simulated time, and covers what
 /// was written when it began.
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 async fn run_simulated(
-    disk: crate::cluster::sim::disk::SimDisk,
+    disk: crate::store::simulated::SimDisk,
     mut jobs: tokio::sync::mpsc::UnboundedReceiver<SyncJob>,
 ) {
     while let Some(first) = jobs.recv().await {

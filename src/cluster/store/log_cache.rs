@@ -1,7 +1,7 @@
 //! Keeps the newest log entries in memory. Each entry is read soon after it is written: to apply
 //! it, and by the leader for each follower.
 
-use crate::cluster::types::Entry;
+use crate::types::Entry;
 use openraft::EntryPayload;
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -105,8 +105,8 @@ fn size(entry: &Entry) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::types::LoggedProposal;
-    use crate::cluster::wire;
+    use crate::types::LoggedProposal;
+    use crate::wire;
 
     fn entry(index: u64, bytes: usize) -> Entry {
         let log_id = (&wire::LogId { term: 1, replica: 1, index }).into();

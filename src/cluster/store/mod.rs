@@ -18,6 +18,8 @@ mod offline;
 mod power_failure_tests;
 mod record_check;
 mod remedy;
+#[cfg(any(test, feature = "testing"))]
+pub mod simulated;
 mod snapshot;
 mod state_machine;
 mod sync_marker;
@@ -26,21 +28,21 @@ mod tests;
 mod wal_gap;
 
 pub use disk::Disk;
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 pub use disk::{ColumnFamily, Pair};
 pub use offline::{InitialContents, OfflineStore, StoreContents};
 pub use record_check::{RecordCheck, RecordChecker};
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 pub use snapshot::Rows as SnapshotRows;
 pub use snapshot::{SnapshotFile, Snapshots};
 pub use state_machine::StateMachine;
 
 use super::disk_latency::SyncLatency;
 use super::feed::Feed;
-use crate::state::ReplicaId;
 use flusher::Flusher;
 use log::RaftLog;
 use log_cache::LogCache;
+use quorumscale_state::ReplicaId;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -155,7 +157,7 @@ impl Store {
 
     /// Opens a store like [`Store::open`], on a disk that is already open. Snapshots are files in
     /// `data_dir`.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn on(disk: Disk, data_dir: &Path, id: ReplicaId) -> Result<(Self, StateMachine, Arc<Feed>), StoreError> {
         Self::with(disk, data_dir, id, SyncLatency::new(Duration::ZERO))
     }

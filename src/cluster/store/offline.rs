@@ -2,12 +2,12 @@
 
 use super::state_machine::{AppliedPosition, StateMachine};
 use super::{Store, StoreError};
-use crate::cluster::feed::Feed;
-use crate::cluster::types::{LogId, Membership, StoredMembership};
-use crate::cluster::wire;
-use crate::state::{ReplicaId, State};
+use crate::feed::Feed;
+use crate::types::{LogId, Membership, StoredMembership};
+use crate::wire;
 use openraft::BasicNode;
 use openraft::storage::{RaftLogReader, RaftLogStorage};
+use quorumscale_state::{ReplicaId, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};

@@ -4,8 +4,8 @@
 use super::disk::{ColumnFamily, Disk};
 use super::tests::{crashed_copy, entry, filled};
 use super::{StateMachine, Store, StoreError};
-use crate::state::ReplicaId;
 use openraft::storage::RaftStateMachine;
+use quorumscale_state::ReplicaId;
 use std::fs::OpenOptions;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
@@ -63,7 +63,7 @@ fn length(path: &Path) -> u64 {
 }
 
 fn apply(machine: &mut StateMachine, index: u64) {
-    let command = crate::cluster::tests::user(&format!("later{index}"));
+    let command = crate::tests::user(&format!("later{index}"));
     let entries = futures::stream::iter([Ok((entry(index, command), None))]);
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(machine.apply(entries)).unwrap();

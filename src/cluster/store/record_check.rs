@@ -3,8 +3,8 @@
 
 use super::disk::{ColumnFamily, Disk, Pair};
 use super::{corruption_record, state_machine};
-use crate::cluster::feed::Feed;
-use crate::state::{Row, StateHash};
+use crate::feed::Feed;
+use quorumscale_state::{Row, StateHash};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::io;

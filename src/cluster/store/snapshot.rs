@@ -7,9 +7,9 @@
 //! (8 bytes, little-endian) and the BLAKE2s-256 hash of everything before the hash.
 
 use super::state_machine::AppliedPosition;
-use crate::cluster::wire;
-use crate::state::State;
+use crate::wire;
 use prost::Message;
+use quorumscale_state::State;
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::os::unix::fs::FileExt;

@@ -1,13 +1,13 @@
 //! Runs openraft's test suite on the store, and tests what the suite does not cover.
 
 use super::*;
-use crate::cluster::types::{Entry, LoggedProposal, TypeConfig};
-use crate::cluster::wire;
-use crate::state::{Command, Proposal, RequestId, State};
+use crate::types::{Entry, LoggedProposal, TypeConfig};
+use crate::wire;
 use openraft::storage::RaftStateMachine;
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{EntryPayload, RaftSnapshotBuilder, StorageError};
 use prost::Message;
+use quorumscale_state::{Command, Proposal, RequestId, State};
 use std::time::Duration;
 use tempfile::TempDir;
 
@@ -40,7 +40,7 @@ struct Simulated;
 impl StoreBuilder<TypeConfig, RaftLog, StateMachine, Guard> for Simulated {
     async fn build(&self) -> Result<(Guard, RaftLog, StateMachine), StorageError<TypeConfig>> {
         let dir = tempfile::tempdir().unwrap();
-        let disk = Disk::simulated(crate::cluster::sim::disk::SimDisk::default());
+        let disk = Disk::simulated(crate::store::simulated::SimDisk::default());
         let (store, machine, _feed) = Store::on(disk, dir.path(), ReplicaId(1)).unwrap();
         let log = store.log();
         Ok((Guard { _store: store, _dir: dir }, log, machine))
@@ -103,11 +103,11 @@ fn a_store_that_another_one_is_about_to_close_is_waited_for() {
 pub fn filled(machine: &mut StateMachine, users: u64) {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
-        let secret = crate::cluster::secret::Secret::random_for_tests();
-        let (_, keys) = crate::cluster::keys::Keyring::generate(&secret, None);
-        let settings = crate::cluster::tests::settings();
+        let secret = crate::secret::Secret::random_for_tests();
+        let (_, keys) = crate::keys::Keyring::generate(&secret, None);
+        let settings = crate::tests::settings();
         let mut commands = vec![Command::Bootstrap { settings, keys }];
-        commands.extend((0..users).map(|n| crate::cluster::tests::user(&format!("user{n}"))));
+        commands.extend((0..users).map(|n| crate::tests::user(&format!("user{n}"))));
         let entries = commands.into_iter().enumerate().map(|(n, command)| {
             let index = n as u64 + 1;
             Ok((entry(index, command), None))
@@ -119,10 +119,10 @@ pub fn filled(machine: &mut StateMachine, users: u64) {
 
 pub fn entry(index: u64, command: Command) -> Entry {
     let proposal = Proposal {
-        format: crate::state::COMMAND_FORMAT,
+        format: quorumscale_state::COMMAND_FORMAT,
         request: RequestId { incarnation: 1, sequence: index, acknowledged: index - 1 },
-        deadline: crate::state::Time(i64::MAX),
-        time: crate::state::Time(1_000_000),
+        deadline: quorumscale_state::Time(i64::MAX),
+        time: quorumscale_state::Time(1_000_000),
         idempotency_key: None,
         origin: None,
         command,
@@ -203,7 +203,7 @@ fn a_command_of_a_newer_release_stops_the_replica_and_is_not_skipped() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, feed) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 1);
-    let mut newer = entry(3, crate::cluster::tests::user("bob"));
+    let mut newer = entry(3, crate::tests::user("bob"));
     let json = br#"{"format":99,"request":{"incarnation":1,"sequence":3,"acknowledged":2},"deadline":9,"time":9,"command":{"Teleport":{}}}"#;
     newer.payload = EntryPayload::Normal(LoggedProposal(json.to_vec().into()));
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
@@ -229,7 +229,7 @@ fn a_record_on_disk_that_is_not_the_one_in_memory_is_found_by_its_kind() {
     batch.write();
     assert_eq!(
         record_checker.audit(|_| true).unwrap().disk.into_iter().collect::<Vec<_>>(),
-        [crate::state::Row::kind(&key)]
+        [quorumscale_state::Row::kind(&key)]
     );
 
     let mut batch = store.disk.batch();
@@ -243,7 +243,7 @@ fn a_record_on_disk_that_is_not_the_one_in_memory_is_found_by_its_kind() {
 
 /// Changes a command as a test has requested for this replica.
 pub fn inject_fault(feed: &Feed, state: &mut State, entry: Entry) -> Entry {
-    use crate::cluster::feed::InjectedFault;
+    use crate::feed::InjectedFault;
     let EntryPayload::Normal(LoggedProposal(bytes)) = &entry.payload else { return entry };
     let mut proposal: Proposal = match serde_json::from_slice(bytes) {
         Ok(proposal) => proposal,
@@ -268,7 +268,7 @@ fn one_changed_byte_in_a_stored_record_is_found_at_the_next_start_by_its_kind() 
     drop(machine);
     store.close();
     let (store, machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
-    let users = |(key, _): &disk::Pair| crate::state::Row::kind(key) == "users";
+    let users = |(key, _): &disk::Pair| quorumscale_state::Row::kind(key) == "users";
     let (key, value) =
         store.disk.scan(disk::ColumnFamily::State, &[], None).map(std::io::Result::unwrap).find(users).unwrap();
     let mut damaged = value.into_vec();
@@ -321,7 +321,7 @@ fn with_log(dir: &Path, last: u64) -> (Store, StateMachine) {
     runtime.block_on(async {
         let mut log = store.log();
         for index in 1..=last {
-            let command = crate::cluster::tests::user(&format!("user{index}"));
+            let command = crate::tests::user(&format!("user{index}"));
             openraft::storage::RaftLogStorageExt::blocking_append(&mut log, [entry(index, command)]).await.unwrap();
         }
     });

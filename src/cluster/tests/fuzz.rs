@@ -1,12 +1,12 @@
 //! Fuzz tests with messages of peers, data on disk, and log entries.
 
 use super::golden::samples;
-use crate::cluster::store::{SnapshotFile, SnapshotRows};
-use crate::cluster::{types, wire};
-use crate::fuzzing::{Bent, bent, bent_json};
-use crate::state::{Proposal, State};
+use crate::store::{SnapshotFile, SnapshotRows};
+use crate::{types, wire};
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest};
 use prost::Message;
+use quorumscale_state::{Proposal, State};
+use quorumscale_testing::fuzzing::{Bent, bent, bent_json};
 use serde_json::Value;
 
 /// Decodes bytes as a message, and converts the message.
@@ -39,7 +39,7 @@ fn fuzz_messages_of_peers() {
 
 #[test]
 fn fuzz_snapshots() {
-    let version = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/golden/0.1.0");
+    let version = quorumscale_testing::project_root().join("tests/fixtures/golden/0.1.0");
     let good = [std::fs::read(version.join("snapshot.bin")).unwrap()];
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("fuzz.snapshot");

@@ -12,12 +12,12 @@
 pub(super) mod samples;
 
 use super::*;
-use crate::cluster::store::{SnapshotFile, StateMachine, Store};
-use crate::cluster::types::{Entry, LoggedProposal};
-use crate::cluster::wire;
-use crate::state::{NodeId, Outcome, Owner, Proposal, Row, State, UserId};
+use crate::store::{SnapshotFile, StateMachine, Store};
+use crate::types::{Entry, LoggedProposal};
+use crate::wire;
 use openraft::RaftSnapshotBuilder;
 use openraft::storage::RaftStateMachine;
+use quorumscale_state::{NodeId, Outcome, Owner, Proposal, Row, State, UserId};
 use samples::Sample;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ use std::path::Path;
 
 /// Returns the directory with the files of all versions.
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/golden")
+    quorumscale_testing::project_root().join("tests/fixtures/golden")
 }
 
 /// Returns the directories of all versions.
@@ -147,7 +147,7 @@ fn every_kind_of_command_has_a_golden_file() {
         let path = version.join("commands").join(format!("{name}.json"));
         assert!(path.exists(), "{} is missing: run QUORUMSCALE_GOLDEN=write cargo test --lib golden", path.display());
     }
-    assert!(samples::log().iter().all(|proposal| proposal.command.format() <= crate::state::COMMAND_FORMAT));
+    assert!(samples::log().iter().all(|proposal| proposal.command.format() <= quorumscale_state::COMMAND_FORMAT));
 }
 
 #[test]
@@ -264,7 +264,7 @@ fn the_messages_of_an_earlier_release_mean_the_same_to_this_one() {
     assert_eq!(all.len(), files.count(), "run QUORUMSCALE_GOLDEN=write cargo test --lib golden");
 }
 
-fn machine(log: &[Proposal], dir: &Path) -> (Store, StateMachine, Arc<crate::cluster::feed::Feed>) {
+fn machine(log: &[Proposal], dir: &Path) -> (Store, StateMachine, Arc<crate::feed::Feed>) {
     let (store, mut machine, feed) = Store::open(dir, ReplicaId(1)).unwrap();
     let entry = |(index, proposal): (u64, &Proposal)| {
         let log_id = (&wire::LogId { term: 1, replica: 1, index }).into();
@@ -304,7 +304,7 @@ fn the_snapshot_of_an_earlier_release_is_installed() {
         incoming.write(&bytes).unwrap();
         let file = incoming.finish().unwrap();
         let runtime = tokio::runtime::Runtime::new().unwrap();
-        let meta = openraft::alias::SnapshotMetaOf::<crate::cluster::types::TypeConfig> {
+        let meta = openraft::alias::SnapshotMetaOf::<crate::types::TypeConfig> {
             last_log_id: Some((&wire::LogId { term: 1, replica: 1, index: log_of(&version).len() as u64 }).into()),
             last_membership: Default::default(),
         };

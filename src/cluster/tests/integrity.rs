@@ -1,8 +1,8 @@
 //! Tests with replicas that differ, faulty disks and memory, and machines with other problems.
 
 use super::*;
-use crate::cluster::feed::InjectedFault;
-use crate::state::Time;
+use crate::feed::InjectedFault;
+use quorumscale_state::Time;
 use std::sync::atomic::Ordering::Relaxed;
 
 impl TestReplicas {
@@ -235,7 +235,7 @@ async fn a_damaged_snapshot_is_found_while_the_replica_runs_and_made_anew() {
         // Nothing was written since, so the new snapshot is a different file for the same log
         // entry.
         eventually("it is whole", || replica.snapshots.current().unwrap().check().is_ok()).await;
-        let on_disk = crate::cluster::store::SnapshotFile::open(replica.snapshots.current().unwrap().path());
+        let on_disk = crate::store::SnapshotFile::open(replica.snapshots.current().unwrap().path());
         assert!(on_disk.unwrap().check().is_ok(), "also for the next start");
     }
     assert!(replica.integrity.fatal_error().is_none());
@@ -424,7 +424,7 @@ async fn a_wiped_member_that_is_not_among_the_first_peers_is_not_filled_by_the_l
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3, 4]).await;
     replicas.at(1).add(ReplicaId(4), replicas.address(4)).await.unwrap();
-    let up = super::handover::record(4, replicas.at(4).incarnation(), "test", crate::state::COMMAND_FORMAT);
+    let up = super::handover::record(4, replicas.at(4).incarnation(), "test", quorumscale_state::COMMAND_FORMAT);
     replicas.at(4).write(up).await.unwrap();
     replicas.stop(4).await;
     std::fs::remove_dir_all(replicas.data_dir(4)).unwrap();

@@ -1,9 +1,11 @@
 //! `cluster.backup`: scheduled backups.
 
-use crate::cluster::backup::{BackupSchedule, EncryptionKey, InvalidS3Location, KeySource, S3Credentials, S3Location};
-use crate::config::duration;
-use crate::config::reader::Reader;
-use crate::sensitive::Sensitive;
+use crate::duration;
+use crate::reader::Reader;
+use quorumscale_cluster::backup::{
+    BackupSchedule, EncryptionKey, InvalidS3Location, KeySource, S3Credentials, S3Location,
+};
+use quorumscale_util::sensitive::Sensitive;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -107,8 +109,8 @@ fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, key: &str) 
 
 #[cfg(test)]
 mod tests {
-    use crate::cluster::backup::{BackupSchedule, KeySource};
-    use crate::config::{Environment, load};
+    use crate::{Environment, load};
+    use quorumscale_cluster::backup::{BackupSchedule, KeySource};
 
     const S3: &str = "url: 's3://backups/vpn', access_key_id: id, secret_access_key: hunter2";
 

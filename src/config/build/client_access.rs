@@ -1,7 +1,7 @@
 //! Parses the keys for the virtual IP and the load balancer.
 
-use crate::config::ClientAccessConfig;
-use crate::config::reader::Reader;
+use crate::ClientAccessConfig;
+use crate::reader::Reader;
 use std::net::IpAddr;
 
 /// The kernel's limit for the name of a network interface.

@@ -1,9 +1,9 @@
 //! `cluster`: the replica among the others.
 
-use crate::cluster::{Autopilot, InitialState};
-use crate::config::reader::Reader;
-use crate::config::tree::Value;
-use crate::config::{ClusterConfig, Peer, ServerUrl, duration};
+use crate::reader::Reader;
+use crate::tree::Value;
+use crate::{ClusterConfig, Peer, ServerUrl, duration};
+use quorumscale_cluster::{Autopilot, InitialState};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! `console`.
 
-use crate::config::reader::Reader;
-use crate::config::{Console, Oidc};
-use crate::state::Role;
+use crate::reader::Reader;
+use crate::{Console, Oidc};
+use quorumscale_state::Role;
 
 /// Adds the console's administrators and viewers to the roles of the provider in `oidc.issuer`.
 pub(super) fn console(reader: &mut Reader, providers: &mut [Oidc]) -> Console {

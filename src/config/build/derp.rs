@@ -1,7 +1,7 @@
 //! `derp`: the relays.
 
-use crate::config::reader::Reader;
-use crate::config::{Derp, RelayConfig, RelayListener, ServerUrl};
+use crate::reader::Reader;
+use crate::{Derp, RelayConfig, RelayListener, ServerUrl};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 use std::str::FromStr;
@@ -35,7 +35,7 @@ pub(super) fn derp(reader: &mut Reader, around: &RelayDefaults<'_>) -> Derp {
     let paths = reader.list("derp.paths");
     let paths: Vec<_> = paths.iter().map(|path| reader.placed("derp.paths", path)).collect();
     let map = reader.non_empty("derp.map");
-    if let Some(Err(reason)) = map.as_deref().map(crate::derp::check_map) {
+    if let Some(Err(reason)) = map.as_deref().map(quorumscale_derp::check_map) {
         reader.problem("derp.map", "", reason);
     }
     // Clients reach "Running" only with a relay, so there is one unless the file names others.

@@ -1,11 +1,11 @@
 //! `dns`.
 
 use super::rfc2136;
-use crate::config::reader::{Reader, default_of};
-use crate::config::tree::Value;
-use crate::config::{Authoritative, Dns, ServerUrl};
-use crate::dns::authoritative::ZoneSettings;
-use crate::dns::{ExtraRecord, doh_fault};
+use crate::reader::{Reader, default_of};
+use crate::tree::Value;
+use crate::{Authoritative, Dns, ServerUrl};
+use quorumscale_dns::authoritative::ZoneSettings;
+use quorumscale_dns::{ExtraRecord, doh_fault};
 use std::net::IpAddr;
 use std::path::PathBuf;
 

@@ -1,13 +1,13 @@
 //! The keys without a section of their own, and the small sections.
 
-use crate::config::reader::{Reader, default_of};
-use crate::config::{
+use crate::reader::{Reader, default_of};
+use crate::{
     CliConfig, Config, LogConfig, LogLevel, NodeRules, PolicySource, Prefixes, RouterProbing, ServerUrl, duration,
     package_paths,
 };
-use crate::sensitive::Sensitive;
-use crate::state::Allocation;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use quorumscale_state::Allocation;
+use quorumscale_util::sensitive::Sensitive;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,7 +23,7 @@ const MAX_GRACE: Duration = Duration::from_secs(120);
 
 /// `data_dir`; beside the Noise key when that is set, so that a file made for
 /// Headscale keeps its data where it did; else the package's or, as root, Headscale's place, else here.
-pub(in crate::config) fn data_dir(reader: &mut Reader, root: bool) -> PathBuf {
+pub(crate) fn data_dir(reader: &mut Reader, root: bool) -> PathBuf {
     let beside_key = |reader: &mut Reader| {
         let key = reader.path("noise.private_key_path")?;
         key.parent().map(Path::to_owned)
@@ -36,7 +36,7 @@ pub(in crate::config) fn data_dir(reader: &mut Reader, root: bool) -> PathBuf {
 }
 
 /// `unix_socket`; the package's or, as root, Headscale's place, else in the data directory.
-pub(in crate::config) fn unix_socket(reader: &mut Reader, data_dir: &Path, root: bool) -> PathBuf {
+pub(crate) fn unix_socket(reader: &mut Reader, data_dir: &Path, root: bool) -> PathBuf {
     let default = match (reader.is_packaged, root) {
         (true, _) => Path::new(package_paths::SOCKETS).join(package_paths::SOCKET),
         (false, true) => "/var/run/headscale/headscale.sock".into(),
@@ -151,7 +151,7 @@ pub(super) fn check_proxies(reader: &mut Reader, config: &Config) {
     }
 }
 
-pub(in crate::config) fn prefixes(reader: &mut Reader) -> Prefixes {
+pub(crate) fn prefixes(reader: &mut Reader) -> Prefixes {
     let usual_v4: Ipv4Net = default_of("prefixes.v4").parse().expect("a prefix");
     let usual_v6: Ipv6Net = default_of("prefixes.v6").parse().expect("a prefix");
     let defaults = !reader.is_set("prefixes.v4") && !reader.is_set("prefixes.v6");
@@ -194,7 +194,7 @@ pub(in crate::config) fn prefixes(reader: &mut Reader) -> Prefixes {
     Prefixes { v4, v6, allocation }
 }
 
-pub(in crate::config) fn node(reader: &mut Reader) -> NodeRules {
+pub(crate) fn node(reader: &mut Reader) -> NodeRules {
     let text = reader.word("node.expiry");
     let expiry = duration::prometheus(&text).unwrap_or_else(|error| {
         reader.problem("node.expiry", &text, format_args!("{error}: write for example 90d, or 0 for never"));
@@ -315,7 +315,7 @@ fn api_key(reader: &mut Reader) -> Sensitive<String> {
     }
 }
 
-pub(in crate::config) fn cli(reader: &mut Reader) -> CliConfig {
+pub(crate) fn cli(reader: &mut Reader) -> CliConfig {
     let timeout = reader.duration("cli.timeout").unwrap_or(Duration::from_secs(5));
     if timeout.is_zero() {
         reader.problem("cli.timeout", "0", "must be more than nothing, such as 5s");

@@ -1,9 +1,9 @@
 //! `limits`: what strangers may make the replica do.
 
-use crate::config::duration;
-use crate::config::reader::Reader;
-use crate::limits::Limits;
-use crate::state::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN};
+use crate::duration;
+use crate::reader::Reader;
+use quorumscale_limits::Limits;
+use quorumscale_state::{LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN};
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::str::FromStr;

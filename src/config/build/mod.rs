@@ -23,7 +23,7 @@ pub(super) use general::{cli, data_dir, unix_socket};
 use super::reader::Reader;
 use super::settings::Source;
 use super::{Config, PolicySource, RelayListener};
-use crate::client_messages::MessageSettings;
+use quorumscale_client_messages::MessageSettings;
 
 /// Reads everything.
 pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config {

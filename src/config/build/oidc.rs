@@ -1,12 +1,12 @@
 //! `oidc`: login through an OpenID provider.
 
-use crate::config::keys;
-use crate::config::reader::{Reader, default_of};
-use crate::config::tree::Value;
-use crate::config::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
-use crate::policy::is_provider_name;
-use crate::sensitive::Sensitive;
-use crate::state::Role;
+use crate::keys;
+use crate::reader::{Reader, default_of};
+use crate::tree::Value;
+use crate::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
+use quorumscale_policy::is_provider_name;
+use quorumscale_state::Role;
+use quorumscale_util::sensitive::Sensitive;
 use std::time::Duration;
 
 const PROVIDERS: &str = "oidc.providers";

@@ -1,11 +1,11 @@
 //! `dns.rfc2136`.
 
-use crate::config::reader::Reader;
-use crate::dns::update::UpdateServer;
-use crate::sensitive::Sensitive;
-use crate::state::DnsName;
+use crate::reader::Reader;
 use base64::Engine;
 use hickory_proto::rr::rdata::tsig::TsigAlgorithm;
+use quorumscale_dns::update::UpdateServer;
+use quorumscale_state::DnsName;
+use quorumscale_util::sensitive::Sensitive;
 use std::net::{IpAddr, SocketAddr};
 
 pub(super) const SERVER: &str = "dns.rfc2136.server";

@@ -1,8 +1,8 @@
 //! Raft's heartbeat interval and election timeouts.
 
-use crate::cluster::ConfiguredTiming;
-use crate::config::duration;
-use crate::config::reader::Reader;
+use crate::duration;
+use crate::reader::Reader;
+use quorumscale_cluster::ConfiguredTiming;
 use std::time::Duration;
 
 /// Returns the values that are set explicitly.

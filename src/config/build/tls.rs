@@ -1,10 +1,10 @@
 //! The main listener's certificate: from files, or from a CA by ACME.
 
-use crate::config::reader::Reader;
-use crate::config::{Acme, AcmeChallenge, ExternalAccount, ServerUrl, Tls, TlsFiles};
-use crate::sensitive::Sensitive;
+use crate::reader::Reader;
+use crate::{Acme, AcmeChallenge, ExternalAccount, ServerUrl, Tls, TlsFiles};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use quorumscale_util::sensitive::Sensitive;
 use rustls_pki_types::DnsName;
 use std::net::SocketAddr;
 

@@ -1,8 +1,8 @@
 //! Reads the tailnet-wide values of a file, and the files that it refers to, to import or compare them.
 
 use super::{Kind, Setting, SettingValues};
-use crate::config::{ClientSecret, Config, Oidc, PolicySource};
-use crate::text_file;
+use crate::{ClientSecret, Config, Oidc, PolicySource};
+use quorumscale_util::text_file;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 

@@ -1,10 +1,10 @@
 //! Lays stored settings over a replica's file.
 
 use super::{SECTIONS, Setting, SettingValues};
-use crate::config::load::{self, Environment, LoadError, Notice};
-use crate::config::reader::Reader;
-use crate::config::tree::Value as Tree;
-use crate::config::{Config, build, new_replica};
+use crate::load::{self, Environment, LoadError, Notice};
+use crate::reader::Reader;
+use crate::tree::Value as Tree;
+use crate::{Config, build, new_replica};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -43,7 +43,7 @@ pub struct Resolved {
 }
 
 impl Source {
-    pub(in crate::config) fn new(reader: &Reader, file: Option<&Path>, environment: &Environment) -> Self {
+    pub(crate) fn new(reader: &Reader, file: Option<&Path>, environment: &Environment) -> Self {
         Self(Arc::new(Inner {
             reader: reader.clone(),
             file: file.map(Path::to_owned),

@@ -1,8 +1,8 @@
 //! Checks a value against the kind of its setting, and converts it to a canonical form.
 
 use super::{Kind, Setting};
-use crate::config::duration;
-use crate::config::tree::Value as Tree;
+use crate::duration;
+use crate::tree::Value as Tree;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -122,7 +122,7 @@ fn scalar(value: &Value) -> Result<String, String> {
 }
 
 fn boolean(text: &str) -> Result<bool, String> {
-    crate::config::reader::parse_boolean(text).ok_or_else(|| "must be true or false".into())
+    crate::reader::parse_boolean(text).ok_or_else(|| "must be true or false".into())
 }
 
 fn number(text: &str) -> Result<u32, String> {

@@ -1,8 +1,8 @@
 //! Certificates from a CA.
 
 use super::*;
-use crate::config::{Acme, AcmeChallenge, ExternalAccount, Tls};
-use crate::sensitive::Sensitive;
+use crate::{Acme, AcmeChallenge, ExternalAccount, Tls};
+use quorumscale_util::sensitive::Sensitive;
 
 /// Headscale's example with a name filled in.
 const USUAL: &str = "server_url: https://vpn.example.com\nlisten_addr: 0.0.0.0:443\ntls_letsencrypt_hostname: VPN.example.com\n\

@@ -1,7 +1,7 @@
 //! `console`.
 
 use super::*;
-use crate::config::Console;
+use crate::Console;
 
 const PROVIDER: &str = "oidc: {issuer: https://id.example.com, client_id: qs, client_secret: hunter2}\n";
 

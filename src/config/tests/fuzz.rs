@@ -1,7 +1,7 @@
 //! Whatever is in a configuration file.
 
 use super::*;
-use crate::fuzzing::{Bent, bent};
+use quorumscale_testing::fuzzing::{Bent, bent};
 
 #[test]
 fn fuzz_configurations() {

@@ -1,7 +1,7 @@
 //! What becomes of each known key, and of unknown ones.
 
 use super::*;
-use crate::config::keys::{KEYS, Status};
+use crate::keys::{KEYS, Status};
 
 #[test]
 fn the_files_of_the_project_are_fine() {
@@ -115,7 +115,7 @@ tuning: {node_store_batch_size: 100, node_store_batch_timeout: 500ms, register_c
     assert_eq!(warnings(text), Vec::<String>::new());
     let config = loaded(text);
     assert_eq!(config.derp.server, None);
-    assert_eq!(config.policy, crate::config::PolicySource::File(None));
+    assert_eq!(config.policy, crate::PolicySource::File(None));
 }
 
 #[test]

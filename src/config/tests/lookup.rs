@@ -1,7 +1,7 @@
 //! Which file is read, and what the environment adds to it.
 
 use super::*;
-use crate::config::{LoadedConfig, PolicySource, RelayListener, load_client};
+use crate::{LoadedConfig, PolicySource, RelayListener, load_client};
 use std::time::Duration;
 
 #[test]
@@ -129,7 +129,7 @@ fn lists_and_maps_come_from_the_environment_too() {
 
 #[test]
 fn every_key_can_come_from_the_environment_alone() {
-    for key in crate::config::keys::KEYS.iter() {
+    for key in crate::keys::KEYS.iter() {
         let variable = format!("HEADSCALE_{}", key.path.to_uppercase().replace('.', "_"));
         let surroundings = with_env([(&variable, "bogus")]);
         let quiet = load(None, &with_env([])).unwrap();

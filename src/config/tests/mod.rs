@@ -59,5 +59,5 @@ fn warnings(text: &str) -> Vec<String> {
 }
 
 fn project() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
+    quorumscale_testing::project_root()
 }

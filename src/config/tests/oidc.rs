@@ -1,7 +1,7 @@
 //! `oidc`.
 
 use super::*;
-use crate::config::{ClientSecret, Pkce, Usernames, WhenUnavailable};
+use crate::{ClientSecret, Pkce, Usernames, WhenUnavailable};
 
 fn oidc(more: &str) -> String {
     format!("oidc:\n  issuer: https://id.example.com\n  client_id: qs\n  client_secret: hunter2\n{more}")

@@ -1,9 +1,9 @@
 //! What is written about keys is true.
 
 use super::*;
-use crate::config::example;
-use crate::config::keys::{KEYS, Status};
-use crate::config::reference::kinds;
+use crate::example;
+use crate::keys::{KEYS, Status};
+use crate::reference::kinds;
 
 /// For tests of other programs alone.
 const UNTOLD: [&str; 1] = ["derp.server.insecure_for_tests"];
@@ -35,7 +35,7 @@ fn every_key_that_is_read_is_explained_and_every_key_that_is_explained_is_read()
 #[test]
 fn example_has_the_descriptions_of_the_catalog() {
     for entry in example::entries() {
-        let Some(setting) = crate::config::settings::Setting::find(&entry.path) else { continue };
+        let Some(setting) = crate::settings::Setting::find(&entry.path) else { continue };
         assert_eq!(entry.meaning, setting.description, "the comment on {} in config-example.yaml", entry.path);
     }
 }

@@ -1,9 +1,9 @@
 //! What each section means, and what is wrong with it.
 
 use super::*;
-use crate::cluster::InitialState;
-use crate::config::{LogLevel, PolicySource, RelayListener, Tls, TlsFiles};
-use crate::state::Allocation;
+use crate::{LogLevel, PolicySource, RelayListener, Tls, TlsFiles};
+use quorumscale_cluster::InitialState;
+use quorumscale_state::Allocation;
 use std::time::Duration;
 
 #[test]

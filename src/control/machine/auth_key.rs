@@ -1,8 +1,8 @@
 //! The text of a pre-authenticated key.
 
-use crate::sensitive::Sensitive;
-use crate::state::{SecretHash, key_parts};
-use crate::tailcfg::AuthKeyText;
+use quorumscale_state::{SecretHash, key_parts};
+use quorumscale_tailcfg::AuthKeyText;
+use quorumscale_util::sensitive::Sensitive;
 use sha2::{Digest, Sha256};
 
 /// What such a key starts with.

@@ -1,9 +1,9 @@
 //! Keeps error responses to one bounded line. They can quote the request, and clients log them.
 
-use crate::tailcfg::one_line;
 use axum::body::{Body, to_bytes};
 use axum::response::Response;
 use http::header;
+use quorumscale_tailcfg::one_line;
 
 /// The maximum length of an error in bytes.
 pub(super) const MAX_ERROR: usize = 1024;

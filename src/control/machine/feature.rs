@@ -4,13 +4,13 @@
 use super::ClientMachine;
 use super::node_lookup::now;
 use super::set_dns::Publisher;
-use crate::dns::Certificates;
-use crate::tailcfg::NodeKey;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
 use http::StatusCode;
+use quorumscale_dns::Certificates;
+use quorumscale_tailcfg::NodeKey;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! The home relay of a node that joins.
 
 use super::ClientMachine;
-use crate::state::State;
-use crate::tailcfg::{Hostinfo, NodeKey};
+use quorumscale_state::State;
+use quorumscale_tailcfg::{Hostinfo, NodeKey};
 
 /// Clients register without `NetInfo`, and measure their network afterwards. What the machine said of it through its
 /// latest node holds until then: a second user's node would have no home relay, and others would not reach it.

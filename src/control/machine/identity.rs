@@ -1,9 +1,9 @@
 //! What a client hears about its own node.
 
 use super::node_lookup::now;
-use crate::netmap::profile;
-use crate::state::{Node, Owner, State, UserId};
-use crate::tailcfg::{Login, RegisterResponse, RegisteredUser, plain};
+use quorumscale_netmap::profile;
+use quorumscale_state::{Node, Owner, State, UserId};
+use quorumscale_tailcfg::{Login, RegisterResponse, RegisteredUser, plain};
 
 /// Returns the node's owner and access. A disabled user's node is reported as expired, so that its client offers a login.
 pub(super) fn answer_for(view: &State, node: &Node) -> RegisterResponse {

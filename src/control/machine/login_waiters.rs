@@ -1,9 +1,9 @@
 //! Waiting for somebody's verdict about a pending login or an SSH session (docs/protocol.md, "Logins that wait for a
 //! person" and "SSH checks").
 
-use crate::cluster::Cluster;
-use crate::state::{AuthId, Batch, Change, LoginDecision, SshVerdict, State};
-use crate::supervisor::supervised;
+use quorumscale_cluster::Cluster;
+use quorumscale_state::{AuthId, Batch, Change, LoginDecision, SshVerdict, State};
+use quorumscale_util::supervisor::supervised;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::pin::pin;

@@ -2,8 +2,8 @@
 //! address, then "later".
 
 use super::ClientMachine;
-use crate::cluster::Cluster;
-use crate::limits::{FailureLimiter, Limits, SourceNetwork};
+use quorumscale_cluster::Cluster;
+use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 
 /// One kind of question. A machine that has a node is never limited; any other machine's
 /// question takes the leader's time whatever comes of it, so each of them counts.

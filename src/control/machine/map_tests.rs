@@ -1,17 +1,17 @@
 use super::maps;
 use super::testing::{Answer, post, request};
-use crate::cluster::Cluster;
-use crate::control::testing::cluster;
-use crate::dns::DnsSettings;
-use crate::netmap::{Environment, Hub};
-use crate::policy::CompiledPolicies;
-use crate::state::{Command, Done, Node, Owner, Registration, SecretHash, Time};
-use crate::tailcfg::{CapVer, DerpMap, DiscoKey, Hostinfo, MachineKey, NodeKey};
+use crate::testing::cluster;
 use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;
 use http::StatusCode;
 use http_body_util::BodyExt;
+use quorumscale_cluster::Cluster;
+use quorumscale_dns::DnsSettings;
+use quorumscale_netmap::{Environment, Hub};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::{Command, Done, Node, Owner, Registration, SecretHash, Time};
+use quorumscale_tailcfg::{CapVer, DerpMap, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -324,7 +324,7 @@ async fn one_machine_cannot_hold_streams_without_bound() {
 
 #[tokio::test]
 async fn maps_of_nodes_that_are_not_there_are_limited_by_address_and_a_nodes_are_not() {
-    let limits = crate::limits::Limits { lookups_per_minute: 5, ..Default::default() };
+    let limits = quorumscale_limits::Limits { lookups_per_minute: 5, ..Default::default() };
     let mut world = World::new().await;
     world.router = maps(&world.cluster, &world.hub, limits);
     let (stranger, elsewhere) = (MachineKey([77; 32]), MachineKey([78; 32]));

@@ -1,8 +1,8 @@
 //! Finding the node that a client speaks for.
 
-use crate::cluster::{Cluster, Unavailable};
-use crate::state::{Node, State, Time};
-use crate::tailcfg::{MachineKey, NodeKey};
+use quorumscale_cluster::{Cluster, Unavailable};
+use quorumscale_state::{Node, State, Time};
+use quorumscale_tailcfg::{MachineKey, NodeKey};
 use std::sync::Arc;
 
 /// The node with this key, as this replica knows it if that is good enough for

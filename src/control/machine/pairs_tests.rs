@@ -3,18 +3,18 @@
 
 use super::testing::{Answer, get, machine_router, post, revocations};
 use super::{certificates, maps};
-use crate::cluster::Cluster;
-use crate::control::testing::cluster;
-use crate::dns::{Certificates, DnsSettings};
-use crate::netmap::{Environment, Hub};
-use crate::policy::CompiledPolicies;
-use crate::state::{
-    AuthId, Command, Done, LoginDecision, Node, NodeId, Owner, RegisterMethod, Registration, SecretHash, Time, UserId,
-};
-use crate::tailcfg::{CapVer, DerpMap, DiscoKey, Hostinfo, MachineKey, NodeKey};
+use crate::testing::cluster;
 use axum::Router;
 use futures::StreamExt;
 use http::StatusCode;
+use quorumscale_cluster::Cluster;
+use quorumscale_dns::{Certificates, DnsSettings};
+use quorumscale_netmap::{Environment, Hub};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::{
+    AuthId, Command, Done, LoginDecision, Node, NodeId, Owner, RegisterMethod, Registration, SecretHash, Time, UserId,
+};
+use quorumscale_tailcfg::{CapVer, DerpMap, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -166,7 +166,7 @@ impl World {
         post(&self.router, who.machine(), "/machine/map", request.to_string()).await
     }
 
-    async fn approve(&self, id: &AuthId, user: u64) -> Result<Done, crate::cluster::WriteError> {
+    async fn approve(&self, id: &AuthId, user: u64) -> Result<Done, quorumscale_cluster::WriteError> {
         let (user, policy_version) = (UserId(user), self.cluster.view().policy_version());
         let (owner, method) = (Owner::User(user), RegisterMethod::Cli);
         let auth_id = id.clone();
@@ -405,7 +405,7 @@ async fn a_machine_answers_a_ca_for_its_own_name_and_sets_nothing_else() {
     assert_eq!(set("Name", json!(name)).await, (200, "{}".into()));
     assert_eq!(world.cluster.view().acme_challenges(node.id).len(), 1);
 
-    world.cluster.write(Command::SetNodeExpiry { id: node.id, expiry: crate::state::Expiry::Now }).await.unwrap();
+    world.cluster.write(Command::SetNodeExpiry { id: node.id, expiry: quorumscale_state::Expiry::Now }).await.unwrap();
     let (status, text) = set("Value", json!("b".repeat(43))).await;
     assert!(status == 403 && text.contains("tailscale up"), "{status} {text}");
 }

@@ -1,10 +1,10 @@
 //! `HEAD /machine/ping/{name}`: a client gives the sign of life that it was asked for (docs/protocol.md, "Pings").
 
 use super::ClientMachine;
-use crate::netmap::Hub;
 use axum::Extension;
 use axum::extract::{Path, State};
 use http::StatusCode;
+use quorumscale_netmap::Hub;
 
 /// Says whether somebody waited for it, from this machine.
 pub(super) async fn endpoint(

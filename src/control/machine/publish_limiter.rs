@@ -1,6 +1,6 @@
 //! Limits how many ACME challenges this replica publishes at once. Each one may start a process or a DNS update.
 
-use crate::state::NodeId;
+use quorumscale_state::NodeId;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;

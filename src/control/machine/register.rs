@@ -9,22 +9,22 @@ use super::login_waiters::LoginWaiters;
 use super::lookup_limiter::LookupLimiter;
 use super::node_lookup::{find, is_logged_in, now};
 use super::register_error::{RegisterError, refusal};
-use crate::cluster::{Cluster, RequestContext, Unavailable, WriteError};
-use crate::import::first_use;
-use crate::limits::{FailureLimiter, Limits, SourceNetwork};
-use crate::live::Live;
-use crate::policy::CompiledPolicies;
-use crate::state::{
-    AdoptedKey, AuthId, Command, Done, LoginDecision, MAX_LOGINS, MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin,
-    Owner, PendingLogin, Refused, Registration, State, Tag, Time, login_source,
-};
-use crate::tailcfg::{AuthKeyText, NodeKey, RegisterRequest, RegisterResponse, RequestError};
 use axum::extract;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
 use http::StatusCode;
 use ipnet::Ipv4Net;
+use quorumscale_cluster::first_use;
+use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
+use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::{
+    AdoptedKey, AuthId, Command, Done, LoginDecision, MAX_LOGINS, MAX_LOGINS_PER_SOURCE, Node, NodeAccess, Origin,
+    Owner, PendingLogin, Refused, Registration, State, Tag, Time, login_source,
+};
+use quorumscale_tailcfg::{AuthKeyText, NodeKey, RegisterRequest, RegisterResponse, RequestError};
+use quorumscale_util::live::Live;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;

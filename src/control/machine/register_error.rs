@@ -2,12 +2,12 @@
 
 use super::error_text::MAX_ERROR;
 use super::lookup_limiter::RetryLater;
-use crate::cluster::{Unavailable, WriteError};
-use crate::state::Refused;
-use crate::tailcfg::{CapVer, RegisterResponse, one_line};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
+use quorumscale_cluster::{Unavailable, WriteError};
+use quorumscale_state::Refused;
+use quorumscale_tailcfg::{CapVer, RegisterResponse, one_line};
 
 /// The first clients that understand a 429 (docs/protocol.md, "Rate limits").
 const UNDERSTANDS_429: CapVer = CapVer(137);

@@ -3,7 +3,7 @@
 //! A client writes the request for its stream, and only then makes the connection that it goes out on, which may take a
 //! while. Lite updates that it wrote later go out on the same connection, so the two come in any order.
 
-use crate::state::NodeId;
+use quorumscale_state::NodeId;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};

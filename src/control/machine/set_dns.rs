@@ -5,17 +5,19 @@ use super::lookup_limiter::{LookupLimiter, RetryLater};
 use super::node_lookup::{find, now};
 use super::publish_command::{PublishError, publish};
 use super::publish_limiter::{PublishBusy, PublishLimiter, PublishPermit};
-use crate::cluster::{Cluster, WriteError};
-use crate::dns::Certificates;
-use crate::dns::update::UpdateError;
-use crate::live::Live;
-use crate::state::{AcmeDigest, AcmeDigestError, CertificateDenied, Command, Node, NodeId, Refused, State as View};
-use crate::tailcfg::NodeKey;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
 use http::{StatusCode, header};
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_dns::Certificates;
+use quorumscale_dns::update::UpdateError;
+use quorumscale_state::{
+    AcmeDigest, AcmeDigestError, CertificateDenied, Command, Node, NodeId, Refused, State as View,
+};
+use quorumscale_tailcfg::NodeKey;
+use quorumscale_util::live::Live;
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 use super::super::testing::{get, machine_router, revocations};
 use super::*;
-use crate::control::testing::cluster;
-use crate::state::{Done, Owner, Registration, SecretHash, UserId};
-use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use crate::testing::cluster;
 use axum::Router;
+use quorumscale_state::{Done, Owner, Registration, SecretHash, UserId};
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

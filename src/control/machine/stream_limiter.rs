@@ -1,6 +1,6 @@
 //! How many map streams one machine holds.
 
-use crate::tailcfg::MachineKey;
+use quorumscale_tailcfg::MachineKey;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::sync::{Arc, Mutex, PoisonError};

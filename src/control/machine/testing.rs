@@ -2,19 +2,19 @@
 
 use super::lookup_limiter::LookupLimiter;
 use super::{ClientMachine, LoginWaiters, Registrar, SshSessions, certificates, registrations, ssh_actions};
-use crate::cluster::Cluster;
-use crate::dns::Certificates;
-use crate::limits::{FailureLimiter, Limits};
-use crate::live::Live;
-use crate::netmap::ClientActivity;
-use crate::state::{Command, Expiry, NodeId, UserAccess, UserId};
-use crate::tailcfg::{CapVer, MachineKey};
 use axum::Router;
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode};
 use http_body_util::BodyExt;
+use quorumscale_cluster::Cluster;
+use quorumscale_dns::Certificates;
+use quorumscale_limits::{FailureLimiter, Limits};
+use quorumscale_netmap::ClientActivity;
+use quorumscale_state::{Command, Expiry, NodeId, UserAccess, UserId};
+use quorumscale_tailcfg::{CapVer, MachineKey};
+use quorumscale_util::live::Live;
 use serde_json::Value;
 use std::time::Duration;
 use tower::ServiceExt;

@@ -1,14 +1,14 @@
 use super::testing::{Answer, machine_router, post, set_disabled};
-use crate::cluster::{Cluster, Unavailable, WriteError};
-use crate::control::testing::cluster;
-use crate::state::testing::replica;
-use crate::state::{
+use crate::testing::cluster;
+use axum::Router;
+use http::StatusCode;
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_state::testing::replica;
+use quorumscale_state::{
     AuthId, Command, Done, Expiry, LoginDecision, Node, NodeId, Owner, RegisterMethod, Replica, SecretHash, Tag, Time,
     UserId,
 };
-use crate::tailcfg::{MachineKey, NodeKey};
-use axum::Router;
-use http::StatusCode;
+use quorumscale_tailcfg::{MachineKey, NodeKey};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;

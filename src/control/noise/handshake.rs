@@ -2,7 +2,7 @@
 
 use super::record::DirectionKeys;
 use super::resolver::resolver;
-use crate::tailcfg::{CapVer, MachineKey, PrivateKey};
+use quorumscale_tailcfg::{CapVer, MachineKey, PrivateKey};
 
 /// The pattern that clients speak.
 pub(super) const PATTERN: &str = "Noise_IK_25519_ChaChaPoly_BLAKE2s";

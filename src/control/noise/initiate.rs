@@ -4,7 +4,7 @@ use super::NoiseStream;
 use super::handshake::{INITIATION_BODY, INITIATION_HEADER, PATTERN, PROLOGUE, RESPONSE};
 use super::record::DirectionKeys;
 use super::resolver::resolver;
-use crate::tailcfg::PrivateKey;
+use quorumscale_tailcfg::PrivateKey;
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 

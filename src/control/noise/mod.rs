@@ -8,10 +8,10 @@ mod record;
 mod resolver;
 mod stream;
 
-pub(crate) use handshake::respond;
+pub use handshake::respond;
 pub(super) use handshake::{Accepted, HandshakeError};
-pub(crate) use initiate::{InitiateError, Initiator};
-pub(crate) use record::RecordEncryptor;
+pub use initiate::{InitiateError, Initiator};
+pub use record::RecordEncryptor;
 pub(super) use stream::NoiseStream;
 
 #[cfg(test)]

@@ -100,7 +100,7 @@ impl Cipher {
 }
 
 /// Encrypts full records one after the other, for `benches/hot.rs`.
-pub(crate) struct RecordEncryptor {
+pub struct RecordEncryptor {
     cipher: Cipher,
     frame: Vec<u8>,
 }

@@ -1,7 +1,7 @@
 //! A byte stream over records.
 
 use super::record::{Cipher, DirectionKeys, HEADER, MAX_FRAME, MAX_PLAINTEXT, RecordError, TAG, ciphertext_len};
-use crate::netmap::ClientActivity;
+use quorumscale_netmap::ClientActivity;
 use std::cell::RefCell;
 use std::io::{self, IoSlice};
 use std::ops::Range;

@@ -1,9 +1,9 @@
 use super::Initiator;
 use super::record::{DirectionKeys, MAX_FRAME, MAX_PLAINTEXT};
 use super::*;
-use crate::tailcfg::{CapVer, MachineKey, PrivateKey};
 use chacha20poly1305::aead::{Aead, KeyInit};
 use chacha20poly1305::{ChaCha20Poly1305, Nonce};
+use quorumscale_tailcfg::{CapVer, MachineKey, PrivateKey};
 use std::io::ErrorKind;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 

@@ -2,7 +2,7 @@
 //! answer, for example because a power failure also affected the network, still has their relays.
 
 use super::parse::{self, ParsedMap};
-use crate::derp::files;
+use crate::files;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 

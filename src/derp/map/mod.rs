@@ -4,11 +4,11 @@ mod cache;
 mod parse;
 mod update;
 
-use crate::http_client::{HttpClient, RequestLimits};
-use crate::tailcfg::{DerpMap, DerpRegion};
 use bytes::Bytes;
 use cache::MapCache;
 use parse::ParsedMap;
+use quorumscale_tailcfg::{DerpMap, DerpRegion};
+use quorumscale_util::http_client::{HttpClient, RequestLimits};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -180,7 +180,7 @@ async fn read_file(path: &Path) -> std::io::Result<String> {
     if bytes.len() > MAX_MAP {
         return Err(std::io::Error::other(format!("more than {MAX_MAP} bytes")));
     }
-    crate::text_file::decode(bytes)
+    quorumscale_util::text_file::decode(bytes)
 }
 
 #[derive(Default)]

@@ -1,7 +1,7 @@
 //! Parses maps. Field names may have any case (`regionid` in YAML files for Headscale, `RegionID`
 //! in JSON), and unknown fields are ignored.
 
-use crate::tailcfg::{DerpNode, DerpRegion};
+use quorumscale_tailcfg::{DerpNode, DerpRegion};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, HashSet};

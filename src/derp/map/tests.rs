@@ -223,13 +223,12 @@ async fn what_cannot_be_fetched_is_an_error_that_says_why() {
 async fn a_server_with_a_certificate_of_a_known_ca_is_trusted() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("cert.pem");
-    let certificate = crate::derp::Certificate::load_or_make(&path, "127.0.0.1").unwrap();
-    let relay = crate::derp::tests::relay_for_tests(crate::derp::admit_all());
+    let certificate = crate::Certificate::load_or_make(&path, "127.0.0.1").unwrap();
+    let relay = crate::tests::relay_for_tests(crate::admit_all());
     let router = Router::new().route("/map", get(|| async { JSON }));
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://{}/map", listener.local_addr().unwrap());
-    let serving =
-        crate::derp::serve_relay(listener, certificate.server_config().unwrap(), relay, router, Arc::default());
+    let serving = crate::serve_relay(listener, certificate.server_config().unwrap(), relay, router, Arc::default());
     let _serving = AbortOnDropHandle::new(tokio::spawn(serving));
 
     let mut roots = rustls::RootCertStore::empty();

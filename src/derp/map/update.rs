@@ -1,7 +1,7 @@
 //! Updates the map while the server runs.
 
 use super::MapLoader;
-use crate::tailcfg::DerpMap;
+use quorumscale_tailcfg::DerpMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;

@@ -1,8 +1,8 @@
 //! A small DERP client, and a relay to test with it.
 
-use crate::derp::frame::{self, HEADER_LEN, kind};
-use crate::derp::{Authorizer, Bootstrap, Certificate, Options, Relay, handshake, router, serve_relay};
-use crate::tailcfg::{NodeKey, PrivateKey};
+use crate::frame::{self, HEADER_LEN, kind};
+use crate::{Authorizer, Bootstrap, Certificate, Options, Relay, handshake, router, serve_relay};
+use quorumscale_tailcfg::{NodeKey, PrivateKey};
 use rustls::pki_types::ServerName;
 use rustls::pki_types::pem::PemObject;
 use std::io;

@@ -7,9 +7,9 @@ pub use client::relay_for_tests;
 
 use super::frame::{MAX_PACKET, kind};
 use super::*;
-use crate::tailcfg::{NodeKey, PrivateKey};
 use client::{Client, GO_INFO, RUST_INFO, Server, TIMEOUT, UPGRADE};
 use futures::FutureExt;
+use quorumscale_tailcfg::{NodeKey, PrivateKey};
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -1,9 +1,9 @@
 //! The relay serves only nodes that have access.
 
 use super::*;
-use crate::cluster::Cluster;
-use crate::state::{Allocation, Command, Expiry, NodeId, Owner, Registration, SecretHash, Settings, UserId};
-use crate::tailcfg::{CapVer, Hostinfo, MachineKey};
+use quorumscale_cluster::Cluster;
+use quorumscale_state::{Allocation, Command, Expiry, NodeId, Owner, Registration, SecretHash, Settings, UserId};
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey};
 use std::time::Duration;
 
 fn log_in(machine: u8, key: NodeKey) -> Command {

@@ -2,10 +2,10 @@
 
 use super::ZoneSettings;
 use super::zone::{Found, Zone};
-use crate::state::State;
 use hickory_proto::op::{Edns, Header, Message, MessageType, Metadata, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{DNSClass, RecordType};
 use hickory_proto::serialize::binary::{BinDecodable, BinDecoder};
+use quorumscale_state::State;
 
 /// The maximum size of a response by UDP. Larger ones could be fragmented on the way.
 const MAX_UDP: u16 = 1232;

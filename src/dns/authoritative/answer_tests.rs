@@ -182,7 +182,7 @@ proptest! {
 
 #[test]
 fn challenge_is_withdrawn_with_access_or_name() {
-    use crate::state::*;
+    use quorumscale_state::*;
     let (id, added) = (NodeId(1), ["web.net.example.com".parse().unwrap()].into());
     let edit = DnsEdit::UpdateConfiguredNames { replica: ReplicaId(1), added, removed: Default::default() };
     for command in [

@@ -2,9 +2,9 @@
 
 use super::ZoneSettings;
 use super::answer::{Transport, ZoneData, answer, ask_by_tcp};
-use crate::limits::{ConnectionLimiter, FailureLimiter, SourceNetwork, accept_client};
-use crate::live::Live;
-use crate::state::State;
+use quorumscale_limits::{ConnectionLimiter, FailureLimiter, SourceNetwork, accept_client};
+use quorumscale_state::State;
+use quorumscale_util::live::Live;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! A tailnet with a domain for the tests of the name server.
 
 use super::ZoneSettings;
-use crate::state::*;
-use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use quorumscale_state::*;
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use std::time::Duration;
 
 /// The digest of a challenge.

@@ -1,9 +1,9 @@
 //! The records of the zone.
 
 use super::ZoneSettings;
-use crate::state::{AcmeChallenge, DnsName, RecordData, State, Time};
 use hickory_proto::rr::rdata::{CAA, CNAME, NS, SOA, TXT};
 use hickory_proto::rr::{Name, RData, Record, RecordType};
+use quorumscale_state::{AcmeChallenge, DnsName, RecordData, State, Time};
 
 /// The TTL of the records at the zone's apex, in seconds.
 const TTL: u32 = 3600;

@@ -4,10 +4,10 @@
 use super::database::{Database, DatabaseError};
 use super::row::ValueError;
 use super::{ImportReport, ReadError, Sources};
-use crate::config::HeadscalePolicy;
-use crate::sensitive::Sensitive;
-use crate::tailcfg::PrivateKey;
-use crate::text_file;
+use quorumscale_config::HeadscalePolicy;
+use quorumscale_tailcfg::PrivateKey;
+use quorumscale_util::sensitive::Sensitive;
+use quorumscale_util::text_file;
 use std::path::{Path, PathBuf};
 
 /// The name of the key file in Headscale's example configuration.

@@ -3,7 +3,7 @@
 use super::ImportReport;
 use super::database::{Database, DatabaseError};
 use super::row::{Row, ValueError};
-use crate::state::{
+use quorumscale_state::{
     ApiKey, ApiKeyId, AuthKeyId, KeyHash, KeyNote, OauthClient, Owner, PreAuthKey, Role, Scope, SecretHash, Time, User,
     UserId,
 };

@@ -21,12 +21,12 @@ mod sqlite;
 mod tests;
 mod users;
 
-use crate::config::{HeadscaleConfig, HeadscaleDatabase};
-use crate::state::{Import, LastNumbers, Settings};
-use crate::tailcfg::{MachineKey, PrivateKey};
 use database::Database;
 pub use database::DatabaseError;
 pub use files::FileError;
+use quorumscale_config::{HeadscaleConfig, HeadscaleDatabase};
+use quorumscale_state::{Import, LastNumbers, Settings};
+use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use std::path::{Path, PathBuf};
 
 /// Where Headscale's data is.

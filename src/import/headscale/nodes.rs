@@ -3,12 +3,12 @@
 use super::ImportReport;
 use super::database::{Database, DatabaseError};
 use super::row::{Row, ValueError};
-use crate::config::HeadscaleConfig;
-use crate::state::{
+use ipnet::IpNet;
+use quorumscale_config::HeadscaleConfig;
+use quorumscale_state::{
     AuthKeyId, Endpoint, Node, NodeId, Owner, PreAuthKey, RegisterMethod, User, UserId, given_name_fault, label_of,
 };
-use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
-use ipnet::IpNet;
+use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 

@@ -3,7 +3,7 @@
 use super::database::{Database, DatabaseError, TABLES, Table};
 use super::postgres_tls::Tls;
 use super::row::Value;
-use crate::config::HeadscalePostgres;
+use quorumscale_config::HeadscalePostgres;
 use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::time::Duration;

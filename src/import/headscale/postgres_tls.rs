@@ -1,6 +1,6 @@
 //! TLS connections to a PostgreSQL server, with the usual verification of its certificate.
 
-use crate::http_client;
+use quorumscale_util::http_client;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use std::io;

@@ -1,7 +1,7 @@
 //! Reads values in the formats of Headscale's libraries: times as text, lists as JSON, and booleans
 //! as numbers.
 
-use crate::state::{Tag, Time};
+use quorumscale_state::{Tag, Time};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 use std::fmt::Display;

@@ -1,8 +1,8 @@
 //! Tests with databases like Headscale's.
 
 use super::*;
-use crate::config::load_headscale;
-use crate::state::{NodeId, Owner, RegisterMethod, Time, UserId};
+use quorumscale_config::load_headscale;
+use quorumscale_state::{NodeId, Owner, RegisterMethod, Time, UserId};
 use std::path::Path;
 
 /// The schema of 0.28 and 0.29. The parts in `{…}` only exist in later releases.
@@ -189,7 +189,7 @@ fn everything_that_nodes_and_administrators_rely_on_is_carried_over() {
 
         let keys: Vec<_> = import.pre_auth_keys.iter().map(|key| (key.id.0, key.prefix.as_str(), key.used)).collect();
         assert_eq!(keys, [(1, "0f0f0f0f0f0f", false), (2, "0123456789ab", false), (5, "ba9876543210", false)]);
-        assert!(import.pre_auth_keys[0].hash.is(&crate::state::SecretHash::of(&"0f".repeat(18))));
+        assert!(import.pre_auth_keys[0].hash.is(&quorumscale_state::SecretHash::of(&"0f".repeat(18))));
         assert!(import.pre_auth_keys[1].hash.slow().is_some());
         assert_eq!((import.api_keys[0].prefix.as_str(), import.api_keys[0].hash.slow().is_some()), ("abcdefg", true));
         assert_eq!(import.policy.as_deref(), Some("{\"acls\":[]}"), "the newest");
@@ -232,8 +232,8 @@ fn a_database_that_has_all_keys_in_one_table_is_read() {
     let prefixes = |import: &Import| import.pre_auth_keys.iter().map(|key| key.prefix.clone()).collect::<Vec<_>>();
     assert_eq!(prefixes(import), [&format!("legacy-{legacy}"), "0123456789ab", "ba9876543210"]);
     let without_hash = |import: &Import, place: usize| {
-        let hash = crate::state::SecretHash::of("").into();
-        crate::state::PreAuthKey { hash, ..import.pre_auth_keys[place].clone() }
+        let hash = quorumscale_state::SecretHash::of("").into();
+        quorumscale_state::PreAuthKey { hash, ..import.pre_auth_keys[place].clone() }
     };
     for place in [1, 2] {
         assert_eq!(without_hash(import, place), without_hash(&before, place));
@@ -248,7 +248,7 @@ fn a_database_that_has_all_keys_in_one_table_is_read() {
     {
         assert!(notes.contains(expected), "{expected}: {notes}");
     }
-    assert_eq!(crate::state::PackedImport::of(import).format(), 8);
+    assert_eq!(quorumscale_state::PackedImport::of(import).format(), 8);
 }
 
 #[test]

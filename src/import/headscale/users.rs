@@ -3,7 +3,7 @@
 use super::ImportReport;
 use super::database::{Database, DatabaseError};
 use super::row::{Row, ValueError};
-use crate::state::{User, UserId, user_name_fault};
+use quorumscale_state::{User, UserId, user_name_fault};
 use std::collections::BTreeSet;
 
 /// The length limit in bytes of a name that replaces an invalid one.

@@ -2,10 +2,10 @@
 //!
 //! Such a list is nearly all of a filter. The rest has the client's own addresses, so no two streams have the same filter.
 
-use crate::netmap::frame;
-use crate::netmap::meters::METERS;
-use crate::netmap::splice::CompressedPart;
-use crate::policy::SourceList;
+use crate::frame;
+use crate::meters::METERS;
+use crate::splice::CompressedPart;
+use quorumscale_policy::SourceList;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 

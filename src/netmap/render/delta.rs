@@ -6,9 +6,9 @@ use super::patch::Patch;
 use super::profile::{owner, profile};
 use super::sent_state::{SentState, fingerprint, same, visibility_fingerprint};
 use super::{MessageDraft, RenderContext, Renderer, StreamOptions, ssh_json};
-use crate::netmap::dialplan::dial_plan;
-use crate::netmap::mailbox::{PendingChanges, RECORD};
-use crate::state::{Node, NodeChange, NodeId, State, UserId};
+use crate::dialplan::dial_plan;
+use crate::mailbox::{PendingChanges, RECORD};
+use quorumscale_state::{Node, NodeChange, NodeId, State, UserId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -3,9 +3,9 @@
 use super::message::Message;
 use super::sent_state::{SentState, fingerprint};
 use super::{RenderContext, Renderer};
-use crate::client_messages::{ClientMessages, expiry_warning_start};
-use crate::state::Time;
-use crate::tailcfg::CapVer;
+use quorumscale_client_messages::{ClientMessages, expiry_warning_start};
+use quorumscale_state::Time;
+use quorumscale_tailcfg::CapVer;
 
 /// Clients know `DisplayMessages` from this version on.
 const DISPLAY_MESSAGES: CapVer = CapVer(117);

@@ -1,9 +1,9 @@
 //! The DNS configuration as a part of messages.
 
 use super::{Json, RenderContext, checked_json, to_json};
-use crate::dns::{self, Certificates, DnsSettings, Resolver, ResolverProfiles};
-use crate::netmap::lock;
-use crate::state::{ManagedDns, Settings, State};
+use crate::lock;
+use quorumscale_dns::{Certificates, DnsSettings, Resolver, ResolverProfiles};
+use quorumscale_state::{ManagedDns, Settings, State};
 use serde_json::value::RawValue;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -42,13 +42,13 @@ impl DnsConfigCache {
     pub(super) fn get(&self, context: &RenderContext) -> Json {
         let (state, node) = (context.state, context.viewer);
         if !context.has_access {
-            return to_json(&dns::DnsConfig::default());
+            return to_json(&quorumscale_dns::DnsConfig::default());
         }
         let cached = self.cached(state);
         let connectors = context.policy.connector_resolvers(state, node);
         let render = || {
             let profiles = ResolverProfiles::of(context.attributes().keys().map(String::as_str));
-            let mut config = dns::config(&cached.merged, state, node, &profiles);
+            let mut config = quorumscale_dns::config(&cached.merged, state, node, &profiles);
             let resolver = |address| Resolver { addr: format!("http://{address}/dns-query"), use_with_exit_node: true };
             for (domain, addresses) in &connectors {
                 config.routes.insert(domain.to_string(), addresses.iter().map(resolver).collect());

@@ -8,10 +8,10 @@ use super::peer_list::{PeerList, PeerListContext};
 use super::profile::{owner, profile};
 use super::sent_state::{SentState, fingerprint, visibility_fingerprint};
 use super::{Json, MessageDraft, RenderContext, Renderer, StreamOptions, sparse_blocks, ssh_json};
-use crate::netmap::dialplan::dial_plan;
-use crate::netmap::idset::IdSet;
-use crate::netmap::lock;
-use crate::state::{Node, NodeId, State, UserId};
+use crate::dialplan::dial_plan;
+use crate::idset::IdSet;
+use crate::lock;
+use quorumscale_state::{Node, NodeId, State, UserId};
 use std::collections::HashMap;
 use std::sync::Arc;
 

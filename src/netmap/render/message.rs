@@ -1,9 +1,9 @@
 //! The parts of one message, and their JSON. [`MessageDraft`](super::MessageDraft) adds what many streams share.
 
 use super::{Json, filter_json};
-use crate::policy::PacketFilter;
-use crate::state::Time;
-use crate::tailcfg::{ClientVersion, ControlDialPlan, Debug, DisplayMessage, MapResponse, UserProfile};
+use quorumscale_policy::PacketFilter;
+use quorumscale_state::Time;
+use quorumscale_tailcfg::{ClientVersion, ControlDialPlan, Debug, DisplayMessage, MapResponse, UserProfile};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 

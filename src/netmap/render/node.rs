@@ -3,10 +3,10 @@
 use super::profile::owner;
 use super::sent_state::fingerprint;
 use super::{Json, to_json};
-use crate::policy::{Attributes, PeerVisibility};
-use crate::state::{Node, NodeAccess, Owner, Settings, State, Tag, Time};
-use crate::tailcfg::{self, CapVer, ShownHostinfo};
 use ipnet::IpNet;
+use quorumscale_policy::{Attributes, PeerVisibility};
+use quorumscale_state::{Node, NodeAccess, Owner, Settings, State, Tag, Time};
+use quorumscale_tailcfg::{CapVer, ShownHostinfo};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -106,7 +106,7 @@ pub fn own(
     let name = valid_name(fields)?;
     let hostinfo = own_hostinfo(&fields.node).map(ShownHostinfo::Own);
     let cap_map = own_cap_map(&fields.node, features, attributes);
-    Some(to_json(&tailcfg::Node { hostinfo, cap_map, ..complete(fields, visibility, &name) }))
+    Some(to_json(&quorumscale_tailcfg::Node { hostinfo, cap_map, ..complete(fields, visibility, &name) }))
 }
 
 /// A fingerprint of the parts of [`own`] that the client did not report itself. If only the rest changed, the client does
@@ -118,7 +118,7 @@ pub fn own_fingerprint(
     attributes: &Attributes,
 ) -> u64 {
     let name = fields.name();
-    let relevant = tailcfg::Node {
+    let relevant = quorumscale_tailcfg::Node {
         disco_key: None,
         endpoints: Vec::new(),
         home_derp: 0,
@@ -164,7 +164,7 @@ fn valid_name(fields: &NodeFields) -> Option<String> {
     Some(name)
 }
 
-fn complete<'a>(fields: &'a NodeFields, visibility: &PeerVisibility, name: &'a str) -> tailcfg::Node<'a> {
+fn complete<'a>(fields: &'a NodeFields, visibility: &PeerVisibility, name: &'a str) -> quorumscale_tailcfg::Node<'a> {
     let node = &*fields.node;
     let mut addresses = fields.addresses();
     addresses.retain(|address| !(visibility.no_ipv4 && address.addr().is_ipv4()));
@@ -176,7 +176,7 @@ fn complete<'a>(fields: &'a NodeFields, visibility: &PeerVisibility, name: &'a s
     // A disabled user's node is shown as expired, so that its client offers a login.
     let is_disabled = fields.access == NodeAccess::UserDisabled;
     let expiry = if is_disabled { Some(node.created - PAST) } else { node.expiry };
-    tailcfg::Node {
+    quorumscale_tailcfg::Node {
         id: node.id.0,
         stable_id: node.id.to_string(),
         name,
@@ -201,12 +201,12 @@ fn complete<'a>(fields: &'a NodeFields, visibility: &PeerVisibility, name: &'a s
         expired: node.expired || is_disabled,
         wireguard: node.wireguard.as_ref().map(|peer| {
             let masquerade = visibility.masquerade.unwrap_or(peer.masquerade);
-            tailcfg::WireguardFields {
+            quorumscale_tailcfg::WireguardFields {
                 is_wireguard_only: true,
                 is_jailed: peer.jailed,
                 masquerade_v4: masquerade.ipv4,
                 masquerade_v6: masquerade.ipv6,
-                resolvers: peer.dns.iter().map(|&addr| tailcfg::ExitNodeResolver { addr }).collect(),
+                resolvers: peer.dns.iter().map(|&addr| quorumscale_tailcfg::ExitNodeResolver { addr }).collect(),
             }
         }),
     }

@@ -3,9 +3,9 @@
 use super::Json;
 use super::node::{self, NodeFields};
 use super::patch::{Patch, patch};
-use crate::policy::PeerVisibility;
-use crate::state::{Node, NodeChange, NodeId, State};
 use foldhash::HashMap;
+use quorumscale_policy::PeerVisibility;
+use quorumscale_state::{Node, NodeChange, NodeId, State};
 use std::sync::Arc;
 
 /// Entries of deleted nodes are removed when there are so many entries more than twice the number of nodes. Streams

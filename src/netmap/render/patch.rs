@@ -2,8 +2,8 @@
 
 use super::node::{NodeFields, home_derp};
 use super::{Json, to_json};
-use crate::state::{NodeChange, Time};
-use crate::tailcfg::{KeyExpiry, PeerChange};
+use quorumscale_state::{NodeChange, Time};
+use quorumscale_tailcfg::{KeyExpiry, PeerChange};
 
 /// How a change is sent to peers.
 #[derive(Debug)]

@@ -1,11 +1,11 @@
 //! The peers of full maps, in blocks that many streams share.
 
 use super::Json;
-use crate::netmap::frame;
-use crate::netmap::meters::METERS;
-use crate::netmap::splice::CompressedPart;
-use crate::state::State;
+use crate::frame;
+use crate::meters::METERS;
+use crate::splice::CompressedPart;
 use bytes::Bytes;
+use quorumscale_state::State;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 

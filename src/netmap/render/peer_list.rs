@@ -3,8 +3,8 @@
 use super::node_cache::NodeCache;
 use super::peer_blocks::{IDS, PeerBlock, PeerBlockCache};
 use super::profile::owner;
-use crate::policy::{PeerVisibility, PolicyView, ViewerClass};
-use crate::state::{Node, NodeId, State};
+use quorumscale_policy::{PeerVisibility, PolicyView, ViewerClass};
+use quorumscale_state::{Node, NodeId, State};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
 //! The owners of nodes, as clients see them (docs/protocol.md, "User profiles").
 
-use crate::state::{Node, Owner, State, User, UserId, tagged_devices};
-use crate::tailcfg::{UserProfile, plain};
+use quorumscale_state::{Node, Owner, State, User, UserId, tagged_devices};
+use quorumscale_tailcfg::{UserProfile, plain};
 
 /// Returns the user that clients see as the owner of a node.
 pub fn owner(node: &Node) -> UserId {

@@ -2,11 +2,11 @@
 
 use super::Json;
 use super::node::NodeFields;
-use crate::netmap::idset::IdSet;
-use crate::policy::PeerVisibility;
-use crate::policy::RulesId;
-use crate::state::Time;
-use crate::tailcfg::ControlDialPlan;
+use crate::idset::IdSet;
+use quorumscale_policy::PeerVisibility;
+use quorumscale_policy::RulesId;
+use quorumscale_state::Time;
+use quorumscale_tailcfg::ControlDialPlan;
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;

@@ -6,9 +6,9 @@
 use super::Json;
 use super::peer_blocks::PeerBlock;
 use super::profile::owner;
-use crate::policy::PolicyView;
-use crate::state::{NodeId, State};
 use foldhash::HashMap;
+use quorumscale_policy::PolicyView;
+use quorumscale_state::{NodeId, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -9,11 +9,11 @@ mod strict;
 mod views;
 
 use super::{ClientActivity, Environment, Hub, MapStream, StreamOptions};
-use crate::cluster::Cluster;
-use crate::dns::{Certificates, DnsSettings};
-use crate::state::*;
-use crate::tailcfg::{CapVer, DerpMap, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use futures::StreamExt;
+use quorumscale_cluster::Cluster;
+use quorumscale_dns::{Certificates, DnsSettings};
+use quorumscale_state::*;
+use quorumscale_tailcfg::{CapVer, DerpMap, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Sessions: when nodes are online.
 
 use super::*;
-use crate::cluster::{Unavailable, WriteError};
+use quorumscale_cluster::{Unavailable, WriteError};
 use serde_json::json;
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! The messages for each kind of change.
 
 use super::*;
-use crate::tailcfg::{DerpNode, DerpRegion};
+use quorumscale_tailcfg::{DerpNode, DerpRegion};
 use serde_json::json;
 
 /// The message to others when `id` comes online.

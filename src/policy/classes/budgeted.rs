@@ -12,7 +12,7 @@ use super::super::ranges::INTERNET;
 use super::super::tailnet::Device;
 use super::super::user_index::UserIndex;
 use super::{Classes, StaleClasses};
-use crate::state::NodeId;
+use quorumscale_state::NodeId;
 use std::cell::LazyCell;
 use std::collections::HashSet;
 

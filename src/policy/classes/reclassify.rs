@@ -6,8 +6,8 @@
 use super::super::Policy;
 use super::super::bit_set::BitSet;
 use super::{ClassId, Classes, ClassifiedDevice};
-use crate::state::NodeId;
 use foldhash::HashMap;
+use quorumscale_state::NodeId;
 use std::sync::Arc;
 
 impl Classes {

@@ -5,7 +5,7 @@ use super::super::budget::{Budget, OverBudget};
 use super::super::classes::{ClassId, Classes};
 use super::super::program::DestinationMatch;
 use super::super::ranges::{Range, TAILNET};
-use crate::state::{NodeId, Owner, UserId};
+use quorumscale_state::{NodeId, Owner, UserId};
 use std::collections::{BTreeSet, HashMap};
 
 /// All ends, by number.

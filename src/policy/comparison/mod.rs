@@ -15,10 +15,10 @@ use super::budget::{Budget, OverBudget};
 use super::classes::Classes;
 use super::tailnet::Tailnet;
 use super::{Policy, PolicyError, membership};
-use crate::state::State;
 use ends::Ends;
 use names::Names;
 use permits::{Access, Permit, Permits, Service};
+use quorumscale_state::State;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

@@ -11,7 +11,7 @@ use super::super::user_index::UserIndex;
 use super::ends::{End, Ends, Place};
 use super::permits::Service;
 use super::{AccessChange, Kind};
-use crate::state::{Owner, State};
+use quorumscale_state::{Owner, State};
 use std::collections::BTreeMap;
 
 /// How many names one side of a change has.

@@ -7,7 +7,7 @@ use super::super::document_rules::{Ports, SshUser};
 use super::super::program::{COMPANIONS, Destination, DestinationMatch, RuleEffect, SourceSpec};
 use super::super::ranges::{INTERNET, Range};
 use super::ends::{End, Ends, Place};
-use crate::state::UserId;
+use quorumscale_state::UserId;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 use super::super::tests::{run, tailnet};
 use super::*;
-use crate::state::{Command, NodeId};
+use quorumscale_state::{Command, NodeId};
 
 /// The laptops of alice, bob and carol (nodes 1 to 3), and a tagged server (4).
 fn world() -> State {

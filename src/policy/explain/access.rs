@@ -11,7 +11,7 @@ use super::client_rules::{FilterPacket, FilterRule, protocol_name};
 use super::rule_location::Places;
 use super::subject::{End, Subject};
 use super::{AccessVerdict, ExplainError, Explainer, MAX_NEAR, NearMiss, RuleMatch, few, verdict};
-use crate::state::NodeId;
+use quorumscale_state::NodeId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;

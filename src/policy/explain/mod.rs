@@ -33,8 +33,8 @@ use super::tailnet::{Device, Tailnet};
 use super::user_index::UserIndex;
 use super::wire_filter::ClassFilter;
 use super::{Policy, PolicyError, membership, wire_ssh};
-use crate::state::{NodeId, State};
 use client_rules::{ClientSshRule, FilterRule};
+use quorumscale_state::{NodeId, State};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -9,8 +9,8 @@ use super::client_rules::FilterRule;
 use super::rule_location::{Place, Places};
 use super::subject::{find_node, owner};
 use super::{ExplainError, Explainer};
-use crate::state::NodeId;
 use ipnet::IpNet;
+use quorumscale_state::NodeId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

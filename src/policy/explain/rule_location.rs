@@ -1,9 +1,9 @@
 //! Where in a document a rule is.
 
 use super::super::hujson::Document;
-use crate::text_file;
 use jsonc_parser::ast::Value;
 use jsonc_parser::common::Ranged;
+use quorumscale_util::text_file;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -9,7 +9,7 @@ use super::client_rules::{ClientSshRule, FilterPacket, FilterRule};
 use super::rule_location::{Place, Places};
 use super::subject::{End, Subject};
 use super::{AccessVerdict, ExplainError, Explainer, MAX_NEAR, NearMiss, few, verdict};
-use crate::state::NodeId;
+use quorumscale_state::NodeId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -241,7 +241,7 @@ impl SshQuestion<'_> {
         let pairs = from.iter().flat_map(|from| to.iter().map(move |to| (*from, *to)));
         let approved = pairs.filter_map(|(from, to)| Some((from, to, state.ssh_approval(from, to)?)));
         let alive = approved.filter(|(_, _, approval)| approval.until > state.clock());
-        let text = |(from, to, approval): (NodeId, NodeId, &Arc<crate::state::SshApproval>)| {
+        let text = |(from, to, approval): (NodeId, NodeId, &Arc<quorumscale_state::SshApproval>)| {
             let (from, to) = (name(from), name(to));
             format!("checked sessions from {from} to {to} were approved by {} until {}", approval.by, approval.until)
         };

@@ -6,7 +6,7 @@ use super::super::membership::Membership;
 use super::super::ranges::Range;
 use super::super::tailnet::Device;
 use super::{ExplainError, Explainer, MAX_NEAR};
-use crate::state::{Node, NodeAccess, NodeId, Owner, State, User, UserId};
+use quorumscale_state::{Node, NodeAccess, NodeId, Owner, State, User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;

@@ -7,7 +7,7 @@ use super::super::membership::Membership;
 use super::rule_location::{Place, Places};
 use super::subject::find_user;
 use super::{ExplainError, Explainer};
-use crate::state::{Owner, Tag, UserId};
+use quorumscale_state::{Owner, Tag, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -3,7 +3,7 @@
 use super::super::tailnet::Tailnet;
 use super::super::{Budget, Policy, PolicyError};
 use super::rule_location::Places;
-use crate::state::State;
+use quorumscale_state::State;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

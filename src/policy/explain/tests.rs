@@ -1,8 +1,8 @@
 use super::super::CompiledPolicies;
 use super::super::tests::{run, set, tailnet};
 use super::*;
-use crate::state::{Command, Expiry, NodeId, UserAccess, UserId};
 use proptest::prelude::*;
+use quorumscale_state::{Command, Expiry, NodeId, UserAccess, UserId};
 
 /// The laptops of alice, bob and carol (nodes 1 to 3), a tagged server (4), and a machine
 /// of rita's (5).
@@ -312,7 +312,7 @@ proptest! {
                     protocol: name.into(),
                 };
                 let Ok(Explanation::Access(answer)) = explain(&text, &state, &question) else { panic!("an answer") };
-                let ip = |node: &crate::state::Node| node.ipv4.expect("an address").into();
+                let ip = |node: &quorumscale_state::Node| node.ipv4.expect("an address").into();
                 let packet = client_rules::FilterPacket { from: ip(from), to: ip(to), protocol, port };
                 let allows = client_rules::filter(&policy.packet_filter(to)).iter().any(|rule| rule.lets_through(&packet));
                 prop_assert_eq!(answer.verdict == AccessVerdict::Allowed, allows, "{} -> {}: {:?}", from.id, to.id, &answer);

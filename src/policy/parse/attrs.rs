@@ -7,9 +7,9 @@ use super::super::document_rules::NodeAttr;
 use super::super::hujson::Document;
 use super::fields::{Fields, list, object};
 use super::rules::json;
-use crate::dns::DnsProfile;
 use ipnet::Ipv4Net;
 use jsonc_parser::ast::Value;
+use quorumscale_state::DnsProfile;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 

@@ -18,9 +18,9 @@ use super::faults::Faults;
 use super::hujson::Document;
 use super::users::UserToken;
 use super::{Policy, PolicyError, TagGranter};
-use crate::state::{State, Tag};
 use expansion::{Expansion, MAX_SIZE};
 use jsonc_parser::ast::Value;
+use quorumscale_state::{State, Tag};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

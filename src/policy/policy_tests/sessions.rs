@@ -8,7 +8,7 @@ use super::super::program::{ClassTraits, CompiledSshRule};
 use super::super::ssh::local_part;
 use super::super::tailnet::Person;
 use super::{Assertion, Runner, TestId};
-use crate::state::UserId;
+use quorumscale_state::UserId;
 use std::collections::{HashMap, HashSet};
 
 /// The result of the SSH rules for a session.

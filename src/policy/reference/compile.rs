@@ -1,12 +1,12 @@
 //! Each rule becomes entries, one for each set of sources and each protocol, with all
 //! devices that are a source or a destination of it.
 
-use crate::policy::alias::{Alias, Names};
-use crate::policy::document_rules::{Ports, Rule};
-use crate::policy::program::COMPANIONS;
-use crate::policy::ranges::{INTERNET, Range, TAILNET};
-use crate::policy::tailnet::{Device, Tailnet};
-use crate::state::{Tag, UserId};
+use crate::alias::{Alias, Names};
+use crate::document_rules::{Ports, Rule};
+use crate::program::COMPANIONS;
+use crate::ranges::{INTERNET, Range, TAILNET};
+use crate::tailnet::{Device, Tailnet};
+use quorumscale_state::{Tag, UserId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

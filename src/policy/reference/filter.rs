@@ -1,10 +1,10 @@
 //! Packet filters, as clients read them (docs/protocol.md, "Packet filter").
 
 use super::compile::{Entry, Grant, ReferenceDevice, Target};
-use crate::policy::document_rules::Ports;
-use crate::policy::ranges::{INTERNET, Range};
-use crate::policy::tailnet::Device;
-use crate::policy::wire_filter::prefix;
+use crate::document_rules::Ports;
+use crate::ranges::{INTERNET, Range};
+use crate::tailnet::Device;
+use crate::wire_filter::prefix;
 use std::fmt::Write;
 use std::net::IpAddr;
 

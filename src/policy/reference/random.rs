@@ -2,13 +2,13 @@
 //! once and kept up through changes.
 
 use super::Reference;
-use crate::policy::alias::Alias;
-use crate::policy::document_rules::SshTest;
-use crate::policy::posture::MachineAttributes;
-use crate::policy::tailnet::{Device, Person, Tailnet};
-use crate::policy::{Budget, Policy, PolicyView, ViewDiff};
-use crate::state::{NodeId, Owner, State, Tag, UserId};
+use crate::alias::Alias;
+use crate::document_rules::SshTest;
+use crate::posture::MachineAttributes;
+use crate::tailnet::{Device, Person, Tailnet};
+use crate::{Budget, Policy, PolicyView, ViewDiff};
 use proptest::prelude::*;
+use quorumscale_state::{NodeId, Owner, State, Tag, UserId};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;

@@ -1,10 +1,10 @@
 //! SSH rules, evaluated for each device separately.
 
-use crate::policy::alias::{Alias, Names};
-use crate::policy::document_rules::{SshRule, SshUser};
-use crate::policy::ssh::{SshEntry, local_part};
-use crate::policy::tailnet::{Device, Tailnet};
-use crate::state::{Owner, UserId};
+use crate::alias::{Alias, Names};
+use crate::document_rules::{SshRule, SshUser};
+use crate::ssh::{SshEntry, local_part};
+use crate::tailnet::{Device, Tailnet};
+use quorumscale_state::{Owner, UserId};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::net::IpAddr;

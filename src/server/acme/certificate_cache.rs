@@ -1,9 +1,9 @@
 //! Reuses the certificate that Headscale had, so that an import from Headscale needs no new one.
 
 use super::CertificateId;
-use crate::config::Acme;
-use crate::sensitive::Sensitive;
-use crate::state::Time;
+use quorumscale_config::Acme;
+use quorumscale_state::Time;
+use quorumscale_util::sensitive::Sensitive;
 
 /// A certificate with its key.
 pub struct CachedCertificate {

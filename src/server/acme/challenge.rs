@@ -2,13 +2,13 @@
 //! challenges are in the state, so every replica can answer, whichever one the CA reaches.
 
 use super::super::served_certificate::ServedCertificate;
-use crate::cluster::Cluster;
-use crate::state::{CertificateChallenge, CertificateId};
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use quorumscale_cluster::Cluster;
+use quorumscale_state::{CertificateChallenge, CertificateId};
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::{ClientHello, ResolvesServerCert};

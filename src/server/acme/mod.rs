@@ -16,11 +16,10 @@ mod transport;
 
 use super::certificate_expiry::not_after;
 use super::served_certificate::{self, ServedCertificate};
-use crate::cluster::Cluster;
-use crate::config::{self, AcmeChallenge};
-use crate::derp;
-use crate::state::{Certificate, CertificateId, CertificateStep, Command, IssuedCertificate, Time};
 use order::{CERTIFICATE_KEY, OrderAttempt, OrderError};
+use quorumscale_cluster::Cluster;
+use quorumscale_config::AcmeChallenge;
+use quorumscale_state::{Certificate, CertificateId, CertificateStep, Command, IssuedCertificate, Time};
 use renewal_info::RenewalInfo;
 use rustls::sign::CertifiedKey;
 use std::path::Path;
@@ -45,13 +44,13 @@ const NOTE: &str = "certificate";
 #[derive(Clone)]
 pub struct Acme {
     cluster: Cluster,
-    rules: config::Acme,
+    rules: quorumscale_config::Acme,
     id: CertificateId,
     shown: Arc<ServedCertificate>,
 }
 
 impl Acme {
-    pub fn new(rules: &config::Acme, cluster: &Cluster) -> Self {
+    pub fn new(rules: &quorumscale_config::Acme, cluster: &Cluster) -> Self {
         let id = CertificateId { directory: rules.directory.clone(), host_name: rules.host_name.clone() };
         Self { cluster: cluster.clone(), rules: rules.clone(), id, shown: Arc::default() }
     }
@@ -211,7 +210,8 @@ fn trouble(id: &CertificateId, known: &Certificate) -> Option<String> {
 /// Returns the certificate for connections, and when it expires.
 fn open(id: &CertificateId, chain: &str, key: &[u8]) -> Result<(CertifiedKey, Time), String> {
     let origin = Path::new(&id.host_name);
-    let certificate = derp::Certificate::from_pem(origin, chain.as_bytes(), key).map_err(|error| error.to_string())?;
+    let certificate =
+        quorumscale_derp::Certificate::from_pem(origin, chain.as_bytes(), key).map_err(|error| error.to_string())?;
     let key = certificate.certified_key().map_err(|error| error.to_string())?;
     let end = key.cert.first().and_then(|first| not_after(first)).ok_or("the certificate has no end")?;
     Ok((key, end))

@@ -7,17 +7,17 @@ use super::certificate_cache;
 use super::renewal_info::certificate_name;
 use super::schedule::renewal;
 use super::transport::AcmeHttp;
-use crate::cluster::{Cluster, WriteError};
-use crate::config::{Acme, AcmeChallenge, ExternalAccount};
-use crate::sensitive::Sensitive;
-use crate::state::{
-    Certificate, CertificateChallenge, CertificateId, CertificateOrder, CertificateStep, Command, IssuedCertificate,
-    Time,
-};
 use instant_acme::{
     Account, AccountBuilder, AuthorizationStatus, CertificateIdentifier, ChallengeStatus, ChallengeType,
     ExternalAccountKey, Identifier, Key, NewAccount, NewOrder, Order, OrderStatus, Problem, RetryPolicy,
 };
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_config::{Acme, AcmeChallenge, ExternalAccount};
+use quorumscale_state::{
+    Certificate, CertificateChallenge, CertificateId, CertificateOrder, CertificateStep, Command, IssuedCertificate,
+    Time,
+};
+use quorumscale_util::sensitive::Sensitive;
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::time::Duration;

@@ -3,12 +3,12 @@
 
 use super::super::certificate_expiry::elements;
 use super::transport::{LIMITS, retry_after};
-use crate::http_client::HttpClient;
-use crate::state::{IssuedCertificate, Time};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode};
+use quorumscale_state::{IssuedCertificate, Time};
+use quorumscale_util::http_client::HttpClient;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use serde::Deserialize;

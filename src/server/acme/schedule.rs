@@ -1,6 +1,6 @@
 //! Decides when the CA receives the next request.
 
-use crate::state::Time;
+use quorumscale_state::Time;
 use std::time::Duration;
 
 const MINUTE: Duration = Duration::from_secs(60);

@@ -2,7 +2,6 @@
 
 use super::renewal_info::tests::{EXAMPLE, certificate};
 use super::*;
-use crate::state::{Allocation, CertificateChallenge, CertificateOrder, Settings};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
@@ -10,6 +9,7 @@ use axum::http::{HeaderName, HeaderValue, Request, StatusCode, header};
 use axum::routing::{get, post};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use quorumscale_state::{Allocation, CertificateChallenge, CertificateOrder, Settings};
 use rustls::pki_types::{CertificateDer, ServerName};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -31,7 +31,7 @@ fn acme_at(directory: &str, challenge: AcmeChallenge) -> Acme {
         node_expiry: Duration::ZERO,
         ephemeral_timeout: Duration::from_secs(120),
     });
-    let rules = config::Acme {
+    let rules = quorumscale_config::Acme {
         host_name: NAME.into(),
         directory: directory.into(),
         email: None,

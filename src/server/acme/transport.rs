@@ -1,10 +1,10 @@
 //! Sends the ACME library's requests to the CA with this server's own HTTP client.
 
-use crate::http_client::{self, RequestLimits};
 use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode, header};
 use http_body_util::BodyExt;
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
+use quorumscale_util::http_client::{self, RequestLimits};
 use serde::de::IgnoredAny;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};

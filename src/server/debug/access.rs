@@ -65,7 +65,7 @@ impl DebugAccess {
     fn has_key(&self, query: &str) -> bool {
         let shown = query.split('&').find_map(|pair| pair.strip_prefix("debugkey="));
         let (Some(shown), Some(path)) = (shown, &self.key_path) else { return false };
-        let Ok(key) = crate::text_file::read(path) else { return false };
+        let Ok(key) = quorumscale_util::text_file::read(path) else { return false };
         let key = key.trim();
         !key.is_empty() && bool::from(key.as_bytes().ct_eq(shown.as_bytes()))
     }

@@ -1,8 +1,8 @@
 //! The page with the relays that clients receive.
 
 use super::{DebugContext, DebugPage, NodeQuery};
-use crate::derp::debug_text;
-use crate::tailcfg::{DerpNode, DerpRegion};
+use quorumscale_derp::debug_text;
+use quorumscale_tailcfg::{DerpNode, DerpRegion};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 

@@ -16,18 +16,18 @@ mod vars;
 
 pub use access::DebugAccess;
 
-use crate::cluster::Cluster;
-use crate::config::{LiveConfig, PolicySource};
-use crate::derp::Relay;
 use crate::metrics::{Handle, Page};
-use crate::netmap::{Hub, PingOutcome, StreamOptions};
-use crate::policy::{CompiledPolicies, PolicyView};
-use crate::state::{Node, NodeId, State};
-use crate::tailcfg::DerpMap;
 use axum::extract::Query;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{LiveConfig, PolicySource};
+use quorumscale_derp::Relay;
+use quorumscale_netmap::{Hub, PingOutcome, StreamOptions};
+use quorumscale_policy::{CompiledPolicies, PolicyView};
+use quorumscale_state::{Node, NodeId, State};
+use quorumscale_tailcfg::DerpMap;
 use serde_json::{Map, Value, json};
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! Nodes and packet filters in the format of Headscale's debug pages, which is parsed by its
 //! integration tests and by tools that were written for it.
 
-use crate::state::{Node, Owner, RegisterMethod, State, Time, User};
-use crate::tailcfg::DiscoKey;
+use quorumscale_state::{Node, Owner, RegisterMethod, State, Time, User};
+use quorumscale_tailcfg::DiscoKey;
 use serde_json::{Value, json};
 
 /// Returns a node with its user, and whether it is online.

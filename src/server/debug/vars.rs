@@ -1,10 +1,10 @@
 //! `/debug/vars`: the metrics of this process, at the path of Go's `expvar`.
 
 use super::figures::figures;
-use crate::api::types::VersionInfo;
 use crate::metrics::Handle;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use quorumscale_api::types::VersionInfo;
 use serde_json::{Value, json};
 
 /// Returns the metrics as indented JSON for every request, as in Go.

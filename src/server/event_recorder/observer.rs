@@ -1,9 +1,9 @@
 //! Derives events from the status of the cluster.
 
-use crate::cluster::{ClusterStatus, MemberStatus};
-use crate::journal::{Journal, Outage};
-use crate::state::ClusterEventKind::{self as Kind, *};
-use crate::state::{ClusterEvent, ClusterHistory, EventSubject, ReplicaId, State, Time};
+use quorumscale_cluster::journal::{Journal, Outage};
+use quorumscale_cluster::{ClusterStatus, MemberStatus};
+use quorumscale_state::ClusterEventKind::{self as Kind, *};
+use quorumscale_state::{ClusterEvent, ClusterHistory, EventSubject, ReplicaId, State, Time};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

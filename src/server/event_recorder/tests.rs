@@ -1,9 +1,9 @@
 use super::*;
-use crate::cluster::{BackupFailure, BackupStatus, ClusterStatus, LastBackup, MemberStatus};
-use crate::state::ClusterEventKind::{self as Kind, *};
-use crate::state::testing::replica;
-use crate::state::{Allocation, ClusterEvent, Proposal, ReplicaId, RequestId, ServerKeys, Settings, State};
-use crate::tailcfg::MachineKey;
+use quorumscale_cluster::{BackupFailure, BackupStatus, ClusterStatus, LastBackup, MemberStatus};
+use quorumscale_state::ClusterEventKind::{self as Kind, *};
+use quorumscale_state::testing::replica;
+use quorumscale_state::{Allocation, ClusterEvent, Proposal, ReplicaId, RequestId, ServerKeys, Settings, State};
+use quorumscale_tailcfg::MachineKey;
 
 const ONE: ReplicaId = ReplicaId(1);
 const TWO: ReplicaId = ReplicaId(2);

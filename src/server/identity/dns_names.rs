@@ -1,8 +1,8 @@
 //! Replicates the names of this replica's extra DNS records, so that no node can take them through any replica.
 
-use crate::cluster::Cluster;
-use crate::dns::ExtraRecordNames;
-use crate::state::{Command, DnsEdit, DnsName, ReplicaId, STRICT_ACCESS_FORMAT, State};
+use quorumscale_cluster::Cluster;
+use quorumscale_dns::ExtraRecordNames;
+use quorumscale_state::{Command, DnsEdit, DnsName, ReplicaId, STRICT_ACCESS_FORMAT, State};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -49,8 +49,8 @@ fn release_removed(view: &State) -> Option<DnsEdit> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::testing::replica;
-    use crate::state::{Allocation, Settings};
+    use quorumscale_state::testing::replica;
+    use quorumscale_state::{Allocation, Settings};
 
     #[test]
     fn names_are_replicated_in_batches_and_released_with_their_replica() {

@@ -1,10 +1,10 @@
 //! Tests of the leader's tasks with simulated clocks.
 
 use super::*;
-use crate::cluster::Cluster;
-use crate::state::testing::replica;
-use crate::state::*;
-use crate::tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use quorumscale_cluster::Cluster;
+use quorumscale_state::testing::replica;
+use quorumscale_state::*;
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 
 const GRACE: Duration = Duration::from_secs(15);
 

@@ -1,6 +1,6 @@
 //! Keeps each log event on one line of bounded length, whatever text its fields contain.
 
-use crate::tailcfg::one_line;
+use quorumscale_tailcfg::one_line;
 use serde_json::Value;
 use std::fmt;
 use tracing::field::{Field, Visit};

@@ -5,7 +5,7 @@ use super::super::table::PreAuthKeys;
 use super::super::*;
 use super::register::{self, AddressSeed, JoiningMachine, RegistrationTerms};
 use super::transaction::Transaction;
-use crate::tailcfg::Hostinfo;
+use quorumscale_tailcfg::Hostinfo;
 use std::sync::Arc;
 
 /// With a good key the machine's node becomes what the key says. Without one it stays as it is, as

@@ -3,8 +3,8 @@
 use super::super::table::{AcmeChallengeTable, Nodes, Sessions};
 use super::super::*;
 use super::transaction::Transaction;
-use crate::tailcfg::{MachineKey, NodeKey};
 use ipnet::{Ipv4Net, Ipv6Net};
+use quorumscale_tailcfg::{MachineKey, NodeKey};
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;

@@ -49,13 +49,13 @@ pub(super) fn probed(step: &mut Transaction, probes: &[Probe]) -> Outcome {
 }
 
 /// What a node announces and is approved, exit routes included; sorted.
-pub(in crate::state) fn effective_routes(node: &Node) -> Vec<IpNet> {
+pub(crate) fn effective_routes(node: &Node) -> Vec<IpNet> {
     let announced: BTreeSet<IpNet> = node.hostinfo.routable_ips.iter().map(IpNet::trunc).collect();
     announced.intersection(&node.approved_routes).copied().collect()
 }
 
 /// As [`effective_routes`], without exit routes.
-pub(in crate::state) fn subnet_routes(node: &Node) -> Vec<IpNet> {
+pub(crate) fn subnet_routes(node: &Node) -> Vec<IpNet> {
     let mut routes = effective_routes(node);
     routes.retain(|route| !is_exit(route));
     routes

@@ -3,7 +3,7 @@
 use super::super::table::{Nodes, Sessions};
 use super::super::*;
 use super::transaction::Transaction;
-use crate::tailcfg::Hostinfo;
+use quorumscale_tailcfg::Hostinfo;
 
 /// Each report is accepted or refused for itself.
 pub(super) fn report(step: &mut Transaction, reports: &[ClientReport]) -> Vec<Result<(), Refused>> {

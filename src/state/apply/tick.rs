@@ -60,7 +60,7 @@ pub(super) fn tick(step: &mut Transaction) -> Outcome {
 }
 
 /// See [`State::next_due`].
-pub(in crate::state) fn next_due(state: &State) -> Option<Time> {
+pub(crate) fn next_due(state: &State) -> Option<Time> {
     let ix = &state.indexes;
     let times = [
         ix.expiry.get_min().map(|(time, _)| *time),

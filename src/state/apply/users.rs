@@ -96,7 +96,7 @@ pub(super) fn delete(step: &mut Transaction, id: UserId) -> Outcome {
 
 /// Refuses names that a policy could not name, that would not survive a client's
 /// strict JSON (docs/protocol.md, "JSON"), or that mean somebody else.
-pub(in crate::state) fn validate(name: &str) -> Result<(), Refused> {
+pub(crate) fn validate(name: &str) -> Result<(), Refused> {
     let reason = if name.is_empty() {
         "it is empty"
     } else if name.len() > MAX_NAME {

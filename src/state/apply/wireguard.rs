@@ -4,7 +4,7 @@ use super::super::*;
 use super::register::{self, AddressSeed, JoiningMachine, RegistrationTerms};
 use super::transaction::Transaction;
 use super::{dns, routes};
-use crate::tailcfg::{CapVer, MachineKey};
+use quorumscale_tailcfg::{CapVer, MachineKey};
 
 pub(super) fn put(
     step: &mut Transaction,

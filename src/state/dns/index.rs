@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 /// The data derived from the DNS tables.
 #[derive(Clone, Debug, Default)]
-pub(in crate::state) struct DnsIndex {
+pub(crate) struct DnsIndex {
     pub managed: Arc<ManagedDns>,
     /// Counts the uses of each name. A name is listed under itself and under its parent, because the holder of the
     /// parent can get a wildcard certificate for it.
@@ -15,7 +15,7 @@ pub(in crate::state) struct DnsIndex {
 
 /// How a name is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::state) enum ClaimKind {
+pub(crate) enum ClaimKind {
     /// A record that is stored in the cluster has the name.
     Record,
     /// A record in a replica's configuration has the name.

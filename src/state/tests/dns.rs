@@ -239,15 +239,15 @@ fn cname_follows_the_access_of_its_target() {
     let mut world = World::new();
     let id = world.node(1);
     world.ok(alias("www", "host-1"));
-    let addresses = |world: &World| crate::dns::DnsSettings::default().with_managed(&world.state).extra_records.len();
+    let has_access = |world: &World| world.state.applied_node_access(world.state.node(id).unwrap()).is_granted();
     for (command, expected) in [
-        (Command::SetNodeExpiry { id, expiry: Expiry::Now }, 0),
-        (Command::SetNodeExpiry { id, expiry: Expiry::Never }, 2),
-        (Command::SetNodeApproval { id, approved: false }, 0),
+        (Command::SetNodeExpiry { id, expiry: Expiry::Now }, false),
+        (Command::SetNodeExpiry { id, expiry: Expiry::Never }, true),
+        (Command::SetNodeApproval { id, approved: false }, false),
     ] {
         world.ok(command);
         assert!(world.changes.contains(&Change::DnsChanged));
-        assert_eq!(addresses(&world), expected);
+        assert_eq!(has_access(&world), expected);
     }
     assert_eq!(world.refused(challenge(id)).to_string(), CertificateDenied::NoAccess.to_string());
 }

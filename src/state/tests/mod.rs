@@ -26,7 +26,7 @@ mod users;
 
 use super::testing::replica;
 use super::*;
-use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
+use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -3,8 +3,8 @@
 use super::super::access::example;
 use super::super::callers::{Secret, sign_in, text};
 use super::*;
-use crate::api::auth::outage;
-use crate::state::{ClusterEvent, ClusterEventKind};
+use crate::auth::outage;
+use quorumscale_state::{ClusterEvent, ClusterEventKind};
 
 /// A browser with an outage session, on a replica that has no quorum.
 struct Survivor {

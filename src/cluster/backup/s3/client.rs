@@ -3,13 +3,13 @@
 
 use super::error::Cause;
 use super::{S3Error, S3Location, S3Url};
-use crate::http_client::{HttpClient, RequestLimits, StreamingResponse};
 use bytes::Bytes;
 use futures::TryStreamExt;
 use http::{Method, Request, header};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, StreamBody};
 use hyper::body::Frame;
+use quorumscale_util::http_client::{HttpClient, RequestLimits, StreamingResponse};
 use rusty_s3::actions::ListObjectsV2;
 use rusty_s3::{Bucket, Credentials, S3Action};
 use std::io;

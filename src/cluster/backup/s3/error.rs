@@ -38,7 +38,7 @@ impl Cause {
 
 impl S3Error {
     /// Returns true if the bucket exists but the object does not.
-    pub(in crate::cluster::backup) fn is_missing_object(&self) -> bool {
+    pub(in crate::backup) fn is_missing_object(&self) -> bool {
         matches!(&self.cause, Cause::Refused { code, .. } if code == "NoSuchKey")
     }
 }

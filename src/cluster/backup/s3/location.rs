@@ -1,6 +1,6 @@
 //! The address of backups in S3-compatible storage, and the credentials for it.
 
-use crate::sensitive::Sensitive;
+use quorumscale_util::sensitive::Sensitive;
 use rusty_s3::{Bucket, UrlStyle};
 use std::fmt;
 use std::str::FromStr;
@@ -88,12 +88,12 @@ fn bucket(service: &str, style: UrlStyle, name: &str, region: &str) -> Result<Bu
 
 impl S3Url {
     /// Returns the path as a key, without a trailing slash.
-    pub(in crate::cluster::backup) fn key(&self) -> &str {
+    pub(in crate::backup) fn key(&self) -> &str {
         &self.path
     }
 
     /// Returns the URL of the object `name` under this prefix.
-    pub(in crate::cluster::backup) fn join(&self, name: &str) -> Self {
+    pub(in crate::backup) fn join(&self, name: &str) -> Self {
         let path = if self.path.is_empty() { name.to_owned() } else { format!("{}/{name}", self.path) };
         Self { bucket: self.bucket.clone(), path }
     }

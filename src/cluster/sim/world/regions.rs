@@ -1,14 +1,14 @@
 //! Tests replicas in different regions. Time is simulated, so these tests can assert on durations.
 
 use super::{Plan, World};
-use crate::cluster::sim::disk;
-use crate::cluster::sim::nemesis::Fault;
-use crate::cluster::sim::net::{Distance, MS, MachineId, Presence, Weather};
-use crate::cluster::sim::runner::isolated;
-use crate::cluster::tests::user;
-use crate::cluster::{Cluster, ClusterStatus, Options};
-use crate::state::ReplicaId;
+use crate::sim::nemesis::Fault;
+use crate::sim::net::{Distance, MS, MachineId, Presence, Weather};
+use crate::sim::runner::isolated;
+use crate::store::simulated;
+use crate::tests::user;
+use crate::{Cluster, ClusterStatus, Options};
 use futures::future::join_all;
+use quorumscale_state::ReplicaId;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 

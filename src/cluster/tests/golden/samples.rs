@@ -5,8 +5,10 @@
 
 mod cluster_wide;
 
-use crate::cluster::wire::*;
-use crate::state::{
+use crate::wire::*;
+use ipnet::IpNet;
+use prost::Message;
+use quorumscale_state::{
     Actor, AdminAction, AdoptedKey, Allocation, ApiKey, ApiKeyId, AuthKeyId, CertificateChallenge, CertificateId,
     CertificateOrder, CertificateStep, ClientReport, Command, ConsoleSession, ConsoleSessionKind, DnsEdit, DnsRecord,
     Endpoint, Expiry, GracePeriod, Import, InvitationStep, Issuer, KeyHash, KeyNote, LastNumbers, LoginDecision,
@@ -15,9 +17,7 @@ use crate::state::{
     STRICT_ACCESS_FORMAT, SecretHash, ServerKeys, SessionId, Settings, SshCheck, SshVerdict, Standing, Tag, Time, User,
     UserAccess, UserId, Wireguard, WireguardPeer,
 };
-use crate::tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
-use ipnet::IpNet;
-use prost::Message;
+use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -8,11 +8,11 @@ mod format;
 mod sampling;
 
 use super::vars::command_line;
-use crate::web::Page;
 use axum::extract::{Path, Query};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HOST};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
+use quorumscale_web::Page;
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;

@@ -5,10 +5,10 @@
 
 use super::figures::figures;
 use crate::metrics::Handle;
-use crate::state::ReplicaId;
-use crate::web::Page;
 use axum::Json;
 use axum::response::{IntoResponse, Response};
+use quorumscale_state::ReplicaId;
+use quorumscale_web::Page;
 
 /// The style is always dark, because the page is mostly used in an emergency, often at night.
 const STYLE: &str = include_str!("graphs.css");

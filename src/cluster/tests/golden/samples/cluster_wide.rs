@@ -1,7 +1,7 @@
 //! Commands for stored settings, client access and cluster events.
 
 use super::BEGIN;
-use crate::state::{
+use quorumscale_state::{
     ClientAccessEdit, ClusterEvent, ClusterEventKind, Command, CoreChange, FileSetting, LeaseHolder, ReplicaAccess,
     ReplicaId, Settings, SettingsEdit, StoredValue, VirtualIpReadiness,
 };

@@ -1,0 +1,57 @@
+//! How clients reach the cluster: the virtual IP, and the check for a single point of failure.
+//!
+//! The leader assigns the virtual IP to one replica ([`assigner`]), as a lease in the replicated state. That replica
+//! ([`holder`]) confirms the lease with a linearizable read four times per second, and after each confirmation extends
+//! the address's lifetime in the kernel ([`host`]) to at most [`LEASE`] after the read began. A process that dies,
+//! hangs or loses its quorum therefore loses the address without doing anything. No read that begins after a
+//! reassignment can confirm the old lease, so the successor only has to wait for [`TAKEOVER_DELAY`].
+
+mod assigner;
+mod holder;
+mod host;
+mod liveness;
+mod obstacle;
+mod report;
+mod resolver;
+mod verdict;
+
+pub use host::check_virtual_ip;
+
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{Config, LiveConfig};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+/// The command format of [`ClientAccessEdit`](quorumscale_state::ClientAccessEdit).
+const FORMAT: u32 = 10;
+/// How long one confirmation is valid. The kernel counts whole seconds, so a prompt confirmation yields a lifetime of
+/// two, which outlasts an election.
+const LEASE: Duration = Duration::from_millis(2250);
+/// How long a successor waits for a holder that has not released the address. The difference to [`LEASE`] covers the
+/// kernel's coarse expiry timer.
+const TAKEOVER_DELAY: Duration = Duration::from_secs(3);
+/// How often the holder renews the lease, and how often the others check on the holder.
+const RENEW_INTERVAL: Duration = Duration::from_millis(250);
+/// How often the local state is checked for a change of the lease while a virtual IP is configured.
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// How often everything else is checked.
+const IDLE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Runs until `stop`, and then releases the virtual IP. `file` is the configuration that the listeners were opened with.
+pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, stop: CancellationToken) {
+    let (publish, readiness) = watch::channel(None);
+    let holder = holder::Holder::new(cluster.clone(), host::Listener::of(&file), config.clone(), publish);
+    let liveness = liveness::Liveness::default();
+    let (resolved, resolution) = watch::channel(None);
+    let background = async {
+        tokio::join!(
+            liveness.follow(&cluster),
+            assigner::run(&cluster, &liveness),
+            resolver::run(config.clone(), resolved),
+            report::keep_record(&cluster, &config, readiness),
+            report::keep_status(&cluster, &config, &liveness, resolution),
+        )
+    };
+    tokio::join!(holder.run(stop.clone()), stop.run_until_cancelled(background));
+}

@@ -1,0 +1,124 @@
+//! Messages that a client shows to its user (`tailcfg.DisplayMessage`, `tailcfg.ClientVersion`).
+//!
+//! They are not stored. They follow from the state, so each disappears with its cause.
+
+#![forbid(unsafe_code)]
+
+use ipnet::IpNet;
+use quorumscale_policy::PolicyView;
+use quorumscale_state::{Node, Owner, State, Time};
+use quorumscale_tailcfg::{ClientRelease, ClientVersion, DisplayMessage, Severity};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// How long before its key expires a client is warned, at most.
+const EXPIRY_WARNING: Duration = Duration::from_secs(7 * 24 * 3600);
+/// How many routes a message names.
+const SHOWN_ROUTES: usize = 5;
+
+/// `devices.messages` and `devices.latest_version`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MessageSettings {
+    pub enabled: bool,
+    /// Clients of an older release are told that there is an update.
+    pub latest_version: Option<ClientRelease>,
+}
+
+/// What one client shows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct ClientMessages {
+    /// By the id under which the client keeps them.
+    pub warnings: BTreeMap<&'static str, DisplayMessage>,
+    pub version: Option<ClientVersion>,
+}
+
+impl MessageSettings {
+    /// Returns the messages of a node at the time `now`.
+    pub fn messages(self, state: &State, policy: &PolicyView, node: &Node, now: Time) -> ClientMessages {
+        let mut warnings = BTreeMap::new();
+        if self.enabled && !node.expired {
+            warnings.extend(no_access(state, policy, node).map(|message| ("no-access", message)));
+            warnings.extend(unapproved_routes(policy, node).map(|message| ("routes-not-approved", message)));
+            warnings.extend(login_required(state, node).map(|message| ("login-required", message)));
+            warnings.extend(key_expiry(state, node, now).map(|message| ("key-expires-soon", message)));
+        }
+        let versions = self.latest_version.zip(node.hostinfo.ipn_version.parse().ok());
+        let version = versions.map(|(latest, own)| ClientVersion::new(own, latest));
+        // Clients of release 1.102 drop `ClientVersion`: it is published on their event bus with another type than
+        // `LocalBackend.onClientVersion` subscribes to.
+        warnings.extend(version.as_ref().and_then(update).map(|message| ("update-available", message)));
+        ClientMessages { warnings, version }
+    }
+}
+
+/// Returns when a node's warning about its key begins. With short logins it comes later, so that it is not always there.
+pub fn expiry_warning_start(state: &State, node: &Node) -> Option<Time> {
+    let lifetime = state.settings().map(|settings| settings.node_expiry).filter(|lifetime| !lifetime.is_zero());
+    Some(node.expiry? - lifetime.map_or(EXPIRY_WARNING, |lifetime| EXPIRY_WARNING.min(lifetime / 4)))
+}
+
+fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayMessage> {
+    let is_suspended = matches!(node.owner, Owner::User(id) if state.user(id).is_some_and(|user| user.suspended));
+    let (title, text) = if is_suspended {
+        ("Account disabled", "An administrator disabled your account. Ask them to enable it again.".into())
+    } else if node.awaits_approval {
+        (
+            "Approval pending",
+            format!("Ask an administrator to approve this device: quorumscale nodes approve -i {}", node.id),
+        )
+    } else if !state.is_authorized(node) {
+        (
+            "Account disabled",
+            "Your identity provider no longer confirms your account. Log in again: tailscale up --force-reauth".into(),
+        )
+    } else if policy.isolates(node.id) {
+        (
+            "No access by policy",
+            "No rule of the access policy applies to this device. Ask an administrator for access.".into(),
+        )
+    } else {
+        return None;
+    };
+    Some(DisplayMessage { title, text, severity: Severity::High, impacts_connectivity: true })
+}
+
+fn unapproved_routes(policy: &PolicyView, node: &Node) -> Option<DisplayMessage> {
+    // The leader is about to approve those that the policy approves.
+    let waits = |route: &IpNet| !node.approved_routes.contains(route) && !policy.approves(node, *route);
+    let name = |route: IpNet| if route.prefix_len() == 0 { "exit node".into() } else { route.to_string() };
+    let names: BTreeSet<String> = node.hostinfo.routable_ips.iter().map(IpNet::trunc).filter(waits).map(name).collect();
+    let more = match names.len() {
+        0 => return None,
+        1..=SHOWN_ROUTES => String::new(),
+        count => format!(" and {} more", count - SHOWN_ROUTES),
+    };
+    let shown: Vec<String> = names.into_iter().take(SHOWN_ROUTES).collect();
+    let text = format!("Ask an administrator to approve what this device offers: {}{more}.", shown.join(", "));
+    Some(DisplayMessage { title: "Routes not approved", text, severity: Severity::Low, impacts_connectivity: false })
+}
+
+fn login_required(state: &State, node: &Node) -> Option<DisplayMessage> {
+    let deadline = state.node_login_deadline(node)?;
+    let text = format!(
+        "Your identity provider could not confirm your account, so this device may lose access after {}. Log in again: \
+         tailscale up --force-reauth",
+        deadline.to_jiff().strftime("%Y-%m-%d at %H:%M UTC")
+    );
+    Some(DisplayMessage { title: "Log in again", text, severity: Severity::Medium, impacts_connectivity: false })
+}
+
+fn key_expiry(state: &State, node: &Node, now: Time) -> Option<DisplayMessage> {
+    expiry_warning_start(state, node).filter(|start| *start <= now)?;
+    let end = node.expiry?.to_jiff().strftime("%Y-%m-%d at %H:%M UTC");
+    let text =
+        format!("This device loses its connection on {end}. Log in again before then: tailscale up --force-reauth");
+    Some(DisplayMessage { title: "Key expires soon", text, severity: Severity::Medium, impacts_connectivity: false })
+}
+
+fn update(version: &ClientVersion) -> Option<DisplayMessage> {
+    let text = format!(
+        "{} is the version for this network. Update the app, or run: tailscale update",
+        version.latest_version.as_ref()?
+    );
+    Some(DisplayMessage { title: "Update available", text, severity: Severity::Low, impacts_connectivity: false })
+}

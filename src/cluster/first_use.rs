@@ -1,0 +1,117 @@
+//! The first use of an imported key: its slow hash is checked once, and then replaced by a fast
+//! one.
+
+use crate::{Cluster, Unavailable, WriteError};
+use argon2::{Algorithm, Argon2, Params, Version};
+use quorumscale_state::{AdoptedKey, Argon2id, Command, Refused, SecretHash, SlowHash};
+use quorumscale_util::sensitive::Sensitive;
+use sha2::{Digest, Sha256};
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// How many checks may run at the same time. Each uses a processor core for about 50 ms, and anyone
+/// can cause them, because the prefix of a key is not secret.
+const AT_ONCE: usize = 2;
+/// How long a check may wait until it starts.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+static TURNS: Semaphore = Semaphore::const_new(AT_ONCE);
+
+/// Why a key could not be checked now.
+#[derive(Debug, thiserror::Error)]
+pub enum FirstUseError {
+    /// Too many other keys are being checked.
+    #[error("too many imported keys are being checked for the first time: try again")]
+    Busy,
+    /// The new hash could not be stored.
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
+}
+
+/// Returns whether `secret` belongs to the hash `slow`. If so, the cluster has stored the fast hash
+/// when this returns, also on this replica.
+pub async fn adopt(cluster: &Cluster, key: AdoptedKey, slow: &SlowHash, secret: &str) -> Result<bool, FirstUseError> {
+    let (secret, slow) = (Sensitive::new(secret.to_owned()), slow.clone());
+    let hash = SecretHash::of(&secret);
+    if !in_turn(&TURNS, move || fits(&secret, &slow)).await? {
+        return Ok(false);
+    }
+    match cluster.write(Command::AdoptKey { key, hash }).await {
+        Ok(_) => Ok(true),
+        Err(WriteError::Unavailable(error)) => Err(error.into()),
+        // The key was deleted in the meantime.
+        Err(WriteError::Refused(Refused::AuthKeyNotFound | Refused::ApiKeyNotFound | Refused::OauthClientNotFound)) => {
+            Ok(false)
+        }
+        Err(WriteError::Refused(_)) => Err(FirstUseError::Busy),
+    }
+}
+
+/// Runs a check as soon as it may start, and returns its result. A check continues if the caller is
+/// cancelled, and keeps its permit until it ends.
+async fn in_turn(
+    turns: &'static Semaphore,
+    check: impl FnOnce() -> bool + Send + 'static,
+) -> Result<bool, FirstUseError> {
+    let turn = tokio::time::timeout(TIMEOUT, turns.acquire()).await;
+    let Ok(Ok(turn)) = turn else { return Err(FirstUseError::Busy) };
+    let checked = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        check()
+    });
+    Ok(checked.await.unwrap_or(false))
+}
+
+/// Checks the slow hash. The comparison takes constant time.
+fn fits(secret: &str, slow: &SlowHash) -> bool {
+    if let Some(hash) = slow.sha256() {
+        return Sensitive::new(<[u8; 32]>::from(Sha256::digest(secret))) == Sensitive::new(hash);
+    }
+    match slow.argon2id() {
+        None => bcrypt::verify(secret, slow.as_str()).unwrap_or(false),
+        Some(slow) => argon2id(secret, &slow).is_ok_and(|hash| hash == Sensitive::new(slow.hash)),
+    }
+}
+
+fn argon2id(secret: &str, slow: &Argon2id) -> Result<Sensitive<Vec<u8>>, argon2::Error> {
+    let mut hash = Sensitive::new(vec![0; slow.hash.len()]);
+    let params = Params::new(slow.memory_kib, slow.passes, slow.lanes, Some(slow.hash.len()))?;
+    let argon2id = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
+    argon2id.hash_password_into(secret.as_bytes(), &slow.salt, &mut hash)?;
+    Ok(hash)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+
+    #[tokio::test]
+    async fn a_check_keeps_its_turn_when_nobody_waits_for_it_any_more() {
+        static ONE: Semaphore = Semaphore::const_new(1);
+        let (end, ended) = std::sync::mpsc::channel::<()>();
+        assert!(in_turn(&ONE, move || ended.recv().is_ok()).now_or_never().is_none());
+        assert_eq!(ONE.available_permits(), 0);
+        end.send(()).unwrap();
+        assert!(ONE.acquire().await.is_ok(), "the turn ends with the check");
+    }
+
+    #[test]
+    fn headscales_hash_of_a_key_is_understood() {
+        let secret = "0123456789abcdef".repeat(4);
+        for slow in [GO_BCRYPT, GO_ARGON2ID, SHA256] {
+            let slow: SlowHash = slow.parse().unwrap();
+            assert!(fits(&secret, &slow));
+            assert!(!fits(&secret.replace('f', "e"), &slow));
+            assert!(!fits("", &slow));
+        }
+    }
+
+    /// Hashes of these 64 hexadecimal digits, created with Go's `golang.org/x/crypto` in the same
+    /// way as Headscale.
+    const GO_BCRYPT: &str = "$2a$10$ANE4LqDU7qKsMKftXDET0OIdED8ND.COVp.St65SCpEeW8rKM1pfG";
+    const GO_ARGON2ID: &str =
+        "$argon2id$v=19$m=19456,t=2,p=1$MDEyMzQ1Njc4OWFiY2RlZg$lJBBYBKi91BlOyc9ZMxM+a83YdemBVvkvwQU1CzgHvk";
+    /// The hash as printed by "sha256sum".
+    const SHA256: &str = "$sha256$a8ae6e6ee929abea3afcfc5258c8ccd6f85273e0d4626d26c7279f3250f77c8e";
+}

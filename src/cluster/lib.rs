@@ -1,0 +1,384 @@
+//! Replicates the state. All changes go through [`Cluster`], which also provides the views for
+//! reading.
+//!
+//! Other modules only use [`Cluster`]. openraft's types are not used outside this module, on disk,
+//! or in messages.
+
+mod autopilot;
+pub mod backup;
+mod blocking;
+mod bootstrap;
+mod client_access;
+mod clock_skew;
+mod compat;
+mod confirm_leadership;
+#[cfg(test)]
+mod disaster_tests;
+mod disk_latency;
+mod disk_space;
+mod election;
+mod election_history;
+mod error_code;
+mod errors;
+mod feed;
+pub mod first_use;
+mod forward;
+mod freshness;
+mod initial_state;
+mod integrity;
+pub mod invite;
+pub mod journal;
+mod keys;
+mod leader_transfer;
+mod machine_watch;
+mod membership;
+mod meters;
+mod new_identity;
+mod optimistic_write;
+mod options;
+mod peer;
+mod peer_monitor;
+mod placement;
+mod propose;
+mod read;
+pub mod recover;
+mod replica;
+mod replica_comparison;
+mod report;
+mod request_context;
+mod round_trips;
+mod scrub;
+mod secret;
+mod secret_rotation;
+#[cfg(test)]
+mod sim;
+mod start;
+mod state_hash_history;
+mod status;
+mod store;
+#[cfg(any(test, feature = "testing"))]
+mod test_cluster;
+#[cfg(test)]
+mod tests;
+mod timing;
+mod types;
+mod verify;
+mod wire;
+
+pub use autopilot::Autopilot;
+pub use backup::{BackupFailure, BackupStatus, LastBackup};
+pub use client_access::*;
+pub use errors::{MembershipError, StartError, Unavailable, WriteError};
+pub use initial_state::{InitialState, NEW_CLUSTER};
+pub use keys::{KeysError, import_noise_key};
+pub use options::{ConfiguredTiming, Options};
+pub use quorumscale_util::process::end_process_after;
+pub use request_context::RequestContext;
+pub use secret::{SecretError, check_secrets};
+pub use status::{
+    ClusterStatus, MemberStatus, PeerContact, Problem, ProblemKind, Rotation, RoundTrip, Verification, VerifiedReplica,
+};
+pub use store::{StoreError, has_data};
+
+use membership::MembershipChange;
+use quorumscale_state::{Batch, Command, Done, ReplicaId, State};
+use quorumscale_util::sensitive::Sensitive;
+use replica::Replica;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+use tokio::sync::{broadcast, watch};
+use tokio_util::sync::CancellationToken;
+
+/// A handle to this replica's part of the cluster. Cloning it is cheap.
+#[derive(Clone)]
+pub struct Cluster {
+    replica: Arc<RunningReplica>,
+}
+
+/// Stops the replica when the last handle is dropped, if it was not shut down before.
+struct RunningReplica {
+    replica: Arc<Replica>,
+    /// Deleted after the replica has stopped.
+    #[cfg(any(test, feature = "testing"))]
+    _data_dir: Option<tempfile::TempDir>,
+}
+
+impl RunningReplica {
+    fn new(replica: Arc<Replica>) -> Self {
+        Self {
+            replica,
+            #[cfg(any(test, feature = "testing"))]
+            _data_dir: None,
+        }
+    }
+}
+
+impl std::ops::Deref for RunningReplica {
+    type Target = Arc<Replica>;
+    fn deref(&self) -> &Arc<Replica> {
+        &self.replica
+    }
+}
+
+impl Drop for RunningReplica {
+    fn drop(&mut self) {
+        self.replica.abandon();
+    }
+}
+
+impl Cluster {
+    /// Starts this replica's part of the cluster: opens its store and joins its peers, or starts a
+    /// new cluster if the store is empty and `options` allow it. Returns when the replica is
+    /// connected to its cluster, or after some seconds without a connection.
+    pub async fn start(options: Options) -> Result<Self, StartError> {
+        let replica = start::start(options).await?;
+        Ok(Self { replica: Arc::new(RunningReplica::new(replica)) })
+    }
+
+    /// Returns a handle to a replica that a simulation runs.
+    #[cfg(any(test, feature = "testing"))]
+    fn of(replica: Arc<Replica>) -> Self {
+        Self { replica: Arc::new(RunningReplica::new(replica)) }
+    }
+
+    /// Returns this replica's number.
+    pub fn id(&self) -> ReplicaId {
+        self.replica.id
+    }
+
+    /// Returns a random number that identifies this run of the replica's process.
+    pub fn incarnation(&self) -> u64 {
+        self.replica.incarnation
+    }
+
+    /// Returns the state that this replica has applied. The call is cheap, and never returns an
+    /// older state than before.
+    pub fn view(&self) -> Arc<State> {
+        self.replica.feed.view()
+    }
+
+    /// Returns a view that contains every write that any replica acknowledged before the call.
+    pub async fn linearizable(&self) -> Result<Arc<State>, Unavailable> {
+        self.replica.linearizable().await
+    }
+
+    /// Returns this replica's view if it passes `check`, and otherwise a linearizable one. This saves a round trip
+    /// before a write that repeats the check, and never rejects a request because this replica is behind.
+    pub async fn view_for_write(&self, check: impl FnOnce(&State) -> bool) -> Result<Arc<State>, Unavailable> {
+        let view = self.view();
+        if check(&view) { Ok(view) } else { self.linearizable().await }
+    }
+
+    /// Returns true if [`Cluster::view`] is known to contain every write that was acknowledged more than `max_age` ago.
+    pub fn is_fresh(&self, max_age: std::time::Duration) -> bool {
+        self.replica.freshness.is_within(max_age)
+    }
+
+    /// Applies a command. When this returns, [`Cluster::view`] on this replica contains the change.
+    /// After any failure and retry, the command is applied at most once.
+    pub async fn write(&self, command: Command) -> Result<Done, WriteError> {
+        self.write_once(RequestContext::default(), command).await
+    }
+
+    /// Applies a command like [`Cluster::write`], for a request from outside: the context may have
+    /// an `Idempotency-Key`, and the command is written to the audit record if the context names
+    /// its origin.
+    pub async fn write_once(&self, asked: RequestContext, command: Command) -> Result<Done, WriteError> {
+        self.replica.write(asked, command).await
+    }
+
+    /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,
+    /// callers leave newer fields out until it does.
+    pub fn supports(&self, format: u32) -> bool {
+        self.replica.supports(format)
+    }
+
+    /// Waits until every replica has applied everything that this one has, for at most
+    /// `time_limit`: a replica that does not answer may be down for good.
+    pub async fn applied_everywhere(&self, time_limit: std::time::Duration) {
+        self.replica.applied_everywhere(self.view().index(), time_limit).await;
+    }
+
+    /// Subscribes to all batches of changes that are applied from now on. A receiver that lags has
+    /// to read the whole view again.
+    pub fn subscribe(&self) -> broadcast::Receiver<Arc<Batch>> {
+        self.replica.feed.subscribe()
+    }
+
+    /// Returns a receiver that has `true` while this replica is connected to a quorum. The value
+    /// changes about 5 s after the connection is lost.
+    pub fn quorum(&self) -> watch::Receiver<bool> {
+        self.replica.peers.quorum.subscribe()
+    }
+
+    /// Returns whether this replica leads the cluster, as far as it knows.
+    pub fn is_leader(&self) -> bool {
+        self.replica.is_leader()
+    }
+
+    /// Returns a receiver for changes of [`Cluster::is_leader`]. It is updated slightly later than
+    /// that method.
+    pub fn leadership(&self) -> watch::Receiver<bool> {
+        self.replica.leads.subscribe()
+    }
+
+    /// Returns this machine's time, limited to near the other replicas' clocks. A command that is
+    /// proposed now gets this time or a later one.
+    pub fn now(&self) -> quorumscale_state::Time {
+        self.replica.clocks.now()
+    }
+
+    /// Returns when each other member last answered, if this replica leads. Otherwise the list is
+    /// empty.
+    pub fn peer_contact(&self) -> Vec<PeerContact> {
+        self.replica.peer_contact()
+    }
+
+    /// Returns `false` while the state still has an earlier run of this replica on record. Sessions
+    /// that this run opened would count as sessions of the earlier one. See also [`Self::require_record`].
+    pub fn knows_this_run(&self) -> bool {
+        match self.view().replica(self.id()) {
+            Some(replica) => replica.incarnation == self.incarnation(),
+            None => self.replica.requires_record.get().is_none(),
+        }
+    }
+
+    /// Makes [`Self::knows_this_run`] wait for this replica's first record, which a new or restored cluster lacks.
+    pub fn require_record(&self) {
+        let _ = self.replica.requires_record.set(());
+    }
+
+    /// Returns the server's Noise key, or `None` before bootstrap.
+    pub fn noise_key(&self) -> Option<Arc<quorumscale_tailcfg::PrivateKey>> {
+        self.replica.noise_key()
+    }
+
+    /// Encrypts the server's private keys, with `noise` as the Noise key, in the form that the
+    /// state stores. Returns `None` before bootstrap, or if the keys cannot be decrypted.
+    pub fn seal_noise_key(&self, noise: &quorumscale_tailcfg::PrivateKey) -> Option<String> {
+        let view = self.view();
+        let keys = view.server_keys()?;
+        let sealed = self.replica.keyring()?.seal_noise(noise, keys);
+        sealed.inspect_err(|error| tracing::error!("{error}")).ok()
+    }
+
+    /// Encrypts data that the state stores for one purpose, so that only holders of the cluster's
+    /// secret can read it. Returns `None` before bootstrap, or if the cluster's keys cannot be
+    /// decrypted.
+    pub fn seal(&self, purpose: &str, plain: &[u8]) -> Option<String> {
+        Some(self.replica.keyring()?.seal(purpose, plain))
+    }
+
+    /// Decrypts the result of [`Cluster::seal`]. Returns `None` if it was encrypted by another
+    /// cluster or for another purpose.
+    pub fn unseal(&self, purpose: &'static str, sealed: &str) -> Option<Sensitive<Vec<u8>>> {
+        let plain = self.replica.keyring()?.unseal(purpose, sealed);
+        plain.inspect_err(|error| tracing::error!("{error}")).ok()
+    }
+
+    /// Derives 32 bytes that only holders of the cluster's secret can compute. They are the same on
+    /// every replica for the same label and input.
+    pub fn derive(&self, label: &str, input: &[u8]) -> [u8; 32] {
+        self.replica.derive(label, input)
+    }
+
+    /// Asks every replica for its status, and returns the answers that arrive within a second and three round trips.
+    pub async fn status(&self) -> ClusterStatus {
+        self.replica.status().await
+    }
+
+    /// Compares the records of all replicas at one log index, and on each replica the disk with the
+    /// memory. Takes as long as reading all records.
+    pub async fn verify(&self) -> Result<Verification, Unavailable> {
+        self.replica.verify().await
+    }
+
+    /// Adds a replica as a learner, and returns when it has caught up.
+    pub async fn add(&self, id: ReplicaId, address: String) -> Result<(), MembershipError> {
+        self.replica.change(MembershipChange::Add(id, address)).await.map(drop)
+    }
+
+    /// Makes a learner a voter.
+    pub async fn promote(&self, id: ReplicaId) -> Result<(), MembershipError> {
+        self.replica.change(MembershipChange::Promote(id)).await.map(drop)
+    }
+
+    /// Removes a replica, voter or learner. Its number is never used again.
+    pub async fn remove(&self, id: ReplicaId) -> Result<(), MembershipError> {
+        self.replica.change(MembershipChange::Remove(id)).await.map(drop)
+    }
+
+    /// Creates an invitation for one more machine: see [`invite`].
+    pub async fn invite(
+        &self,
+        asked: RequestContext,
+        request: invite::InvitationRequest,
+    ) -> Result<invite::IssuedInvitation, MembershipError> {
+        self.replica.invite(asked, request).await
+    }
+
+    /// Sets, once, the part of this replica's configuration that invited replicas copy, as YAML.
+    pub fn share_configuration(&self, shared: impl Into<quorumscale_util::live::Live<Sensitive<String>>>) {
+        let _ = self.replica.shared_configuration.set(shared.into());
+    }
+
+    /// Transfers leadership to another voter. With `None`, the most up-to-date one takes over.
+    pub async fn transfer_leader(&self, to: Option<ReplicaId>) -> Result<ReplicaId, MembershipError> {
+        self.replica.change(MembershipChange::Transfer(to)).await
+    }
+
+    /// Sets the replica that should lead whenever it is healthy.
+    pub fn set_preferred_leader(&self, id: Option<ReplicaId>) {
+        *self.replica.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner) = id;
+    }
+
+    /// Switches to the secret in `cluster.secret_path`, if all replicas accept it in addition to
+    /// the one in `cluster.previous_secret_path`.
+    pub async fn rotate_secret(&self) -> Result<Rotation, MembershipError> {
+        self.replica.rotate_secret().await
+    }
+
+    /// Returns a backup of `view` as an archive in parts, or `None` before the cluster has its
+    /// keys. The archive contains the server's keys unencrypted, so the caller has to encrypt it.
+    pub fn backup(&self, view: Arc<State>) -> Option<tokio::sync::mpsc::Receiver<std::io::Result<bytes::Bytes>>> {
+        self.replica.backup(view)
+    }
+
+    /// Sets how many streams this replica serves, for the cluster's status.
+    pub fn set_clients(&self, count: u64) {
+        self.replica.clients.store(count, Ordering::Relaxed);
+    }
+
+    /// Sets a note that `cluster status` shows for this replica, or removes it with `None`. Each
+    /// topic (`about`) has one note.
+    pub fn set_note(&self, about: &'static str, note: Option<String>) {
+        let mut notes = self.replica.notes.lock().unwrap_or_else(PoisonError::into_inner);
+        match note {
+            Some(note) => notes.insert(about, note),
+            None => notes.remove(about),
+        };
+    }
+
+    /// Returns whether this replica was removed from its cluster. It then never has a quorum again.
+    pub fn is_removed(&self) -> bool {
+        self.replica.peers.quorum.is_removed()
+    }
+
+    /// Returns a token that is cancelled when this replica begins to stop, and should get no more
+    /// clients.
+    pub fn leaving(&self) -> CancellationToken {
+        self.replica.leaving.clone()
+    }
+
+    /// Begins to stop: cancels [`Cluster::leaving`], informs the other replicas, so that clients
+    /// are sent to them, and transfers leadership if this replica leads. Requests in progress
+    /// continue. This takes about a second, and may fail.
+    pub async fn leave(&self) {
+        self.replica.leave().await;
+    }
+
+    /// Stops the replica: transfers leadership if this replica leads, then closes the store.
+    pub async fn shutdown(self) {
+        self.replica.shutdown().await;
+    }
+}

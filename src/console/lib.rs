@@ -1,0 +1,178 @@
+//! The web console at `/console/`: files that are part of the program. All that it shows and does goes through the
+//! REST API (`/api/v1`), for which a browser signs in (`api::console`).
+//!
+//! Plain JavaScript modules and no framework: the first page is some 55 KB, each other one is loaded when it is
+//! opened, and a build needs neither npm nor a bundler. `tsc` checks the types, which are in comments and in
+//! `assets/types.d.ts`.
+
+#![forbid(unsafe_code)]
+
+use axum::Router;
+use axum::extract::{Extension, Path, Query};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use qrcodegen::{QrCode, QrCodeEcc};
+use quorumscale_cluster::Cluster;
+use quorumscale_state::State;
+use serde::Deserialize;
+use sha2::{Digest, Sha256};
+use std::fmt::Write;
+
+macro_rules! files {
+    ($($name:literal)*) => {
+        &[$(($name, include_str!(concat!("assets/", $name)))),*]
+    };
+}
+
+const FILES: &[(&str, &str)] = files! {
+    "index.html" "style.css" "app.js" "api.js" "dom.js" "dns.js" "wireguard.js" "diff.js" "hujson.js" "diagram.js"
+    "replicas.js" "signin.js" "overview.js" "machines.js" "machine.js" "approve.js" "add.js" "policy.js" "users.js" "keys.js"
+    "network.js" "cluster.js" "audit.js" "connection.js" "status.js" "events.js" "distances.js" "settings.js"
+};
+
+/// Only the console's own files run, and they connect only to this server. [`policy`] extends the last directive.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; \
+                      form-action 'none'; frame-ancestors 'none'; connect-src 'self'";
+
+/// The longest text in a QR code: a server's URL.
+const MAX_QR_TEXT: usize = 512;
+
+/// Serves the console's files. With a [`Cluster`] as an extension, the console can check which replicas are running.
+pub fn router() -> Router {
+    Router::new()
+        .route("/console", get(async || Redirect::permanent("/console/")))
+        .route("/console/", get(index))
+        .route("/console/qr.svg", get(qr_code))
+        .route("/console/{name}", get(async |Path(name): Path<String>, headers: HeaderMap| file(&name, &headers)))
+}
+
+async fn index(cluster: Option<Extension<Cluster>>, headers: HeaderMap) -> Response {
+    let mut response = file("index.html", &headers);
+    let policy = cluster.and_then(|cluster| HeaderValue::try_from(policy(&cluster.view())).ok());
+    if let Some(policy) = policy {
+        response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, policy);
+    }
+    response
+}
+
+/// Allows requests for `/livez` on the replicas, so that the console links only to those that respond. The syntax of a
+/// content security policy has no IPv6 addresses.
+fn policy(view: &State) -> String {
+    let mut policy = POLICY.to_owned();
+    for address in view.replicas().filter_map(|replica| replica.client_addresses.first()).filter(|ip| ip.is_ipv4()) {
+        let _ = write!(policy, " http://{address}:*/livez https://{address}:*/livez");
+    }
+    policy
+}
+
+fn file(name: &str, headers: &HeaderMap) -> Response {
+    let Some((_, text)) = FILES.iter().find(|(known, _)| *known == name) else {
+        return quorumscale_web::error_page(
+            StatusCode::NOT_FOUND,
+            "The console has no such page. It begins at /console/.",
+        );
+    };
+    // Another release has another tag, so that a browser never mixes two.
+    let tag = format!("\"{}\"", hex::encode(&Sha256::digest(text.as_bytes())[..12]));
+    let is_known = headers.get(header::IF_NONE_MATCH).is_some_and(|known| known.as_bytes() == tag.as_bytes());
+    let kind = match name.rsplit('.').next() {
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        _ => "text/html; charset=utf-8",
+    };
+    let mut response = if is_known { StatusCode::NOT_MODIFIED.into_response() } else { text.into_response() };
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+    // Else the browser would not name its page when it asks for a change.
+    headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("same-origin"));
+    if let Ok(tag) = HeaderValue::from_str(&tag) {
+        headers.insert(header::ETAG, tag);
+    }
+    response
+}
+
+#[derive(Deserialize)]
+struct QrText {
+    text: String,
+}
+
+/// A text as a QR code, for phones.
+async fn qr_code(Query(QrText { text }): Query<QrText>) -> Response {
+    let code = (text.len() <= MAX_QR_TEXT).then(|| QrCode::encode_text(&text, QrCodeEcc::Medium).ok()).flatten();
+    let Some(code) = code else {
+        let why = format!("a QR code here has at most {MAX_QR_TEXT} bytes; this text has {}\n", text.len());
+        return (StatusCode::BAD_REQUEST, why).into_response();
+    };
+    let size = code.size();
+    let mut dots = String::new();
+    for (x, y) in (0..size).flat_map(|y| (0..size).map(move |x| (x, y))).filter(|(x, y)| code.get_module(*x, *y)) {
+        let _ = write!(dots, "M{} {}h1v1h-1z", x + 4, y + 4);
+    }
+    let side = size + 8;
+    let svg = format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {side} {side}\" shape-rendering=\"crispEdges\">\
+         <rect width=\"{side}\" height=\"{side}\" fill=\"#fff\"/><path d=\"{dots}\"/></svg>"
+    );
+    ([(header::CONTENT_TYPE, "image/svg+xml"), (header::CACHE_CONTROL, "public, max-age=86400")], svg).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::body::{Body, to_bytes};
+    use axum::http::Request;
+    use tower::ServiceExt;
+
+    async fn answer(path: &str, tag: &str) -> (StatusCode, HeaderMap, String) {
+        let request = Request::get(path).header(header::IF_NONE_MATCH, tag).body(Body::empty()).expect("a request");
+        let response = router().oneshot(request).await.expect("an answer");
+        let (head, body) = response.into_parts();
+        let body = to_bytes(body, usize::MAX).await.expect("a body");
+        (head.status, head.headers, String::from_utf8_lossy(&body).into_owned())
+    }
+
+    #[tokio::test]
+    async fn every_file_that_the_console_loads_is_there() {
+        for (name, text) in FILES {
+            let quoted = text.split(['"', '\'']);
+            for loaded in quoted.filter(|part| part.ends_with(".js") && !part.contains(' ')) {
+                let loaded = loaded.trim_start_matches("./");
+                assert!(FILES.iter().any(|(known, _)| *known == loaded), "{name} loads {loaded}");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn the_first_page_is_small_and_runs_only_its_own_files() {
+        let first = [
+            "index.html",
+            "style.css",
+            "app.js",
+            "api.js",
+            "dom.js",
+            "replicas.js",
+            "signin.js",
+            "overview.js",
+            "connection.js",
+            "status.js",
+        ];
+        let bytes: usize = FILES.iter().filter(|(name, _)| first.contains(name)).map(|(_, text)| text.len()).sum();
+        assert!(bytes < 100_000, "{bytes} bytes");
+        let (status, headers, _) = answer("/console/", "").await;
+        assert_eq!(status, StatusCode::OK);
+        assert!(headers[header::CONTENT_SECURITY_POLICY].to_str().expect("text").contains("script-src 'self';"));
+        let tag = headers[header::ETAG].to_str().expect("text").to_owned();
+        assert_eq!(answer("/console/", &tag).await.0, StatusCode::NOT_MODIFIED);
+        assert_eq!(answer("/console/nothing.js", "").await.0, StatusCode::NOT_FOUND);
+    }
+
+    #[tokio::test]
+    async fn a_qr_code_is_drawn_and_a_long_text_refused() {
+        let (status, _, svg) = answer("/console/qr.svg?text=https://hs.example.com", "").await;
+        assert!(status == StatusCode::OK && svg.starts_with("<svg") && svg.contains("h1v1"));
+        assert_eq!(answer(&format!("/console/qr.svg?text={}", "a".repeat(513)), "").await.0, StatusCode::BAD_REQUEST);
+    }
+}

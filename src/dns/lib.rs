@@ -1,0 +1,71 @@
+//! The DNS configuration that clients get (docs/protocol.md, "DNS configuration"), and the name server of the tailnet's
+//! domain.
+//!
+//! [`config()`] makes it, [`watch_extra_records`] follows the file with records
+//! that clients answer by themselves, and `managed` adds what administrators store in the cluster. [`authoritative`] is the
+//! name server that CAs query, [`delegation`] checks that they find it, and [`update`] writes to other name servers.
+
+#![forbid(unsafe_code)]
+
+pub mod authoritative;
+mod config;
+pub mod delegation;
+mod doh;
+mod extra_records;
+mod managed;
+mod nameserver;
+mod reverse;
+mod unasked_records;
+pub mod update;
+
+pub use config::{DnsConfig, Resolver, config};
+pub use doh::{doh_fault, is_next_dns_profile};
+#[doc(hidden)]
+pub use extra_records::ExtraRecordNames;
+pub use extra_records::{ExtraRecord, RecordError, parse_extra_records, read_extra_records, watch_extra_records};
+pub use nameserver::{ResolverProfiles, is_nameserver};
+pub use quorumscale_state::DnsProfile;
+
+use std::path::PathBuf;
+
+/// The `dns:` section of the configuration, with the extra records read from their file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DnsSettings {
+    pub magic_dns: bool,
+    /// As configured, for warnings: clients get the one that the cluster was set up with.
+    pub base_domain: String,
+    pub override_local_dns: bool,
+    /// IP addresses or DoH URLs: what [`is_nameserver`] accepts.
+    pub nameservers: Vec<String>,
+    /// Domain and its name servers, in the order of the file.
+    pub split: Vec<(String, Vec<String>)>,
+    /// The name servers among the above that clients use even while they use an exit node.
+    pub used_with_exit_node: Vec<String>,
+    /// Without the base domain, which always comes first.
+    pub search_domains: Vec<String>,
+    pub extra_records: Vec<ExtraRecord>,
+    /// How nodes get certificates for their names.
+    pub certificates: Certificates,
+}
+
+/// Where the responses to ACME DNS challenges are published.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Certificates {
+    /// Nowhere, so there are no certificates.
+    #[default]
+    Nowhere,
+    /// On the replicas' own name servers.
+    NameServer,
+    /// On another name server, by dynamic updates.
+    Update(update::UpdateServer),
+    /// On other name servers, by this program.
+    Command(PathBuf),
+}
+
+impl DnsSettings {
+    /// Whether nodes get different configurations: some services are told which node asks, or have a profile for it.
+    pub fn differs_by_node(&self) -> bool {
+        let split = self.split.iter().flat_map(|(_, servers)| servers);
+        self.nameservers.iter().chain(split).any(|server| nameserver::differs_by_node(server))
+    }
+}

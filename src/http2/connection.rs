@@ -1,0 +1,192 @@
+//! Moves bytes between a transport and the protocol, and keeps the connection's timeouts.
+
+use super::Handler;
+use super::error::{ConnectionError, ErrorCode};
+use super::protocol::Protocol;
+use super::stream::SEND_BUFFER;
+use quorumscale_util::timer_coalescing::coalesce;
+use std::io;
+use std::mem::MaybeUninit;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::{Instant, Sleep, sleep_until};
+
+/// How long a connection waits for its client.
+pub struct Timeouts {
+    /// For the first bytes of HTTP/2.
+    pub preface: Duration,
+    /// For the rest of a request after its head.
+    pub body: Duration,
+    /// How long the client may be silent before it is pinged.
+    pub ping_interval: Duration,
+    pub ping: Duration,
+    /// For the responses in progress when the connection closes.
+    pub drain: Duration,
+}
+
+/// Nothing is read while so many bytes wait for the transport, since frames that are read cause more.
+const MAX_OUTPUT: usize = 2 * SEND_BUFFER;
+/// The most that is read at a time: one Noise record.
+const READ: usize = 4096;
+/// Reads before responses get their turn.
+const READS_PER_TURN: usize = 16;
+
+/// A connection. As a future, it serves requests until it ends.
+pub struct Connection<T, H> {
+    transport: T,
+    protocol: Protocol<H>,
+    /// The start of an incomplete frame.
+    input: Vec<u8>,
+    needs_flush: bool,
+    timeouts: &'static Timeouts,
+    /// What the connection waits for, and until when.
+    awaited: (Awaited, Instant),
+    /// Is not moved when a deadline becomes later, but set again when it fires.
+    timer: Pin<Box<Sleep>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Awaited {
+    Preface,
+    AnyFrame,
+    PingAnswer,
+    LastResponse,
+}
+
+impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
+    /// `first` is sent before HTTP/2.
+    pub fn new(transport: T, handler: H, first: &[u8], timeouts: &'static Timeouts) -> Self {
+        let deadline = Instant::now() + timeouts.preface;
+        Self {
+            transport,
+            protocol: Protocol::new(handler, first, timeouts.body),
+            input: Vec::new(),
+            needs_flush: false,
+            timeouts,
+            awaited: (Awaited::Preface, deadline),
+            timer: Box::pin(sleep_until(deadline)),
+        }
+    }
+
+    /// Refuses further requests. The connection ends after the responses that are in progress.
+    pub fn close(&mut self) {
+        self.protocol.go_away(ErrorCode::NoError, "");
+    }
+
+    fn poll_serve(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
+        if !self.protocol.has_begun() {
+            // The end of the handshake goes out whatever the client has sent.
+            let _ = self.poll_send(cx)?;
+        }
+        loop {
+            let may_read_more = match self.poll_receive(cx)? {
+                Poll::Ready(false) => return Poll::Ready(Ok(())),
+                received => received.is_ready(),
+            };
+            self.protocol.poll_streams(cx);
+            let may_write_more = self.protocol.output.len() >= SEND_BUFFER;
+            let is_blocked = self.poll_send(cx)?.is_pending();
+            if !is_blocked && self.protocol.is_closing() && !self.protocol.has_streams() {
+                // Everything is sent, so it does not matter whether this succeeds.
+                let _ = Pin::new(&mut self.transport).poll_shutdown(cx);
+                return Poll::Ready(Ok(()));
+            }
+            let has_work = if is_blocked {
+                may_read_more && self.protocol.output.len() < MAX_OUTPUT
+            } else {
+                may_read_more || may_write_more
+            };
+            if self.poll_timer(cx)?.is_pending() && !has_work {
+                return Poll::Pending;
+            }
+        }
+    }
+
+    /// Reads and processes frames. Is ready with `true` if there may be more, and with `false` at the transport's end.
+    fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, ConnectionError>> {
+        for _ in 0..READS_PER_TURN {
+            if self.protocol.output.len() >= MAX_OUTPUT {
+                break;
+            }
+            let mut space = [MaybeUninit::uninit(); READ];
+            let mut read = ReadBuf::uninit(&mut space);
+            ready!(Pin::new(&mut self.transport).poll_read(cx, &mut read))?;
+            if read.filled().is_empty() {
+                return Poll::Ready(Ok(false));
+            }
+            self.input.extend_from_slice(read.filled());
+            let mut rest = &self.input[..];
+            self.protocol.receive(&mut rest)?;
+            match rest.len() {
+                0 => self.input = Vec::new(),
+                left => drop(self.input.drain(..self.input.len() - left)),
+            }
+            if self.protocol.has_begun() && self.awaited.0 != Awaited::LastResponse {
+                let due = (Instant::now() + self.timeouts.ping_interval).into_std();
+                self.awaited = (Awaited::AnyFrame, coalesce(due, self.timeouts.ping_interval).into());
+            }
+        }
+        Poll::Ready(Ok(true))
+    }
+
+    /// Is ready when the transport has sent all output.
+    fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let output = &mut self.protocol.output;
+        while !output.is_empty() {
+            match ready!(Pin::new(&mut self.transport).poll_write(cx, output))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                taken if taken == output.len() => *output = Vec::new(),
+                taken => drop(output.drain(..taken)),
+            }
+            self.needs_flush = true;
+        }
+        if self.needs_flush {
+            ready!(Pin::new(&mut self.transport).poll_flush(cx))?;
+            self.needs_flush = false;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Is ready if the timer has fired, after doing what was due.
+    fn poll_timer(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
+        if self.protocol.is_closing() && self.awaited.0 != Awaited::LastResponse {
+            self.awaited = (Awaited::LastResponse, Instant::now() + self.timeouts.drain);
+        }
+        let (awaited, until) = self.awaited;
+        let deadline = self.protocol.deadline().map_or(until, |request| request.min(until));
+        if deadline < self.timer.deadline() || self.timer.is_elapsed() && deadline != self.timer.deadline() {
+            self.timer.as_mut().reset(deadline);
+        }
+        ready!(self.timer.as_mut().poll(cx));
+        let now = Instant::now();
+        self.protocol.expire(now);
+        let missing = match awaited {
+            _ if now < until => return Poll::Ready(Ok(())),
+            Awaited::AnyFrame => {
+                self.protocol.ping();
+                self.awaited = (Awaited::PingAnswer, now + self.timeouts.ping);
+                return Poll::Ready(Ok(()));
+            }
+            Awaited::Preface => "the start of HTTP/2",
+            Awaited::PingAnswer => "the answer to a ping",
+            Awaited::LastResponse => "the last response",
+        };
+        Poll::Ready(Err(ConnectionError::Timeout(missing)))
+    }
+}
+
+impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler + Unpin> Future for Connection<T, H> {
+    type Output = Result<(), ConnectionError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let ended = ready!(self.poll_serve(cx));
+        if let Err(ConnectionError::Protocol(error)) = &ended {
+            self.protocol.go_away(error.code, error.reason);
+            // One attempt: a client that breaks the protocol is not waited for.
+            let _ = self.poll_send(cx);
+        }
+        Poll::Ready(ended)
+    }
+}

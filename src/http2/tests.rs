@@ -1,0 +1,444 @@
+//! Against hyper's client, and frame by frame for what a correct client does not send.
+
+use super::error::{ConnectionError, ErrorCode};
+use super::frame::{self, *};
+use super::protocol::{MAX_BODY, MAX_PARTIAL_BODIES, MAX_REQUESTS, MAX_RESETS, PREFACE, Protocol};
+use super::{Connection, Handler, Timeouts, hpack, huffman};
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt};
+use http::Request;
+use http_body_util::{BodyExt, Full};
+use hyper::client::conn::http2::{Builder, SendRequest};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use proptest::prelude::*;
+use quorumscale_testing::fuzzing::{Bent, bent};
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::task::{Context, Waker};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout};
+
+const LONG: Duration = Duration::from_secs(60);
+const SHORT: Duration = Duration::from_millis(100);
+const PATIENT: Timeouts = Timeouts { preface: LONG, body: LONG, ping_interval: LONG, ping: LONG, drain: LONG };
+
+/// `/echo` answers with the request's headers and body, `/endless` sends for ever, and `/never` does not answer.
+#[derive(Clone, Default)]
+struct Echo {
+    /// Bytes that were taken from `/endless`. Each open `/never` holds a reference.
+    taken: Arc<AtomicUsize>,
+    wants_ping: bool,
+}
+
+impl Handler for Echo {
+    fn begin(&mut self) {}
+
+    fn handle(&mut self, request: Request<Bytes>) -> BoxFuture<'static, Response> {
+        let taken = self.taken.clone();
+        match request.uri().path() {
+            "/never" => std::future::pending::<Response>().inspect(move |_| drop(taken)).boxed(),
+            "/endless" => {
+                let chunks = futures::stream::repeat(Bytes::from_static(&[7; 1000]));
+                let chunks = chunks.inspect(move |chunk| _ = taken.fetch_add(chunk.len(), Relaxed));
+                std::future::ready(Body::from_stream(chunks.map(Ok::<_, Infallible>)).into_response()).boxed()
+            }
+            _ => std::future::ready((request.headers().clone(), request.into_body()).into_response()).boxed(),
+        }
+    }
+
+    fn wants_ping(&mut self) -> bool {
+        std::mem::take(&mut self.wants_ping)
+    }
+
+    fn keeps_connection(&self) -> bool {
+        true
+    }
+}
+
+fn serve(echo: &Echo, timeouts: &'static Timeouts) -> (DuplexStream, JoinHandle<Result<(), ConnectionError>>) {
+    let (client, server) = duplex(5000);
+    (client, tokio::spawn(Connection::new(server, echo.clone(), &[], timeouts)))
+}
+
+async fn hyper_client(io: DuplexStream, window: u32) -> SendRequest<Full<Bytes>> {
+    let mut builder = Builder::new(TokioExecutor::new());
+    let (sender, connection) = builder.initial_stream_window_size(window).handshake(TokioIo::new(io)).await.unwrap();
+    tokio::spawn(connection);
+    sender
+}
+
+fn post(path: &str, body: impl Into<Bytes>) -> Request<Full<Bytes>> {
+    Request::post(format!("https://control{path}")).body(Full::new(body.into())).unwrap()
+}
+
+fn bytes(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    frame::write(&mut bytes, kind, flags, stream, payload);
+    bytes
+}
+
+fn block(fields: &[(&str, &str)]) -> Vec<u8> {
+    let mut block = Vec::new();
+    fields.iter().for_each(|(name, value)| hpack::encode(&mut block, name, value.as_bytes()));
+    block
+}
+
+fn head(path: &str) -> Vec<u8> {
+    block(&[(":method", "POST"), (":scheme", "https"), (":path", path)])
+}
+
+fn open(stream: u32, path: &str, flags: u8) -> Vec<u8> {
+    bytes(HEADERS, END_HEADERS | flags, stream, &head(path))
+}
+
+fn greeting() -> Vec<u8> {
+    [PREFACE, &bytes(SETTINGS, 0, 0, &[])].concat()
+}
+
+/// A protocol after the greeting, whose output is read frame by frame.
+struct Raw(Protocol<Echo>);
+
+impl Raw {
+    fn new(echo: &Echo) -> Self {
+        let mut raw = Self(Protocol::new(echo.clone(), &[], LONG));
+        raw.send(&greeting()).unwrap();
+        raw
+    }
+
+    /// Returns type, stream and payload of each frame that is sent in return.
+    fn send(&mut self, mut input: &[u8]) -> Result<Vec<(u8, u32, Vec<u8>)>, ErrorCode> {
+        self.0.receive(&mut input).map_err(|error| error.code)?;
+        self.0.poll_streams(&mut Context::from_waker(Waker::noop()));
+        let output = std::mem::take(&mut self.0.output);
+        let mut output = &output[..];
+        let frames = std::iter::from_fn(|| Frame::take(&mut output).unwrap());
+        Ok(frames.map(|frame| (frame.kind, frame.stream, frame.payload.to_vec())).collect())
+    }
+}
+
+fn reset(stream: u32, code: ErrorCode) -> (u8, u32, Vec<u8>) {
+    (RST_STREAM, stream, (code as u32).to_be_bytes().into())
+}
+
+fn fields(decoder: &mut hpack::Decoder, block: &[u8]) -> Option<Vec<String>> {
+    let mut fields = Vec::new();
+    let field = |name: &[u8], value: &[u8]| fields.push(String::from_utf8([name, b"=", value].concat()).unwrap());
+    decoder.decode(block, field).ok().map(|()| fields)
+}
+
+fn status(frames: &[(u8, u32, Vec<u8>)]) -> String {
+    let (_, _, block) = frames.iter().find(|(kind, ..)| *kind == HEADERS).unwrap();
+    fields(&mut hpack::Decoder::default(), block).unwrap().remove(0)
+}
+
+#[test]
+fn the_requests_of_rfc_7541_appendix_c4_are_decoded() {
+    let mut decoder = hpack::Decoder::default();
+    let mut decode = |text| fields(&mut decoder, &hex::decode(text).unwrap()).unwrap().join(" ");
+    let first = ":method=GET :scheme=http :path=/ :authority=www.example.com";
+    assert_eq!(decode("828684418cf1e3c2e5f23a6ba0ab90f4ff"), first);
+    assert_eq!(decode("828684be5886a8eb10649cbf"), format!("{first} cache-control=no-cache"));
+    assert_eq!(
+        decode("828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf"),
+        ":method=GET :scheme=https :path=/index.html :authority=www.example.com custom-key=custom-value"
+    );
+}
+
+#[test]
+fn invalid_header_blocks_are_refused() {
+    // Index 0, an index beyond the tables, a table that is too large, a late size update, an endless number, a cut text.
+    for text in ["80", "be", "3fe21f", "8220", "ffffffffffff01", "000561"] {
+        assert_eq!(fields(&mut hpack::Decoder::default(), &hex::decode(text).unwrap()), None, "{text}");
+    }
+    assert_eq!(huffman::decode(&[0x1f]), Some(b"a".into()));
+    // Padding of zeros, a whole byte of padding, and the code that must not occur.
+    for coded in [&[0x18][..], &[0x1f, 0xff], &[0xff; 4]] {
+        assert_eq!(huffman::decode(coded), None, "{coded:x?}");
+    }
+}
+
+#[test]
+fn entries_leave_the_table_when_it_is_full_or_made_smaller() {
+    let mut decoder = hpack::Decoder::default();
+    for name in ["a", "b", "c"] {
+        let mut entry = block(&[(name, &"x".repeat(2000))]);
+        entry[0] = 0x40;
+        fields(&mut decoder, &entry).unwrap();
+    }
+    assert!(fields(&mut decoder, &[0xbf]).unwrap()[0].starts_with("b=x"));
+    assert_eq!(fields(&mut decoder, &[0xc0]), None);
+    assert_eq!(fields(&mut decoder, &[hpack::NO_TABLE, 0xbe]), None);
+}
+
+#[test]
+fn a_new_entry_shares_the_name_that_it_takes_from_the_table() {
+    let mut entry = block(&[(&"n".repeat(4000), "")]);
+    entry[0] = 0x40;
+    // Each pair of bytes adds an entry with the name of the newest one, and an empty value.
+    let block = [entry, [0x40 | 62, 0].repeat(100)].concat();
+    let mut names = Vec::new();
+    hpack::Decoder::default().decode(&block, |name, _| names.push(name.as_ptr())).unwrap();
+    assert_eq!(names, [names[0]; 101]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 32, rng_seed: prop::test_runner::RngSeed::Fixed(1), ..Default::default() })]
+
+    /// hyper's client uses the Huffman code, and the dynamic table until it has the server's settings.
+    #[test]
+    fn headers_and_bodies_of_concurrent_requests_come_back_unchanged(
+        requests in prop::collection::vec((prop::collection::vec(prop_oneof![33..127_u8, 128..=255_u8], 0..600), 0..70_000_usize), 1..6),
+        window in 300..100_000_u32,
+    ) {
+        tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+            let sender = hyper_client(serve(&Echo::default(), &PATIENT).0, window).await;
+            let ask = async |(value, length): &(Vec<u8>, usize)| {
+                let body: Vec<u8> = (0..*length).map(|n| (n % 251) as u8).collect();
+                let mut request = post("/echo", body.clone());
+                request.headers_mut().insert("x-value", value.clone().try_into().unwrap());
+                let response = sender.clone().send_request(request).await.unwrap();
+                assert_eq!(response.headers()["x-value"].as_bytes(), value);
+                assert_eq!(response.collect().await.unwrap().to_bytes(), body);
+            };
+            for _ in 0..2 {
+                futures::future::join_all(requests.iter().map(ask)).await;
+            }
+        });
+    }
+}
+
+#[tokio::test]
+async fn a_client_may_send_more_than_its_first_window_over_time() {
+    let mut sender = hyper_client(serve(&Echo::default(), &PATIENT).0, 1 << 20).await;
+    for _ in 0..4 {
+        let response = sender.send_request(post("/echo", vec![1; MAX_BODY])).await.unwrap();
+        assert_eq!(response.collect().await.unwrap().to_bytes().len(), MAX_BODY);
+    }
+}
+
+#[tokio::test]
+async fn a_response_that_is_not_read_is_not_produced_and_delays_no_other() {
+    let echo = Echo::default();
+    let mut sender = hyper_client(serve(&echo, &PATIENT).0, 10_000).await;
+    let _unread = sender.send_request(post("/endless", "")).await.unwrap();
+    while echo.taken.load(Relaxed) < 10_000 {
+        tokio::task::yield_now().await;
+    }
+    let response = sender.send_request(post("/echo", "still here")).await.unwrap();
+    assert_eq!(response.collect().await.unwrap().to_bytes(), "still here");
+    assert_eq!(echo.taken.load(Relaxed), 10_000);
+}
+
+#[test]
+fn a_window_that_settings_made_negative_has_to_be_refilled_first() {
+    let mut raw = Raw::new(&Echo::default());
+    let window =
+        |size: u32| bytes(SETTINGS, 0, 0, &[&INITIAL_WINDOW_SIZE.to_be_bytes()[..], &size.to_be_bytes()].concat());
+    let mut data = |input: &[u8]| -> usize {
+        raw.send(input).unwrap().iter().filter(|(kind, ..)| *kind == DATA).map(|(_, _, data)| data.len()).sum()
+    };
+    assert_eq!(data(&[window(100), open(1, "/endless", END_STREAM)].concat()), 100);
+    assert_eq!(data(&[window(40), bytes(WINDOW_UPDATE, 0, 1, &60_u32.to_be_bytes())].concat()), 0);
+    assert_eq!(data(&bytes(WINDOW_UPDATE, 0, 1, &5_u32.to_be_bytes())), 5);
+}
+
+#[test]
+fn padding_priorities_continuations_trailers_and_unknown_frames_are_accepted() {
+    let head = head("/echo");
+    let input = [
+        bytes(0x77, 0xff, 9, b"extension"),
+        bytes(PRIORITY, 0, 3, &[0; 5]),
+        bytes(HEADERS, PADDED | HAS_PRIORITY, 1, &[&[2, 0, 0, 0, 0, 9], &head[..4], &[0, 0]].concat()),
+        bytes(CONTINUATION, END_HEADERS, 1, &head[4..]),
+        bytes(DATA, PADDED, 1, b"\x01body\0"),
+        bytes(HEADERS, END_HEADERS | END_STREAM, 1, &block(&[("x-trailer", "1")])),
+    ];
+    let frames = Raw::new(&Echo::default()).send(&input.concat()).unwrap();
+    assert_eq!((status(&frames), &frames[1]), (":status=200".into(), &(DATA, 1, b"body".into())));
+}
+
+#[test]
+fn violations_of_the_protocol_end_the_connection() {
+    let unfinished = bytes(HEADERS, 0, 1, &[]);
+    for (input, code) in [
+        (bytes(DATA, 0, 0, b"x"), ErrorCode::Protocol),
+        (bytes(DATA, 0, 1, b"x"), ErrorCode::Protocol),
+        (open(2, "/echo", 0), ErrorCode::Protocol),
+        (bytes(HEADERS, PADDED, 1, &[1]), ErrorCode::Protocol),
+        (bytes(CONTINUATION, END_HEADERS, 1, &[]), ErrorCode::Protocol),
+        ([&unfinished[..], &bytes(PING, 0, 0, &[0; 8])].concat(), ErrorCode::Protocol),
+        (bytes(PUSH_PROMISE, 0, 1, &[0; 4]), ErrorCode::Protocol),
+        (bytes(WINDOW_UPDATE, 0, 0, &[0; 4]), ErrorCode::Protocol),
+        (bytes(WINDOW_UPDATE, 0, 0, &[0xff; 4]), ErrorCode::FlowControl),
+        (bytes(SETTINGS, 0, 0, &[0, 4, 0x80, 0, 0, 0]), ErrorCode::FlowControl),
+        (bytes(SETTINGS, 0, 0, &[0; 5]), ErrorCode::FrameSize),
+        (vec![0, 0x40, 1, DATA, 0, 0, 0, 0, 1], ErrorCode::FrameSize),
+        (bytes(HEADERS, END_HEADERS, 1, &[0x80]), ErrorCode::Compression),
+        ([unfinished.clone(), bytes(CONTINUATION, 0, 1, &[]).repeat(8000)].concat(), ErrorCode::EnhanceYourCalm),
+    ] {
+        assert_eq!(Raw::new(&Echo::default()).send(&input), Err(code), "{:x?}", &input[..input.len().min(30)]);
+    }
+}
+
+#[test]
+fn a_malformed_request_ends_only_its_stream() {
+    let (method, scheme, path) = ((":method", "GET"), (":scheme", "https"), (":path", "/"));
+    let mut raw = Raw::new(&Echo::default());
+    let malformed: [&[_]; 8] = [
+        &[method, scheme],
+        &[method, path],
+        &[method, method, scheme, path],
+        &[method, scheme, ("x", "y"), path],
+        &[method, scheme, path, (":status", "200")],
+        &[method, scheme, path, ("Upper", "x")],
+        &[method, scheme, path, ("connection", "close")],
+        &[method, scheme, path, ("content-length", "1")],
+    ];
+    for (id, fields) in (1..).step_by(2).zip(malformed) {
+        let frames = raw.send(&bytes(HEADERS, END_HEADERS | END_STREAM, id, &block(fields)));
+        assert_eq!(frames, Ok(vec![reset(id, ErrorCode::Protocol)]), "{fields:?}");
+    }
+    assert_eq!(status(&raw.send(&open(99, "/echo", END_STREAM)).unwrap()), ":status=200");
+}
+
+#[test]
+fn headers_count_by_their_decoded_size() {
+    let mut entry = block(&[("x", &"y".repeat(4000))]);
+    entry[0] = 0x40;
+    let block = [head("/echo"), entry, vec![0xbe; 10_000]].concat();
+    let frames = Raw::new(&Echo::default()).send(&bytes(HEADERS, END_HEADERS | END_STREAM, 1, &block)).unwrap();
+    assert_eq!(status(&frames), ":status=431");
+}
+
+#[test]
+fn requests_beyond_the_limit_are_refused_and_a_reset_drops_its_handler() {
+    let echo = Echo::default();
+    let mut raw = Raw::new(&echo);
+    let last = 2 * MAX_REQUESTS as u32 + 1;
+    let all: Vec<u8> = (1..=last).step_by(2).flat_map(|id| open(id, "/never", END_STREAM)).collect();
+    assert_eq!(raw.send(&all), Ok(vec![reset(last, ErrorCode::RefusedStream)]));
+    let handlers = Arc::strong_count(&echo.taken);
+    raw.send(&bytes(RST_STREAM, 0, 1, &[0; 4])).unwrap();
+    assert_eq!(Arc::strong_count(&echo.taken), handlers - 1);
+    assert_eq!(status(&raw.send(&open(last + 2, "/echo", END_STREAM)).unwrap()), ":status=200");
+}
+
+#[test]
+fn a_client_that_only_opens_and_resets_streams_is_sent_away() {
+    // The second ending makes the server reset the stream.
+    for kind in [RST_STREAM, WINDOW_UPDATE] {
+        let mut raw = Raw::new(&Echo::default());
+        let pair = |n: u32| [open(2 * n + 1, "/never", END_STREAM), bytes(kind, 0, 2 * n + 1, &[0; 4])].concat();
+        raw.send(&(0..MAX_RESETS).flat_map(pair).collect::<Vec<_>>()).unwrap();
+        assert_eq!(raw.send(&pair(MAX_RESETS)), Err(ErrorCode::EnhanceYourCalm));
+    }
+}
+
+#[test]
+fn incomplete_bodies_are_limited_in_size_and_time() {
+    let mut raw = Raw::new(&Echo::default());
+    let body =
+        |id| [open(id, "/echo", 0), bytes(DATA, 0, id, &[0; MAX_PAYLOAD]).repeat(MAX_BODY / MAX_PAYLOAD)].concat();
+    let fitting = (MAX_PARTIAL_BODIES / MAX_BODY) as u32;
+    for n in 0..=fitting {
+        let is_refused = raw.send(&body(2 * n + 1)).unwrap().contains(&reset(2 * n + 1, ErrorCode::RefusedStream));
+        assert_eq!(is_refused, n == fitting);
+    }
+    let frames = raw.send(&bytes(DATA, 0, 1, b"x")).unwrap();
+    assert_eq!((status(&frames), frames.last()), (":status=413".into(), Some(&reset(1, ErrorCode::NoError))));
+    raw.0.expire(Instant::now() + LONG);
+    assert_eq!((status(&raw.send(&[]).unwrap()), raw.0.has_streams()), (":status=408".into(), false));
+}
+
+#[tokio::test]
+async fn a_body_that_does_not_arrive_is_answered_at_its_timeout() {
+    let (mut io, _served) = serve(&Echo::default(), &Timeouts { body: SHORT, ..PATIENT });
+    let begun = Instant::now();
+    io.write_all(&[greeting(), open(1, "/echo", 0)].concat()).await.unwrap();
+    let mut output = Vec::new();
+    while !String::from_utf8_lossy(&output).contains("did not arrive in time") {
+        assert_ne!(io.read_buf(&mut output).await.unwrap(), 0);
+    }
+    assert!((SHORT..LONG).contains(&begun.elapsed()));
+}
+
+#[tokio::test]
+async fn a_silent_client_is_dropped_and_one_that_answers_pings_stays() {
+    let cases = [
+        (PREFACE[..23].to_vec(), &Timeouts { preface: SHORT, ..PATIENT }, "the start of HTTP/2"),
+        (greeting(), &Timeouts { ping_interval: SHORT, ping: SHORT, ..PATIENT }, "the answer to a ping"),
+    ];
+    for (said, timeouts, missing) in cases {
+        let (mut io, served) = serve(&Echo::default(), timeouts);
+        io.write_all(&said).await.unwrap();
+        let ended = timeout(LONG / 2, served).await.unwrap().unwrap();
+        assert!(matches!(ended, Err(ConnectionError::Timeout(what)) if what == missing), "{ended:?}");
+    }
+    const PINGING: Timeouts = Timeouts { ping_interval: SHORT, ping: Duration::from_secs(2), ..PATIENT };
+    let (io, served) = serve(&Echo::default(), &PINGING);
+    let _sender = hyper_client(io, 1000).await;
+    assert!(timeout(PINGING.ping + 5 * SHORT, served).await.is_err());
+}
+
+#[tokio::test]
+async fn a_client_that_sends_pings_without_reading_the_answers_is_not_read_any_more() {
+    let (mut io, _served) = serve(&Echo::default(), &PATIENT);
+    let flood = [greeting(), bytes(PING, 0, 0, &[0; 8]).repeat(10_000)].concat();
+    assert!(timeout(Duration::from_secs(1), io.write_all(&flood)).await.is_err());
+}
+
+#[tokio::test]
+async fn a_closing_connection_refuses_requests_and_waits_only_briefly_for_responses() {
+    let mut raw = Raw::new(&Echo::default());
+    raw.send(&open(1, "/echo", 0)).unwrap();
+    raw.0.go_away(ErrorCode::NoError, "");
+    let frames = raw.send(&[open(3, "/echo", END_STREAM), bytes(DATA, END_STREAM, 1, b"x")].concat()).unwrap();
+    assert_eq!(frames[..2], [(GOAWAY, 0, vec![0, 0, 0, 1, 0, 0, 0, 0]), reset(3, ErrorCode::RefusedStream)]);
+    assert_eq!(status(&frames), ":status=200");
+
+    let (mut io, server) = duplex(5000);
+    let mut connection = Connection::new(server, Echo::default(), &[], &Timeouts { drain: SHORT, ..PATIENT });
+    io.write_all(&[greeting(), open(1, "/never", END_STREAM)].concat()).await.unwrap();
+    assert!(timeout(SHORT, &mut connection).await.is_err());
+    let begun = Instant::now();
+    connection.close();
+    assert!(matches!(connection.await, Err(ConnectionError::Timeout(_))));
+    assert!((SHORT..LONG).contains(&begun.elapsed()));
+}
+
+#[test]
+fn fuzz_http_frames() {
+    let compressed =
+        hex::decode("828684418cf1e3c2e5f23a6ba0ab90f4ff408825a849e95ba97d7f8925a849e95bb8e8b4bfbe").unwrap();
+    let good = [
+        [open(1, "/echo", 0), bytes(DATA, PADDED | END_STREAM, 1, b"\x01body\0"), bytes(PING, 0, 0, &[0; 8])].concat(),
+        [bytes(HEADERS, END_STREAM, 1, &compressed[..9]), bytes(CONTINUATION, END_HEADERS, 1, &compressed[9..])]
+            .concat(),
+        [open(1, "/endless", END_STREAM), bytes(SETTINGS, 0, 0, &[0, 4, 0, 0, 1, 0]), bytes(RST_STREAM, 0, 1, &[0; 4])]
+            .concat(),
+    ];
+    bolero::check!().with_type::<Bent>().for_each(|input| {
+        let mut raw = Raw::new(&Echo::default());
+        // This also parses all that is sent.
+        let frames = raw.send(&bent(&good, input)).unwrap_or_default();
+        let data: usize = frames.iter().filter(|(kind, ..)| *kind == DATA).map(|(_, _, data)| data.len()).sum();
+        assert!(data <= super::stream::SEND_BUFFER + MAX_PAYLOAD, "{data} bytes were buffered");
+    });
+}
+
+#[test]
+fn a_ping_that_the_handler_wants_follows_the_responses() {
+    let mut protocol = Protocol::new(Echo { wants_ping: true, ..Echo::default() }, &[], LONG);
+    protocol.receive(&mut &[greeting(), open(1, "/echo", END_STREAM)].concat()[..]).unwrap();
+    let mut cx = Context::from_waker(Waker::noop());
+    protocol.poll_streams(&mut cx);
+    assert!(std::mem::take(&mut protocol.output).ends_with(&bytes(PING, 0, 0, &[0; 8])));
+    protocol.poll_streams(&mut cx);
+    assert!(protocol.output.is_empty());
+}

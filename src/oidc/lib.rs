@@ -1,0 +1,201 @@
+//! Login through an OpenID provider (OpenID Connect Core 1.0, the code flow).
+//!
+//! A machine that waits for a decision shows its user a page of this server
+//! (`/register/{id}`, or `/auth/{id}` for an SSH session). With a provider the page sends the
+//! browser there; it comes back to `/oidc/callback`, and whoever the provider says has
+//! logged in confirms that the machine is theirs. Each step may meet another replica: what
+//! a step needs of the one before travels with the browser, sealed, and what is decided is
+//! a command as any other decision. In the same way people sign in to the web console (`/console/login`).
+//!
+//! | file | what |
+//! |---|---|
+//! | `login`, `error` | the steps, and why one may fail |
+//! | `seal`, `used` | what the browser carries, and what binds it to the browser; once |
+//! | `provider` | discovery, codes for tokens, keys, user information |
+//! | `jws`, `claims` | whether a token is signed, and meant for this login |
+//! | `access_rules`, `identity` | who may log in, and which user they are |
+//! | `addresses` | which user an email address belongs to |
+//! | `user_access` | a user's groups and role |
+//! | `refresh`, `refusals` | periodic checks with refresh tokens, and what a refusal means |
+//! | `refresh_health` | warnings and metrics about these checks |
+//! | `role_review` | takes roles away when the settings no longer grant them |
+//! | `stored_names` | applies `trust_usernames` to names from earlier releases |
+
+#![forbid(unsafe_code)]
+
+mod access_rules;
+mod addresses;
+mod claims;
+mod error;
+mod excerpt;
+#[cfg(test)]
+mod fuzz_tests;
+mod identity;
+mod jws;
+mod login;
+mod provider;
+mod refresh;
+mod refresh_health;
+mod refusals;
+mod role_review;
+mod seal;
+mod stored_names;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+mod used_attempts;
+mod user_access;
+
+pub use access_rules::AccessDenied;
+pub use error::LoginError;
+pub use login::{CallbackOutcome, CallbackParams, Cookie, Cookies, LoginPurpose, LoginRedirect, RegisteredMachine};
+pub use role_review::{are_roles_stored, revoke_unlisted_roles};
+
+use addresses::Addresses;
+use excerpt::excerpt;
+use provider::{Provider, ProviderClient};
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{ClientSecret, WhenUnavailable};
+use quorumscale_limits::{FailureLimiter, Limits};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_state::State;
+use quorumscale_util::live::Live;
+use quorumscale_util::sensitive::Sensitive;
+use seal::StateSealer;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+/// How long a start waits for a provider without which it may not be.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a change of the settings waits for a new provider.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+/// How many logins may speak with the provider at one time; the next ones are told to wait.
+const MAX_PROVIDER_REQUESTS: usize = 64;
+
+/// The login cannot be offered, and so the server does not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    #[error("oidc.client_secret_path: {path}: {reason}")]
+    Secret { path: PathBuf, reason: String },
+    #[error(
+        "oidc.issuer {issuer:?}: {reason}. To serve without it, and to go on looking for it, set \
+         oidc.only_start_if_oidc_is_available to false"
+    )]
+    Unavailable { issuer: String, reason: String },
+}
+
+/// What a login needs of the rest of the server.
+#[derive(Clone)]
+pub struct Environment {
+    pub cluster: Cluster,
+    pub policies: Arc<CompiledPolicies>,
+    /// This replica's own, without a slash at its end: the provider sends browsers back there.
+    pub server_url: Live<String>,
+    pub limits: Limits,
+}
+
+/// A provider that is being looked for, before there is a cluster to log in to.
+pub struct DiscoveredProvider {
+    rules: quorumscale_config::Oidc,
+    secret: Sensitive<String>,
+    provider: Arc<Provider>,
+}
+
+/// Login through the providers.
+pub struct Oidc {
+    /// At least one.
+    providers: Vec<DiscoveredProvider>,
+    environment: Environment,
+    /// Of the refresh tokens in the state.
+    refresh_tokens: StateSealer,
+    /// Of the `state` that a browser takes to the provider.
+    states: StateSealer,
+    /// Of the form in which a person confirms.
+    confirmations: StateSealer,
+    used: used_attempts::UsedAttempts,
+    /// Returns from the provider, by the address that they came from.
+    returns: FailureLimiter,
+    provider_requests: Semaphore,
+}
+
+/// The secret by which the provider knows this server. Editors put a byte order mark before it, and an end of line behind.
+pub fn read_secret(secret: &ClientSecret) -> Result<Sensitive<String>, StartError> {
+    match secret {
+        ClientSecret::Text(secret) => Ok(secret.clone()),
+        ClientSecret::File(path) => {
+            let error = |reason: String| StartError::Secret { path: path.clone(), reason };
+            let text = quorumscale_util::text_file::read(path).map(Sensitive::new).map_err(|e| error(e.to_string()))?;
+            Ok(Sensitive::new(text.trim().to_owned()))
+        }
+    }
+}
+
+/// Returns why a provider's configuration cannot be fetched, if it cannot.
+pub async fn discovery_problem(issuer: &str) -> Option<String> {
+    Provider::new(issuer).find_within(CHECK_TIMEOUT).await.err().map(|error| error.to_string())
+}
+
+impl DiscoveredProvider {
+    /// Reads the secret; where a start without the provider is not wanted, waits for it.
+    pub async fn look(rules: &quorumscale_config::Oidc) -> Result<Self, StartError> {
+        let secret = read_secret(&rules.client_secret)?;
+        let provider = Arc::new(Provider::new(&rules.issuer));
+        if rules.when_unavailable == WhenUnavailable::Refuse {
+            let found = provider.find_within(START_TIMEOUT).await;
+            found.map_err(|e| StartError::Unavailable { issuer: rules.issuer.clone(), reason: e.to_string() })?;
+        }
+        Ok(Self { rules: rules.clone(), secret, provider })
+    }
+
+    fn client(&self) -> ProviderClient<'_> {
+        ProviderClient {
+            id: &self.rules.client_id,
+            secret: &self.secret,
+            pkce: self.rules.pkce,
+            groups_claim: &self.rules.groups_claim,
+        }
+    }
+}
+
+impl Oidc {
+    /// Offers logins. Looks for the providers and refreshes their users until `stop`.
+    pub fn start(providers: Vec<DiscoveredProvider>, environment: Environment, stop: &CancellationToken) -> Arc<Self> {
+        let oidc = Arc::new(Self {
+            refresh_tokens: StateSealer::new(&environment.cluster, "refresh"),
+            states: StateSealer::new(&environment.cluster, "state"),
+            confirmations: StateSealer::new(&environment.cluster, "confirm"),
+            used: used_attempts::UsedAttempts::default(),
+            returns: FailureLimiter::new(
+                u32::try_from(environment.limits.pending_logins_per_address).unwrap_or(u32::MAX),
+            ),
+            provider_requests: Semaphore::new(MAX_PROVIDER_REQUESTS),
+            providers,
+            environment,
+        });
+        for number in 0..oidc.providers.len() {
+            let (oidc, stopped) = (oidc.clone(), stop.clone());
+            quorumscale_util::supervisor::spawn_until(stop, async move {
+                let via = &oidc.providers[number];
+                let tasks =
+                    futures::future::join3(via.provider.follow(), oidc.refresh_users(via), oidc.review_names(via));
+                stopped.run_until_cancelled(tasks).await;
+            });
+        }
+        let (reporter, stopped) = (oidc.clone(), stop.clone());
+        quorumscale_util::supervisor::spawn_until(stop, async move {
+            stopped.run_until_cancelled(reporter.report_refresh_health()).await;
+        });
+        oidc
+    }
+
+    fn addresses<'a>(&'a self, via: &'a DiscoveredProvider, state: &'a State) -> Addresses<'a> {
+        Addresses { state, provider: &via.rules, all_providers: self.providers.iter().map(|it| &it.rules).collect() }
+    }
+
+    /// Returns whether people have to choose a provider.
+    pub fn has_several_providers(&self) -> bool {
+        self.providers.len() > 1
+    }
+}

@@ -1,0 +1,293 @@
+//! What a browser meets on the way to the OpenID provider and back.
+//!
+//! `/oidc/callback` is where the provider sends it; `/register/confirm/{auth_id}` takes the
+//! form in which a person says that a machine is theirs. `/console/login` is where people sign in to the web console.
+//! Any replica answers all of them.
+
+use super::Options;
+use super::login::{facts, left, now, registered_text, show_decided};
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Path, RawQuery, State};
+use axum::http::header::{CACHE_CONTROL, COOKIE, HOST, LOCATION, SET_COOKIE};
+use axum::http::uri::{Authority, Uri};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use quorumscale_oidc::{
+    AccessDenied, CallbackOutcome, CallbackParams, Cookie, Cookies, LoginError, LoginPurpose, RegisteredMachine,
+};
+use quorumscale_state::{AuthId, Refused};
+use quorumscale_web::ClientIp;
+use quorumscale_web::error::{self, error_page};
+use quorumscale_web::page::Page;
+use std::sync::Arc;
+
+/// The form has one field, of some hundred bytes.
+const MAX_FORM: usize = 8 << 10;
+/// The field that carries what the form is about, by Headscale's name: scripts look for it.
+const TOKEN: &str = "headscale_register_confirm";
+/// Its name on pages of replicas that run 0.1.0.
+const OLDER_TOKEN: &str = "token";
+
+/// Only for a server that has a provider.
+pub fn routes() -> Router<Arc<Options>> {
+    Router::new().route("/oidc/callback", get(callback)).route("/register/confirm/{auth_id}", post(confirm))
+}
+
+/// For a server that has a console. Without a provider it says how else to sign in.
+pub fn console_routes() -> Router<Arc<Options>> {
+    Router::new().route("/console/login", get(sign_in))
+}
+
+/// To the provider, or to a page with a choice of providers. `None`: there is none, or none was found yet.
+pub fn redirect(options: &Options, purpose: LoginPurpose) -> Option<Response> {
+    let oidc = options.oidc.get()?;
+    let begun = oidc.begin(&purpose);
+    let first = begun.first()?;
+    let mut response = if oidc.has_several_providers() {
+        let page = Page::new("Log in", "Where is your account?");
+        begun
+            .iter()
+            .fold(page, |page, one| page.link(&one.location, &format!("Log in with {}", one.provider)))
+            .into_response()
+    } else {
+        found(&first.location)?
+    };
+    begun.iter().for_each(|one| set_cookie(&mut response, &one.cookie));
+    Some(response)
+}
+
+/// `None`: no URL.
+fn found(location: &str) -> Option<Response> {
+    let location = HeaderValue::from_str(location).ok()?;
+    let mut response = StatusCode::FOUND.into_response();
+    response.headers_mut().insert(LOCATION, location);
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Some(response)
+}
+
+/// Says in a link to `/console/login` that it has the name to which the provider sends browsers.
+const HERE: &str = "here";
+
+/// Begins to sign in to the console. With `?approve=AUTH_ID` it ends at the console's page of this login.
+async fn sign_in(State(options): State<Arc<Options>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+    const OTHERWISE: &str = "Run \"quorumscale console\" on one of the servers and open the link that it prints, or sign \
+                             in at /console/ with an API key.";
+    if options.oidc.get().is_none() {
+        let text = format!("This server has no OpenID provider (oidc.issuer) through which to sign in. {OTHERWISE}");
+        return error::page(StatusCode::NOT_FOUND, &text).link("/console/", TO_CONSOLE).into_response();
+    }
+    let query = query.unwrap_or_default();
+    let parameters: Vec<_> = form_urlencoded::parse(query.as_bytes()).collect();
+    let login = parameters.iter().find(|(name, _)| name == "approve").and_then(|(_, id)| id.parse::<AuthId>().ok());
+    // Cookies are for one name, and the provider sends the browser back to `server_url`. Only once: behind a proxy this
+    // server may never see that name.
+    if !is_at(&options.server_url.get(), &headers) && !parameters.iter().any(|(name, _)| name == HERE) {
+        let approve = login.iter().map(|id| format!("&approve={id}")).collect::<String>();
+        if let Some(response) = found(&format!("{}/console/login?{HERE}{approve}", options.server_url)) {
+            return response;
+        }
+    }
+    redirect(&options, LoginPurpose::Console(login)).unwrap_or_else(|| {
+        let text = format!("The OpenID provider cannot be reached at the moment: try again soon. {OTHERWISE}");
+        error::page(StatusCode::SERVICE_UNAVAILABLE, &text).link("/console/", TO_CONSOLE).into_response()
+    })
+}
+
+/// Whether the browser asks under the name that this URL has.
+fn is_at(server_url: &str, headers: &HeaderMap) -> bool {
+    let asked = headers.get(HOST).and_then(|host| host.to_str().ok()).and_then(|host| host.parse::<Authority>().ok());
+    let own = server_url.parse::<Uri>().ok();
+    let own = own.as_ref().and_then(Uri::host);
+    asked.is_none_or(|asked| own.is_some_and(|own| own.eq_ignore_ascii_case(asked.host())))
+}
+
+async fn callback(
+    State(options): State<Arc<Options>>,
+    ClientIp(ip): ClientIp,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let Some(oidc) = options.oidc.get() else { return error_page(StatusCode::NOT_FOUND, "") };
+    let query = query.unwrap_or_default();
+    let parameters: Vec<_> = form_urlencoded::parse(query.as_bytes()).collect();
+    let parameter = |name: &str| parameters.iter().find(|(n, _)| n == name).map(|(_, value)| &**value);
+    let returned = CallbackParams {
+        code: parameter("code"),
+        state: parameter("state"),
+        issuer: parameter("iss"),
+        error: parameter("error"),
+        cookies: &cookies(&headers),
+        ip,
+    };
+    match oidc.finish(&returned).await {
+        Ok(CallbackOutcome::Confirm(confirmation)) => {
+            let id = &confirmation.login.id;
+            let page = Page::new("Node registration", "Is this your machine?")
+                .html(&facts(&confirmation.login))
+                .text(&format!(
+                    "You are logged in as {}. If you have just run \"tailscale up\" on this machine, add it to the \
+                     network: it will be yours.",
+                    shown_as(&confirmation.user)
+                ))
+                .form(&format!("/register/confirm/{id}"), (TOKEN, &confirmation.token), "Add this machine")
+                .note(&format!(
+                    "If somebody sent you the link, do not: they would be in the network in your name. Close this \
+                     page instead. {}",
+                    left(&confirmation.login, now(&options.cluster.view()))
+                ));
+            let mut response = page.into_response();
+            set_cookie(&mut response, &confirmation.cookie);
+            response
+        }
+        Ok(CallbackOutcome::SessionApproved) => Page::new("Approved", "SSH session authorized")
+            .text("The session goes on by itself: you can close this page.")
+            .into_response(),
+        Ok(CallbackOutcome::Decided(id)) => show_decided(&options.cluster, &id).await,
+        Ok(CallbackOutcome::SignedIn { cookie, login }) => {
+            let page = login.map(|id| format!("#/approve/{id}")).unwrap_or_default();
+            let mut response = found(&format!("/console/{page}")).unwrap_or_default();
+            set_cookie(&mut response, &cookie);
+            response
+        }
+        Err(error) if oidc.is_for_console(returned.state) => console_refusal(&error),
+        Err(error) => refusal(&error),
+    }
+}
+
+async fn confirm(
+    State(options): State<Arc<Options>>,
+    ClientIp(ip): ClientIp,
+    Path(auth_id): Path<String>,
+    headers: HeaderMap,
+    body: Body,
+) -> Response {
+    let Some(oidc) = options.oidc.get() else { return error_page(StatusCode::NOT_FOUND, "") };
+    let Ok(id) = auth_id.parse::<AuthId>() else {
+        return error_page(StatusCode::BAD_REQUEST, "This is not a complete login link.");
+    };
+    let Ok(form) = axum::body::to_bytes(body, MAX_FORM).await else {
+        return error_page(StatusCode::PAYLOAD_TOO_LARGE, "");
+    };
+    let is_token = |name: &str| name == TOKEN || name == OLDER_TOKEN;
+    let token = form_urlencoded::parse(&form).find(|(name, _)| is_token(name)).map(|(_, value)| value);
+    match oidc.confirm(&id, &token.unwrap_or_default(), &cookies(&headers), ip).await {
+        Ok(RegisteredMachine { node, renewed, cookie }) => {
+            let heading = if renewed { "Node reauthenticated" } else { "Node registered" };
+            let page = Page::new(heading, heading).text(&registered_text(&options.cluster.view(), node));
+            let mut response = page.into_response();
+            set_cookie(&mut response, &cookie);
+            response
+        }
+        Err(error) => refusal(&error),
+    }
+}
+
+/// Says what was wrong, and what to do about it.
+fn refusal(error: &LoginError) -> Response {
+    const AGAIN: &str = "Open the link that \"tailscale up\" printed again, in this browser.";
+    const ANEW: &str = "Run \"tailscale up\" on the machine again; it prints a new link.";
+    let (status, remedy) = match error {
+        LoginError::MissingParameters | LoginError::ForeignState | LoginError::NoCookie | LoginError::Used => {
+            (StatusCode::BAD_REQUEST, AGAIN.to_owned())
+        }
+        LoginError::OtherBrowser => (StatusCode::FORBIDDEN, AGAIN.to_owned()),
+        LoginError::Denied(_) => (StatusCode::FORBIDDEN, AGAIN.to_owned()),
+        LoginError::NotVerified => (
+            StatusCode::FORBIDDEN,
+            format!("{AGAIN} If it fails again, ask an administrator of this network: the server's log says why."),
+        ),
+        LoginError::Gone | LoginError::Refused(Refused::LoginNotFound) => (StatusCode::GONE, ANEW.to_owned()),
+        LoginError::TooMany(_) => (StatusCode::TOO_MANY_REQUESTS, String::new()),
+        LoginError::ProviderUnavailable => {
+            (StatusCode::SERVICE_UNAVAILABLE, format!("The machine goes on waiting. {AGAIN}"))
+        }
+        LoginError::Unavailable(_) => {
+            let text = "Too few of the cluster's servers can reach each other, so nobody can be let in now. Your login \
+                        is not lost: open the link again in a moment.";
+            return error_page(StatusCode::SERVICE_UNAVAILABLE, text);
+        }
+        LoginError::NotAllowed(AccessDenied::Suspended) => (StatusCode::FORBIDDEN, ASK_TO_ENABLE.to_owned()),
+        LoginError::NotAllowed(_) => (
+            StatusCode::UNAUTHORIZED,
+            "If you should be let in, ask an administrator of this network; or log in at the provider with another \
+             account, and open the link that \"tailscale up\" printed again."
+                .to_owned(),
+        ),
+        LoginError::NotYourSession => {
+            (StatusCode::FORBIDDEN, "Log in as the owner of the machine that the session comes from.".to_owned())
+        }
+        LoginError::Refused(Refused::UserNotFound) => (StatusCode::GONE, AGAIN.to_owned()),
+        LoginError::Refused(Refused::TagsNotPermitted(_)) => {
+            (StatusCode::FORBIDDEN, "Leave them out of \"--advertise-tags\", or ask an administrator.".to_owned())
+        }
+        LoginError::Refused(_) => (StatusCode::CONFLICT, ANEW.to_owned()),
+    };
+    error_page(status, &sentences(&error.to_string(), &remedy))
+}
+
+const ASK_TO_ENABLE: &str = "Logging in again will not help: ask an administrator to enable it.";
+const TO_CONSOLE: &str = "To the console";
+
+/// The same for somebody who wanted to sign in to the console.
+fn console_refusal(error: &LoginError) -> Response {
+    const AGAIN: &str = "Sign in again.";
+    let (status, remedy) = match error {
+        LoginError::NotAllowed(AccessDenied::Suspended) => (StatusCode::FORBIDDEN, ASK_TO_ENABLE),
+        LoginError::NotAllowed(_) => (
+            StatusCode::UNAUTHORIZED,
+            "If you should be let in, ask an administrator of this network; or log in at the provider with another \
+             account, and sign in again.",
+        ),
+        LoginError::NotVerified => (
+            StatusCode::FORBIDDEN,
+            "Sign in again. If it fails again, ask an administrator of this network: the server's log says why.",
+        ),
+        LoginError::Denied(_) | LoginError::OtherBrowser => (StatusCode::FORBIDDEN, AGAIN),
+        LoginError::TooMany(_) => (StatusCode::TOO_MANY_REQUESTS, ""),
+        LoginError::ProviderUnavailable => (StatusCode::SERVICE_UNAVAILABLE, ""),
+        LoginError::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, "Sign in again in a moment."),
+        LoginError::Refused(_) => (StatusCode::CONFLICT, AGAIN),
+        _ => (StatusCode::BAD_REQUEST, AGAIN),
+    };
+    let why = match error {
+        LoginError::Gone => "you took too long at the provider".to_owned(),
+        other => other.to_string(),
+    };
+    error::page(status, &sentences(&why, remedy)).link("/console/", TO_CONSOLE).into_response()
+}
+
+/// A reason, which begins with a small letter, and what to do.
+fn sentences(why: &str, remedy: &str) -> String {
+    let mut characters = why.chars();
+    let why: String = characters.next().into_iter().flat_map(char::to_uppercase).chain(characters).collect();
+    format!("{why}. {remedy}").trim_end().to_owned()
+}
+
+fn shown_as(user: &quorumscale_state::User) -> String {
+    let texts = [&user.email, &user.name];
+    let account = texts.into_iter().find(|text| !text.is_empty()).cloned().unwrap_or_default();
+    match user.display_name.as_str() {
+        "" => account,
+        name => format!("{name} ({account})"),
+    }
+}
+
+fn cookies(headers: &HeaderMap) -> Cookies {
+    let values = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
+    let pairs = values.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
+    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+fn set_cookie(response: &mut Response, cookie: &Cookie) {
+    let Cookie { name, value, path, strict, secure, lives } = cookie;
+    let site = if *strict { "Strict" } else { "Lax" };
+    let secure = if *secure { "; Secure" } else { "" };
+    let age = lives.as_secs();
+    let text = format!("{name}={}; Path={path}; Max-Age={age}; HttpOnly; SameSite={site}{secure}", **value);
+    if let Ok(mut text) = HeaderValue::from_str(&text) {
+        text.set_sensitive(true);
+        response.headers_mut().append(SET_COOKIE, text);
+    }
+}

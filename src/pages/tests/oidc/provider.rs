@@ -1,0 +1,65 @@
+//! What depends on the provider: how it is spoken to, and what happens while it is down.
+
+use super::*;
+
+#[tokio::test]
+async fn a_code_is_bound_as_the_configuration_says_and_the_secret_sent_as_the_provider_says() {
+    for pkce in [None, Some(Pkce::S256), Some(Pkce::Plain)] {
+        let world = World::with(|rules| config::Oidc { pkce, ..rules }).await;
+        let done = world.logs_in(&world.waits("laptop", &[]).await, world.fake.person("carol")).await;
+        assert_eq!(done.status, 200, "{pkce:?}: {}", done.text);
+    }
+    for (says_so, refusal) in [
+        (true, "invalid_client"),
+        (false, "invalid_client"),
+        (false, "invalid_request"),
+        (false, "unauthorized_client"),
+    ] {
+        let fake = Fake::start(0).await;
+        fake.takes_secrets_in_forms_alone(says_so, refusal);
+        let world = World::around(fake, |rules| rules, Limits::default()).await;
+        world.found().await;
+        let done = world.logs_in(&world.waits("laptop", &[]).await, world.fake.person("carol")).await;
+        assert_eq!(done.status, 200, "{says_so} {refusal}: {}", done.text);
+    }
+}
+
+#[tokio::test]
+async fn while_there_is_no_provider_administrators_let_machines_in_and_it_is_looked_for() {
+    let fake = Fake::start(0).await;
+    let port = fake.port();
+    fake.breaks(true);
+    let world = World::around(fake, |rules| rules, Limits::default()).await;
+    let id = world.waits("laptop", &[]).await;
+    let page = Browser::default().get(world.site(1), &format!("/register/{id}")).await;
+    assert!(page.status == 200 && page.text.contains("auth register --auth-id"), "{}", page.text);
+    assert!(page.text.contains("cannot be reached at the moment"), "{}", page.text);
+    world.fake.breaks(false);
+    world.found().await;
+    let mut browser = Browser::default();
+    let begun = browser.get(world.site(1), &format!("/register/{id}")).await;
+    let query = world.fake.login(begun.location(), world.fake.person("carol"));
+    world.fake.breaks(true);
+    let page = browser.come_back(world.site(1), &query).await;
+    assert!(page.status == 503 && page.text.contains("cannot be asked at the moment"), "{}", page.text);
+    assert!(world.node(&id).is_none() && port > 0);
+}
+
+#[tokio::test]
+async fn where_the_provider_must_be_there_a_start_without_it_fails_by_name() {
+    let mut rules = rules("http://127.0.0.1:1");
+    rules.client_secret = ClientSecret::File("/nonexistent/secret".into());
+    let error = DiscoveredProvider::look(&rules).await.err().unwrap().to_string();
+    assert!(error.contains("oidc.client_secret_path: /nonexistent/secret"), "{error}");
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("secret"), " hunter2\n").unwrap();
+    rules.client_secret = ClientSecret::File(dir.path().join("secret"));
+    assert_eq!(DiscoveredProvider::look(&rules).await.unwrap().secret(), "hunter2");
+    let provider = Provider::new(&rules.issuer);
+    let error = provider.find_within(Duration::from_millis(3500)).await.unwrap_err().to_string();
+    assert!(error.contains("127.0.0.1:1: connecting"), "{error}");
+    let fake = Fake::start(0).await;
+    let other = Provider::new(&format!("{}/", fake.issuer));
+    let error = other.find_within(Duration::from_millis(3500)).await.unwrap_err().to_string();
+    assert!(error.contains("set oidc.issuer to exactly that"), "{error}");
+}

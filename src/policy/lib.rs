@@ -1,0 +1,340 @@
+//! Policy: who owns which tag, who sees whom, who may do what.
+//!
+//! Pure, like `state`: each replica compiles the replicated text for itself.
+//! `hujson` and `parse` read the text and make a [`Policy`] of it (`rule` has its
+//! parts, `alias` the names in them). `program` says its rules in terms of what they
+//! ask of a device (`selector`), and `classes` keeps the devices of a `tailnet` in
+//! classes that these cannot tell apart; `wire_filter` and `wire_ssh` say what a class
+//! is told in the client's terms. `policy_tests` runs the policy's own tests, using
+//! `reachability` for single addresses. [`comparison`] reports who gains and loses access with another text.
+//! [`CompiledPolicies`] keeps the current policy.
+//!
+//! Two limits protect a replica from expensive input: `parse` limits the expanded size of a new text, and a [`Budget`]
+//! limits the work of each check, comparison and explanation. Neither applies to loading a stored policy.
+
+#![forbid(unsafe_code)]
+
+mod alias;
+mod app_connectors;
+mod attrs;
+mod auto_approvers;
+mod bit_set;
+mod budget;
+mod classes;
+pub mod comparison;
+mod compiled_policies;
+#[cfg(test)]
+mod corpus;
+mod diff;
+mod document_rules;
+pub mod explain;
+mod faults;
+mod hujson;
+mod ipset;
+#[cfg(test)]
+mod language_tests;
+#[cfg(test)]
+mod limit_tests;
+mod membership;
+mod parse;
+mod peer_access;
+mod peer_visibility;
+mod policy_tests;
+mod posture;
+mod program;
+mod ranges;
+mod reachability;
+#[cfg(test)]
+mod reference;
+mod selector;
+mod selector_set;
+mod source;
+mod ssh;
+mod tailnet;
+#[cfg(test)]
+mod tests;
+mod user_index;
+mod users;
+#[cfg(test)]
+mod variation_tests;
+mod view;
+mod wire_filter;
+mod wire_ssh;
+
+pub use attrs::Attributes;
+pub use budget::{Budget, Cancellation};
+pub use compiled_policies::CompiledPolicies;
+pub use diff::{ClassDiff, ViewDiff};
+pub use peer_visibility::PeerVisibility;
+pub use source::SourceList;
+pub use ssh::SshAnswer;
+pub use view::{PolicyView, RulesId, ViewerClass};
+pub use wire_filter::PacketFilter;
+
+use alias::{Alias, Names};
+use document_rules::{Approver, Approvers, NodeAttr, PolicyTest, Rule, SshRule, SshTest, SshUser};
+use quorumscale_state::{Role, State, Tag, UserId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tailnet::Tailnet;
+use users::UserToken;
+
+/// A policy that was read and found good. The default one has no rules, so
+/// everybody may reach everything, and no tags.
+#[derive(Clone, Debug, Default)]
+pub struct Policy {
+    names: Arc<Names>,
+    tag_owners: BTreeMap<Tag, Vec<TagGranter>>,
+    /// `None`: neither `acls` nor `grants` is there, and everything is allowed.
+    rules: Option<Vec<Rule>>,
+    ssh: Vec<SshRule>,
+    attrs: Vec<NodeAttr>,
+    approvers: Option<Approvers>,
+    tests: Vec<PolicyTest>,
+    ssh_tests: Vec<SshTest>,
+    randomize_client_port: bool,
+    disable_ipv4: bool,
+    /// Whether any rule has a source posture.
+    has_postures: bool,
+    /// The expanded size in entries (see `parse::expansion`).
+    size: usize,
+    /// Nobody sees anybody: for when there is a policy, but it cannot be read.
+    closed: bool,
+}
+
+/// The longest text of a policy, in bytes: it is replicated, and read by every replica.
+pub const MAX_TEXT: usize = 4 << 20;
+
+/// Returns whether a text can be the name of an identity provider in `group:NAME@PROVIDER`.
+pub fn is_provider_name(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
+}
+
+/// Who may give a tag to nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum TagGranter {
+    User(UserToken),
+    Group(String),
+    /// Whoever may give that tag.
+    Tag(Tag),
+    /// `autogroup:member`: every user.
+    Member,
+    /// `autogroup:admin` and its like.
+    Role(String),
+}
+
+/// Why a text is no policy; with line and column where there is one.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct PolicyError(pub String);
+
+impl PolicyError {
+    fn new(what: String) -> Self {
+        Self(format!("parsing policy: {what}"))
+    }
+}
+
+impl Policy {
+    /// Whether `tagOwners` has the tag at all.
+    pub fn defines_tag(&self, tag: &Tag) -> bool {
+        self.tag_owners.contains_key(tag)
+    }
+
+    /// Whether `tagOwners` lets this user give the tag to a node.
+    pub fn may_own(&self, state: &State, user: UserId, tag: &Tag) -> bool {
+        let Some(access) = state.user(user).map(|user| &user.access) else { return false };
+        let is_user = |token: &UserToken| token.resolve(state).is_some_and(|named| named.id == user);
+        // Tags may own each other in a circle: each is looked at once.
+        let (mut seen, mut todo) = (BTreeSet::from([tag]), vec![tag]);
+        let mut seen_groups = BTreeSet::new();
+        while let Some(tag) = todo.pop() {
+            for owner in self.tag_owners.get(tag).into_iter().flatten() {
+                let owns = match owner {
+                    TagGranter::User(token) => is_user(token),
+                    TagGranter::Member => true,
+                    TagGranter::Role(role) => access.role.name() == role,
+                    TagGranter::Group(group) => match self.names.groups.get(group) {
+                        Some(members) => seen_groups.insert(group) && members.iter().any(is_user),
+                        None => access.groups.contains(group),
+                    },
+                    TagGranter::Tag(other) => {
+                        if seen.insert(other) {
+                            todo.push(other);
+                        }
+                        false
+                    }
+                };
+                if owns {
+                    return true;
+                }
+            }
+        }
+        false
+    }
+
+    /// Whether somebody who has the tags in `held` may give this one: it is one of them, or `tagOwners`
+    /// lets one of them own it, directly or through other tags.
+    pub fn may_tags_own(&self, held: &BTreeSet<Tag>, tag: &Tag) -> bool {
+        let (mut seen, mut todo) = (BTreeSet::from([tag]), vec![tag]);
+        while let Some(tag) = todo.pop() {
+            if held.contains(tag) {
+                return true;
+            }
+            for owner in self.tag_owners.get(tag).into_iter().flatten() {
+                if let TagGranter::Tag(other) = owner
+                    && seen.insert(other)
+                {
+                    todo.push(other);
+                }
+            }
+        }
+        false
+    }
+
+    /// Reads a text that is to be put in force, and refuses it where it would not act
+    /// as it says: it does not parse, names a user in a way that fits several, has
+    /// parts that this server does not act on, or fails its own tests.
+    pub fn check(text: &str, state: &State) -> Result<Self, PolicyError> {
+        Self::check_within(text, state, &Budget::of(state))
+    }
+
+    /// As [`Policy::check`], with the caller's budget.
+    pub fn check_within(text: &str, state: &State, budget: &Budget) -> Result<Self, PolicyError> {
+        let policy = Self::check_text(text, state, budget)?;
+        policy.check_domains(&state.users().filter_map(|user| alias::domain_of(&user.email)).collect())?;
+        if policy.has_tests() {
+            policy.run_tests(&Tailnet::of(state, &policy), budget)?;
+        }
+        Ok(policy)
+    }
+
+    /// As [`Policy::check`], for the first policy of a cluster, whose users may be yet to come: domains that none of
+    /// them has, and tests that fail, are no fault then.
+    pub fn check_first(text: &str, state: &State) -> Result<Self, PolicyError> {
+        Self::check_text(text, state, &Budget::of(state))
+    }
+
+    fn check_text(text: &str, state: &State, budget: &Budget) -> Result<Self, PolicyError> {
+        if text.len() > MAX_TEXT {
+            return Err(PolicyError::new(format!("the text has {} bytes; at most {MAX_TEXT} are taken", text.len())));
+        }
+        let policy = Self::parse_submitted(text, state)?;
+        policy.check_supported()?;
+        policy.check_pools()?;
+        policy.check_users(state, budget)?;
+        Ok(policy)
+    }
+
+    /// Refuses a text of nothing but spaces and comments. [`Policy::parse`] takes it for a policy that allows
+    /// everything, but where another one is in force it is a file that somebody failed to write.
+    pub fn refuse_empty(text: &str) -> Result<(), PolicyError> {
+        match hujson::Document::read(text)?.root {
+            Some(_) => Ok(()),
+            None => Err(PolicyError::new("the text is empty; to allow everything, write {}".into())),
+        }
+    }
+
+    /// Refuses by name what is understood but not acted on.
+    fn check_supported(&self) -> Result<(), PolicyError> {
+        let in_rules = self.aliases().filter_map(|alias| match alias {
+            Alias::Role(role) => Some(role),
+            _ => None,
+        });
+        let in_owners = self.tag_owners.values().flatten().filter_map(|owner| match owner {
+            TagGranter::Role(role) => Some(role),
+            _ => None,
+        });
+        let approvers =
+            self.approvers.iter().flat_map(|all| all.routes.iter().flat_map(|(_, who)| who).chain(&all.exit));
+        let in_approvers = approvers.filter_map(|approver| match approver {
+            Approver::Role(role) => Some(role),
+            _ => None,
+        });
+        match in_rules.chain(in_owners).chain(in_approvers).find(|role| role.parse::<Role>().is_err()) {
+            None => Ok(()),
+            Some(role) => Err(PolicyError::new(format!(
+                "policy alias \"autogroup:{role}\" is not supported: the roles here are admin, network-admin and auditor"
+            ))),
+        }
+    }
+
+    /// Whether it has `tests` or `sshTests`.
+    pub fn has_tests(&self) -> bool {
+        !self.tests.is_empty() || !self.ssh_tests.is_empty()
+    }
+
+    /// Whether a rule asks what machine its source is.
+    fn asks_postures(&self) -> bool {
+        self.has_postures
+    }
+
+    /// All names in rules and node attributes.
+    fn aliases(&self) -> impl Iterator<Item = &Alias> {
+        let from_rules = self.rules.iter().flatten().flat_map(|rule| {
+            let accessed = rule.access.iter().flat_map(|access| access.destinations.iter().map(|(alias, _)| alias));
+            rule.sources.iter().chain(&rule.app_destinations).chain(accessed)
+        });
+        let from_ssh = self.ssh.iter().flat_map(|rule| rule.sources.iter().chain(&rule.destinations));
+        from_rules.chain(from_ssh).chain(self.attrs.iter().flat_map(|entry| &entry.targets))
+    }
+
+    /// Refuses a domain that is none of the tailnet's. Here those are the domains of its users' e-mail addresses.
+    fn check_domains(&self, own: &BTreeSet<String>) -> Result<(), PolicyError> {
+        let domains = self.aliases().filter_map(|alias| match alias {
+            Alias::UsersOf(domain) => Some(domain),
+            _ => None,
+        });
+        let logins = self.ssh.iter().flat_map(|rule| &rule.users).filter_map(|user| match user {
+            SshUser::LocalPart(domain) => Some(domain),
+            _ => None,
+        });
+        for domain in domains.chain(logins) {
+            if !own.contains(domain) {
+                return Err(PolicyError::new(faults::shortened(format!(
+                    "{domain} is not associated with this Tailnet and cannot be used in user:*@<domain> expressions"
+                ))));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a policy that names a user in a way that fits several.
+    fn check_users(&self, state: &State, budget: &Budget) -> Result<(), PolicyError> {
+        let in_owners = self.tag_owners.values().flatten().filter_map(|owner| match owner {
+            TagGranter::User(token) => Some(token),
+            _ => None,
+        });
+        let in_rules = self.aliases().filter_map(|alias| match alias {
+            Alias::User(token) => Some(token),
+            _ => None,
+        });
+        // A search among all users for each name would be quadratic, so only texts that several users have are searched.
+        let mut index = user_index::UserIndex::default();
+        state.users().for_each(|user| _ = index.set(user.id, Some(tailnet::Person::of(user))));
+        let (user_count, mut searched) = (state.users().count(), BTreeSet::new());
+        let tokens = self.names.groups.values().flatten().chain(in_owners).chain(in_rules);
+        for token in tokens.filter(|token| index.is_shared(token.as_str().strip_suffix('@').unwrap_or(token.as_str())))
+        {
+            if !searched.insert(token.as_str()) {
+                continue;
+            }
+            budget.spend(user_count * 4).map_err(|over| {
+                over.during(&format!("looking up {:?}", token.as_str()), "spell each user's name in only one way")
+            })?;
+            let users: Vec<_> = token.candidates(state).map(|user| format!("{} (id {})", user.name, user.id)).collect();
+            if users.len() > 1 {
+                let (token, users) = (token.as_str(), users.join(", "));
+                return Err(PolicyError::new(format!("multiple users found: token {token:?} found: {users}")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Nobody sees anybody, and nobody owns a tag.
+    fn closed() -> Self {
+        Self { closed: true, ..Self::default() }
+    }
+}
+
+#[cfg(test)]
+mod fuzz_tests;

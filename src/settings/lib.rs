@@ -1,0 +1,144 @@
+//! Tailnet-wide settings: stores them in the cluster, and lays them over this replica's file.
+//!
+//! [`config::settings`](quorumscale_config::settings) defines the settings. A change is validated against the configuration
+//! that would result from it (`change`), and written as one command. Every replica then builds its configuration again
+//! and publishes it as a [`LiveConfig`](quorumscale_config::LiveConfig) (`follow`).
+
+#![forbid(unsafe_code)]
+
+mod advice;
+mod change;
+mod core_record;
+mod drift;
+mod follow;
+mod initial;
+#[cfg(test)]
+mod tests;
+
+pub use change::{ChangeError, Changes, Imported};
+#[doc(hidden)]
+pub use core_record::of_config as core_settings;
+pub use follow::restart_on_change;
+pub use initial::INITIAL_SETTINGS;
+
+use futures::future::BoxFuture;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::Config;
+use quorumscale_config::settings::{Resolved, Setting, SettingValues, ValueSource};
+use quorumscale_state::{State, StoredValue};
+use quorumscale_util::sensitive::Sensitive;
+use serde_json::Value;
+use std::sync::Arc;
+
+/// The command format that introduced stored settings.
+const FORMAT: u32 = 10;
+/// The purpose for which secrets are encrypted.
+const SEALED_FOR: &str = "settings";
+
+/// Reads and changes the settings of the tailnet. Cloning it is cheap.
+#[derive(Clone)]
+pub struct TailnetSettings {
+    cluster: Cluster,
+    /// This replica's configuration without the stored settings.
+    file: Arc<Config>,
+    provider_check: Option<ProviderCheck>,
+}
+
+/// Returns why the identity provider with this issuer URL is unreachable, or `None` if it responds.
+pub type ProviderCheck = fn(&str) -> BoxFuture<'_, Option<String>>;
+
+/// The current value of a setting on this replica.
+#[derive(Debug)]
+pub struct CurrentValue {
+    /// `None` if the setting is unset, has a derived default, or comes from another file.
+    pub value: Option<Value>,
+    pub source: ValueSource,
+    /// The value in this replica's file or environment, if the cluster overrides it with a different one.
+    pub overridden: Option<Value>,
+    /// The files that provide the value.
+    pub files: Vec<std::path::PathBuf>,
+}
+
+impl TailnetSettings {
+    /// Creates the settings of a replica whose own configuration is `file`.
+    pub fn new(cluster: Cluster, file: Config) -> Self {
+        Self { cluster, file: Arc::new(file), provider_check: None }
+    }
+
+    /// Warns when a change adds an identity provider that fails `check`.
+    pub fn with_provider_check(self, check: ProviderCheck) -> Self {
+        Self { provider_check: Some(check), ..self }
+    }
+
+    /// Returns all settings with their current values.
+    pub fn list(&self, view: &State) -> Vec<(&'static Setting, CurrentValue)> {
+        let mut stored = self.stored(view);
+        Setting::all().map(|setting| (setting, self.current(setting, stored.remove(setting.key)))).collect()
+    }
+
+    /// Returns the current value of one setting.
+    pub fn value(&self, view: &State, key: &str) -> Option<Value> {
+        self.current(Setting::find(key)?, self.stored(view).remove(key)).value
+    }
+
+    fn current(&self, setting: &Setting, stored: Option<Value>) -> CurrentValue {
+        let (configured, files) = (self.file.source.value(setting), self.file.referenced_files(setting));
+        let only = |value, source| CurrentValue { value, source, overridden: None, files: Vec::new() };
+        match (stored, configured) {
+            (Some(stored), configured) => CurrentValue {
+                overridden: configured.map(|(value, _)| value).filter(|value| *value != stored),
+                ..only(Some(stored), ValueSource::Cluster)
+            },
+            (None, _) if !files.is_empty() => CurrentValue { files, ..only(None, ValueSource::File) },
+            (None, Some((value, source))) => only(Some(value), source),
+            (None, None) => only(setting.default_value(), ValueSource::Default),
+        }
+    }
+
+    /// Returns the values that the cluster has, with their secrets decrypted.
+    fn stored(&self, view: &State) -> SettingValues {
+        // A newer release may have stored settings that this one does not know.
+        let known = view.stored_settings().filter_map(|(key, value)| Some((Setting::find(key)?, value)));
+        let mut values: SettingValues =
+            known.filter_map(|(setting, value)| Some((setting.key, self.decode(setting, value)?))).collect();
+        values.extend(view.settings().into_iter().flat_map(|record| core_record::values(record)));
+        values
+    }
+
+    fn decode(&self, setting: &Setting, value: &StoredValue) -> Option<Value> {
+        match value {
+            StoredValue::Text(text) => setting.parse(&text.as_str().into()).ok(),
+            StoredValue::Json(json) => serde_json::from_str(json).ok(),
+            StoredValue::Sealed(sealed) => serde_json::from_slice(&self.cluster.unseal(SEALED_FOR, sealed)?).ok(),
+        }
+    }
+
+    /// Returns `None` if the value has secrets and the cluster's keys are not available.
+    fn encode(&self, setting: &Setting, value: &Value) -> Option<StoredValue> {
+        Some(match value {
+            _ if setting.has_secrets() => {
+                StoredValue::Sealed(self.cluster.seal(SEALED_FOR, Sensitive::new(value.to_string()).as_bytes())?)
+            }
+            Value::Array(_) | Value::Object(_) => StoredValue::Json(value.to_string()),
+            Value::String(text) => StoredValue::Text(text.clone()),
+            Value::Null | Value::Bool(_) | Value::Number(_) => StoredValue::Text(value.to_string()),
+        })
+    }
+
+    fn resolve(&self, stored: &SettingValues) -> Resolved {
+        let mut resolved = self.file.source.resolve(stored);
+        // These have defaults that depend on tailnet-wide settings, but their listeners only change with a restart.
+        resolved.config.derp.server.clone_from(&self.file.derp.server);
+        resolved.config.cluster.client_addresses.clone_from(&self.file.cluster.client_addresses);
+        resolved.config.limits = self.file.limits;
+        resolved
+    }
+
+    /// Returns what a joining replica copies from this replica's file.
+    pub fn for_joining_replica(&self) -> Sensitive<String> {
+        let stored = self.stored(&self.cluster.view());
+        let shared = self.file.source.for_joining_replica(&stored, &self.resolve(&stored).config);
+        let report = |error| tracing::warn!("the joining replica cannot copy this replica's configuration: {error}");
+        Sensitive::new(shared.map_err(report).unwrap_or_default())
+    }
+}

@@ -1,0 +1,104 @@
+//! What the cluster replicates, and how commands change it.
+//!
+//! Pure: no clock, no randomness, no I/O. [`State::apply`] is the only way to
+//! change a [`State`]; time and randomness come in the command. Two replicas
+//! that applied the same log are equal, which [`State::hash`] proves. The maps
+//! share structure, so a clone is a few pointer copies: that is what a view is.
+//!
+//! Where things are: `record` has what is kept, `table` how (one map for each
+//! kind, one stored row for each record), `index` what is derived from it;
+//! `apply/` has one file for each kind of thing that commands do; `view` has what
+//! everyone else reads.
+
+#![forbid(unsafe_code)]
+
+mod acme_challenge;
+mod addresses;
+mod apply;
+mod audit;
+mod authority;
+mod bookkeeping;
+mod certificate;
+mod change;
+mod client_access;
+mod cluster_event;
+mod command;
+mod console;
+mod dns;
+mod id;
+mod import;
+mod index;
+mod invitation;
+mod key_hash;
+mod names;
+mod node_access;
+mod oauth;
+mod old_roles;
+mod outcome;
+mod provider;
+mod record;
+mod role;
+mod scope;
+mod settings;
+mod settings_drift;
+mod ssh_check;
+mod state_hash;
+mod table;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+#[cfg(test)]
+mod tests;
+mod time;
+mod user;
+mod user_access;
+mod view;
+mod wireguard;
+mod write_set;
+
+pub use acme_challenge::{AcmeChallenge, AcmeChallenges, AcmeDigest, AcmeDigestError, CertificateDenied};
+pub use apply::{
+    INVITATION_KEPT, LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE,
+    REVOKED_KEPT,
+};
+pub use audit::{Actor, AdminAction, AuditRecord, Origin};
+pub use authority::{Authority, Root};
+pub use bookkeeping::LEADER_TICK_INTERVAL;
+pub use certificate::{
+    Certificate, CertificateChallenge, CertificateFailure, CertificateId, CertificateOrder, CertificateStep,
+    IssuedCertificate,
+};
+pub use change::{Batch, Change, NodeChange};
+pub use client_access::*;
+pub use cluster_event::*;
+pub use command::{
+    COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,
+    STRICT_ACCESS_FORMAT, login_source,
+};
+pub use console::{ConsoleSession, ConsoleSessionKind, Issuer};
+pub use dns::{DnsEdit, DnsName, DnsProfile, DnsRecord, ManagedDns, Nameserver, RecordData};
+pub use id::{ApiKeyId, AuthId, AuthIdError, AuthKeyId, NodeId, ReplicaId, UserId};
+pub use import::{
+    AdoptedKey, Import, Imported, LastNumbers, PackedImport, given_name_fault, label_of, user_name_fault,
+};
+pub use invitation::{Admission, Invitation, InvitationStep};
+pub use key_hash::{Argon2id, KeyHash, KeyHashError, SlowHash, key_parts, shown_part};
+pub use node_access::NodeAccess;
+pub use oauth::{KeyNote, OauthClient};
+pub use old_roles::{ApiKeyRole, ConsoleRole};
+pub use outcome::{Done, Outcome, Refused, tagged_devices};
+pub use provider::ProviderUser;
+pub use record::{
+    Allocation, ApiKey, Endpoint, LoginDecision, Node, Owner, PendingLogin, PolicyText, PreAuthKey, RegisterMethod,
+    Relay, Replica, Reservation, SecretHash, ServerKeys, SessionId, Settings, Standing, Tag, TagError,
+};
+pub use role::{Role, RoleError};
+pub use scope::{Scope, ScopeError};
+pub use settings::{CoreChange, SettingsEdit, StoredValue};
+pub use settings_drift::{FileSetting, FileSettings};
+pub use ssh_check::{SshApproval, SshCheck, SshVerdict};
+pub use state_hash::{KindHash, StateHash};
+pub use time::Time;
+pub use user::User;
+pub use user_access::{GracePeriod, RefreshToken, UserAccess};
+pub use view::{Applied, LoadError, Row, State};
+pub use wireguard::{Masquerade, Wireguard, WireguardPeer};

@@ -1,0 +1,316 @@
+//! A load driver: simulates many nodes, which speak the clients' protocol, and
+//! measures how fast a server serves them. `quorumscale debug swarm` and `make bench` run it.
+//!
+//! The driver depends on nothing of the server except its protocol. [`run`] runs the phases in
+//! order: `join` and `connect`, the cost of changes (`fanout`, `flap`), a `storm`, and a `restart`.
+//! At the end the nodes log out. The module `connection` is a Noise connection with HTTP/2 inside,
+//! `dialer` opens its socket, `frames` reads the messages of a map stream, `node` is a client that
+//! keeps a stream open and reconnects, and `token_watch` finds values in messages without
+//! decoding their JSON.
+
+#![forbid(unsafe_code)]
+
+mod baseline;
+mod connection;
+mod dialer;
+mod fanout;
+pub mod fleet;
+mod frames;
+mod multiplexer;
+mod node;
+mod phases;
+mod processes;
+mod progress;
+mod quantiles;
+mod report;
+mod storm;
+mod token_watch;
+mod write_probe;
+
+pub use connection::{Server, UnfitServer};
+pub use dialer::{Dialer, DialerError, run_worker};
+pub use progress::Progress;
+pub use quantiles::Quantiles;
+pub use report::{
+    Bare, Connect, Fanout, Flap, Idle, Join, Kind, Leave, Phase, PolicyChange, Report, Restart, Storm, Usage,
+};
+
+use arc_swap::ArcSwapOption;
+use node::Node;
+use processes::ProcessUsage;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::time::Duration;
+use token_watch::TokenWatch;
+
+/// The capability version that the nodes report: that of Tailscale 1.102 (docs/protocol.md,
+/// "Capability versions").
+const VERSION: u16 = 142;
+/// The number of error messages that the report keeps. Thousands of nodes may fail with the same
+/// one.
+const MAX_ERRORS: usize = 10;
+
+/// The configuration of a run.
+pub struct Plan {
+    /// The nodes are distributed over these servers. A node whose stream broke connects to any
+    /// other one.
+    pub servers: Vec<Server>,
+    pub dialer: Dialer,
+    pub keys: AuthKeys,
+    pub nodes: usize,
+    /// How many of them open a stream. The others only register.
+    pub connected: usize,
+    /// Whether the nodes are a [`fleet`]. If not, all see each other.
+    pub is_fleet: bool,
+    /// How many registrations, or openings of streams, run at the same time.
+    pub concurrency: usize,
+    /// The number of changes of each kind to measure.
+    pub rounds: usize,
+    /// The number of streams to close and open again, one after the other.
+    pub flaps: usize,
+    /// How long the driver waits after all nodes are connected, to measure the cost of idle
+    /// streams.
+    pub idle: Duration,
+    /// A shell command that restarts all servers. It runs at the end, when all nodes are registered
+    /// and none is connected.
+    pub restart: Option<String>,
+    /// A shell command that runs while all nodes are connected.
+    pub storm: Option<String>,
+    /// The last phase before the nodes log out.
+    pub until: LastPhase,
+    /// How long after the storm the driver still counts peers that are reported as offline.
+    pub watch_offline: Duration,
+    /// The servers' processes, whose memory and processor time are measured. `None`: the processes
+    /// on this machine that listen on the servers' addresses.
+    pub pids: Option<Vec<u32>>,
+    /// The timeout of a phase.
+    pub time_limit: Duration,
+    /// The pause between two phases.
+    pub settle: Duration,
+    /// The prefix of the nodes' names.
+    pub prefix: String,
+    /// Whether the nodes log out at the end. A server deletes ephemeral nodes that log out.
+    pub leave: bool,
+}
+
+impl Plan {
+    /// Returns a number that is the same for nodes that see each other.
+    fn team(&self, node: usize) -> usize {
+        if self.is_fleet { fleet::team(node) } else { 0 }
+    }
+
+    fn sees(&self, viewer: usize, peer: usize) -> bool {
+        viewer != peer && self.team(viewer) == self.team(peer)
+    }
+}
+
+/// The phase after which a run ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LastPhase {
+    Join,
+    Connect,
+    Fanout,
+    /// All phases run.
+    Storm,
+}
+
+/// The number of nodes that join during the fan-out phase, one after the other, to measure how fast
+/// the others see them online. With single-use keys, each of these nodes needs one too.
+pub const SPARES: usize = 10;
+
+/// The keys with which nodes register.
+pub enum AuthKeys {
+    /// One reusable key for all nodes.
+    One(String),
+    /// A single-use key for each node.
+    Each(Vec<String>),
+}
+
+impl AuthKeys {
+    /// Returns the key of the node with this number, or `None` if there are too few keys.
+    fn of(&self, node: usize) -> Option<&str> {
+        match self {
+            Self::One(key) => Some(key),
+            Self::Each(keys) => keys.get(node).map(String::as_str),
+        }
+    }
+}
+
+/// The keys are secret, so this implementation does not show them.
+impl std::fmt::Debug for AuthKeys {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("AuthKeys(redacted)")
+    }
+}
+
+/// Runs all phases. A failure in one phase is reported in its figures and in the error messages;
+/// the following phases run nevertheless. `set_policy` is only used for a fleet.
+pub async fn run(plan: Plan, set_policy: impl AsyncFn(String) -> Result<(), String>, progress: &Progress) -> Report {
+    let swarm = Arc::new(Swarm::new(plan));
+    let mut report = Report { nodes: swarm.plan.nodes, idle: swarm.used().usage(), ..Report::default() };
+    report.connected = Some(swarm.plan.connected).filter(|connected| *connected < report.nodes);
+    perform(&swarm, &mut report, set_policy, progress).await;
+    if swarm.plan.leave {
+        report.leave = Some(swarm.phase(phases::leave(&swarm, progress)).await);
+    }
+    progress.done();
+    report.complaints = swarm.complaints.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    report.driver_cpu_s = ProcessUsage::by(&swarm.plan.dialer.pids()).usage().map(|usage| usage.cpu_s);
+    report
+}
+
+async fn perform(
+    swarm: &Arc<Swarm>,
+    report: &mut Report,
+    set_policy: impl AsyncFn(String) -> Result<(), String>,
+    progress: &Progress,
+) {
+    let until = swarm.plan.until;
+    report.join = Some(swarm.phase(phases::join(swarm, progress)).await);
+    let mut unconnected = report.join.as_ref().and_then(|join| join.server_rss_mib);
+    if until >= LastPhase::Connect {
+        report.connect = Some(swarm.phase(phases::connect(swarm, progress)).await);
+        if !swarm.plan.idle.is_zero() {
+            report.connected_idle = Some(swarm.phase(phases::idle(swarm, progress)).await);
+        }
+    }
+    if until >= LastPhase::Fanout {
+        report.fanout = Some(swarm.phase(fanout::run(swarm, progress)).await);
+    }
+    if until >= LastPhase::Storm {
+        report.flap = Some(swarm.phase(phases::flap(swarm, progress)).await);
+        if swarm.plan.is_fleet {
+            report.policy = Some(swarm.phase(fleet::change_policy(swarm, set_policy, progress)).await);
+        }
+        if let Some(command) = &swarm.plan.storm {
+            report.storm = Some(swarm.phase(storm::run(swarm, command, progress)).await);
+        }
+    }
+    swarm.stop();
+    if let Some(command) = &swarm.plan.restart {
+        report.restart = Some(swarm.phase(storm::restart(swarm, command, progress)).await);
+        // The pause at the end of the restart phase is over, so the servers' memory use after the
+        // start has settled.
+        unconnected = swarm.used().usage().map(|usage| usage.rss_mib);
+    }
+    if let Some(idle) = &mut report.connected_idle {
+        idle.result.kib_per_node = phases::kib_per_node(idle.server_rss_mib, unconnected, swarm.plan.connected);
+    }
+}
+
+/// The state that all nodes share.
+struct Swarm {
+    plan: Plan,
+    nodes: RwLock<Vec<Arc<Node>>>,
+    /// The nodes that only register.
+    offline_nodes: Vec<Arc<Node>>,
+    /// The tokens that nodes currently search for in their messages.
+    watch: ArcSwapOption<TokenWatch>,
+    /// Whether reports of offline peers are counted, and how many there were.
+    counting: AtomicBool,
+    offline: AtomicU64,
+    stopped: AtomicBool,
+    pids: Mutex<Vec<u32>>,
+    complaints: Mutex<Vec<String>>,
+}
+
+impl Swarm {
+    fn new(plan: Plan) -> Self {
+        let mut nodes: Vec<_> = (0..plan.nodes).map(|number| Node::new(number, &plan)).collect();
+        let offline_nodes = nodes.split_off(plan.connected);
+        let pids = plan.pids.clone().unwrap_or_else(|| Server::processes(&plan.servers));
+        Self {
+            pids: Mutex::new(pids),
+            plan,
+            nodes: RwLock::new(nodes),
+            offline_nodes,
+            watch: ArcSwapOption::empty(),
+            counting: AtomicBool::new(false),
+            offline: AtomicU64::new(0),
+            stopped: AtomicBool::new(false),
+            complaints: Mutex::default(),
+        }
+    }
+
+    /// Returns all nodes, in the order in which they register.
+    fn registered_nodes(&self) -> Vec<Arc<Node>> {
+        let mut all = [self.nodes(), self.offline_nodes.clone()].concat();
+        if self.plan.is_fleet {
+            all.sort_by_key(|node| fleet::join_order(node.number));
+        }
+        all
+    }
+
+    /// Returns the nodes that open streams.
+    fn nodes(&self) -> Vec<Arc<Node>> {
+        self.nodes.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn any_node(&self) -> Arc<Node> {
+        let nodes = self.nodes.read().unwrap_or_else(PoisonError::into_inner);
+        nodes[rand::random_range(0..nodes.len())].clone()
+    }
+
+    fn add(&self, node: Arc<Node>) {
+        self.nodes.write().unwrap_or_else(PoisonError::into_inner).push(node);
+    }
+
+    /// Runs a phase, and adds its cost to the result.
+    async fn phase<T>(&self, phase: impl Future<Output = T>) -> Phase<T> {
+        let (before, begun) = (self.used(), std::time::Instant::now());
+        let result = phase.await;
+        let wall_s = begun.elapsed().as_secs_f64();
+        let after = self.used();
+        let server_cpu_s = after.cpu_since(&before);
+        let server_rss_mib = after.usage().map(|usage| usage.rss_mib);
+        tokio::time::sleep(self.plan.settle).await;
+        Phase { wall_s, server_cpu_s, server_rss_mib, result }
+    }
+
+    /// Returns what the servers' processes have used so far.
+    fn used(&self) -> ProcessUsage {
+        ProcessUsage::by(&self.pids())
+    }
+
+    fn pids(&self) -> Vec<u32> {
+        self.pids.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Looks for the servers' processes again after a restart.
+    fn look_for_processes(&self) {
+        if self.plan.pids.is_none() {
+            *self.pids.lock().unwrap_or_else(PoisonError::into_inner) = Server::processes(&self.plan.servers);
+        }
+    }
+
+    fn record_error(&self, complaint: String) {
+        let mut complaints = self.complaints.lock().unwrap_or_else(PoisonError::into_inner);
+        if complaints.len() < MAX_ERRORS {
+            complaints.push(complaint);
+        }
+    }
+
+    fn stop(&self) {
+        self.stopped.store(true, std::sync::atomic::Ordering::Relaxed);
+        self.nodes().iter().for_each(|node| node.disconnect());
+    }
+}
+
+/// Calls `work` for each node in order, for at most `at_once` nodes at the same time.
+async fn each<F>(nodes: Vec<Arc<Node>>, at_once: usize, work: impl Fn(Arc<Node>) -> F)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let places = Arc::new(tokio::sync::Semaphore::new(at_once.max(1)));
+    let mut tasks = tokio::task::JoinSet::new();
+    for node in nodes {
+        let place = places.clone().acquire_owned().await.expect("the semaphore is never closed");
+        let work = work(node);
+        tasks.spawn(async move {
+            work.await;
+            drop(place);
+        });
+        while tasks.try_join_next().is_some() {}
+    }
+    while tasks.join_next().await.is_some() {}
+}

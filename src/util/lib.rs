@@ -1,0 +1,16 @@
+//! Small building blocks that don't depend on the rest of Quorumscale.
+
+pub mod batcher;
+mod built;
+pub mod certificate_verifier;
+pub mod http_client;
+pub mod id_map;
+pub mod live;
+pub mod process;
+pub mod request_id;
+pub mod sensitive;
+pub mod supervisor;
+pub mod text_file;
+pub mod timer_coalescing;
+
+pub use built::Built;

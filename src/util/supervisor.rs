@@ -1,0 +1,125 @@
+//! Supervision of the background tasks that a replica needs.
+//!
+//! When a task panics, tokio drops it and the rest of the process continues: the replica would
+//! still report that it is ready, but no longer do the task's work. A supervised task ends the
+//! process instead, with the reason in the log and exit status 1, so that systemd or the container
+//! runtime starts the replica again. Meanwhile clients connect to another replica.
+
+use crate::process::end_process;
+use futures::FutureExt;
+use std::any::Any;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use tokio_util::sync::CancellationToken;
+
+const NEXT: &str = "systemd starts it again; if this repeats, report it with the lines above";
+
+/// Starts a task that has to run until `stop` is cancelled.
+pub fn spawn_until(stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
+    tokio::spawn(supervised_until(stop.clone(), task));
+}
+
+/// Starts a task that runs forever, and drops it when `stop` is cancelled.
+pub fn spawn_cancellable(stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
+    tokio::spawn(stop.clone().run_until_cancelled_owned(supervised_until(stop.clone(), task)));
+}
+
+/// Runs a task that may end when its work is done. Ends the process if the task panics.
+pub async fn supervised(task: impl Future<Output = ()>) {
+    let name = task_name(&task);
+    if let Err(panic) = AssertUnwindSafe(task).catch_unwind().await {
+        end_process(&format!("the background task {name} panicked: {}", message(&*panic)), NEXT);
+    }
+}
+
+/// Runs a task that has to run until `stop` is cancelled. Ends the process if the task panics or
+/// ends earlier.
+pub async fn supervised_until(stop: CancellationToken, task: impl Future<Output = ()>) {
+    let name = task_name(&task);
+    supervised(task).await;
+    if !stop.is_cancelled() {
+        end_process(&format!("the background task {name} ended by itself"), NEXT);
+    }
+}
+
+/// Runs the work of a thread. Ends the process if it panics.
+pub fn supervised_thread(work: impl FnOnce()) {
+    let Err(panic) = catch_unwind(AssertUnwindSafe(work)) else { return };
+    let thread = std::thread::current();
+    let name = thread.name().unwrap_or("without a name");
+    end_process(&format!("the thread {name} panicked: {}", message(&*panic)), NEXT);
+}
+
+/// Returns the path of the async function that created this future.
+fn task_name<T>(_: &T) -> &'static str {
+    std::any::type_name::<T>()
+        .trim_start_matches("quorumscale::")
+        .trim_start_matches("quorumscale_")
+        .trim_end_matches("::{{closure}}")
+}
+
+fn message(panic: &(dyn Any + Send)) -> &str {
+    let text = panic.downcast_ref::<&str>().copied();
+    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::process::Command;
+
+    /// The environment variable that selects the case for [`in_another_process`].
+    const CASE: &str = "QUORUMSCALE_TEST_SUPERVISED";
+
+    async fn panics() {
+        tokio::task::yield_now().await;
+        panic!("entry {} is missing", 7);
+    }
+
+    async fn ends() {}
+
+    #[test]
+    #[ignore = "the test below runs it in a process of its own, which it ends"]
+    fn in_another_process() {
+        tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        let stop = CancellationToken::new();
+        match std::env::var(CASE).unwrap_or_default().as_str() {
+            "panics" => drop(runtime.block_on(runtime.spawn(supervised(panics())))),
+            "ends" => drop(runtime.block_on(runtime.spawn(supervised_until(stop, ends())))),
+            "thread" => {
+                let work = || supervised_thread(|| panic!("no more room"));
+                drop(std::thread::Builder::new().name("store-sync".into()).spawn(work).unwrap().join());
+            }
+            "well" => {
+                stop.cancel();
+                runtime.block_on(supervised(ends()));
+                runtime.block_on(supervised_until(stop, ends()));
+                supervised_thread(|| {});
+            }
+            other => unreachable!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_task_that_ends_unexpectedly_ends_the_process_with_the_reason() {
+        let run = |case: &str| {
+            let program = std::env::current_exe().unwrap();
+            let test = ["supervisor::tests::in_another_process", "--exact", "--ignored", "--nocapture"];
+            let output = Command::new(program).args(test).env(CASE, case).env("NO_COLOR", "1").output().unwrap();
+            (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
+        };
+        for (case, reason) in [
+            (
+                "panics",
+                "the background task util::supervisor::tests::panics panicked: entry 7 is missing; this replica stops",
+            ),
+            ("ends", "the background task util::supervisor::tests::ends ended by itself; this replica stops"),
+            ("thread", "the thread store-sync panicked: no more room; this replica stops"),
+        ] {
+            let (status, log) = run(case);
+            assert_eq!(status, Some(1), "{case}: {log}");
+            assert!(log.contains(reason), "{case}: {log}");
+        }
+        assert_eq!(run("well").0, Some(0));
+    }
+}
