@@ -15,7 +15,7 @@
 # make release makes all files of a release: packages, archives, images, checksums (tools/release)
 # make sim    simulates SEEDS=100 clusters under faults; SEED=n runs that one again
 # make bench  measures what things cost, and three fresh replicas with NODES="100 300 1000"
-#             clients each time (docs/performance.md); tools/bench has more settings
+#             clients each time (docs/concepts/performance.md); tools/bench has more settings
 
 # make corpus compares the policy language with what Tailscale's service answered:
 #             POLICY_CORPUS names the captures, folders or archives of them

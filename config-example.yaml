@@ -288,7 +288,7 @@ dns:
   #  - { name: grafana.tailnet.internal, type: A, value: 100.64.0.3 }
   # Instead of these, a JSON file of such records that is watched. Default: none.
   # extra_records_path: extra-records.json
-  # Certificates for the names of machines (docs/certificates.md). Set it on all replicas.
+  # Certificates for the names of machines (docs/guides/certificates.md). Set it on all replicas.
   # authoritative:
   #   # Where this replica serves base_domain as an authoritative name server, by UDP and TCP.
   #   # Default: none.
@@ -338,7 +338,7 @@ log:
   # text or json.
   format: text
 
-# Login through an OpenID provider (docs/oidc.md).
+# Login through an OpenID provider (docs/guides/oidc.md).
 # oidc:
 #   # The issuer URL of the OpenID Connect provider. Without a provider, an admin registers each
 #   # node. Default: none.

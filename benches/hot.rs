@@ -1,4 +1,4 @@
-//! Benchmarks of single hot paths: `make bench`. `docs/performance.md` explains what they add up
+//! Benchmarks of single hot paths: `make bench`. `docs/concepts/performance.md` explains what they add up
 //! to.
 
 mod tailnet;

@@ -1,5 +1,5 @@
 //! The cost of a join, a route approval and a policy change, by the number of nodes and the size of
-//! the policy. `make bench` runs it; the table in `docs/performance.md` has its results.
+//! the policy. `make bench` runs it; the table in `docs/concepts/performance.md` has its results.
 //!
 //! Each event is measured in two parts. The column "applied" is the time until the policy in force
 //! includes the event. The column "told" is the time to find the nodes that need a message and the

@@ -20,7 +20,7 @@ tests:
           - exp_labels: { severity: warning, job: quorumscale, instance: "b:9090" }
             exp_annotations:
               summary: "The replica at b:9090 does not answer."
-              action: "Its clients have moved. Look at its machine; to replace it, see \"A machine died\" in docs/operations.md."
+              action: "Its clients have moved. Look at its machine; to replace it, see \"A machine died\" in docs/guides/operations.md."
       - { eval_time: 2m15s, alertname: QuorumscaleNoFailureTolerated, exp_alerts: [] }
       - eval_time: 3m30s
         alertname: QuorumscaleNoFailureTolerated
@@ -45,7 +45,7 @@ tests:
           - exp_labels: { severity: critical, job: quorumscale, instance: "a:9090" }
             exp_annotations:
               summary: "The replica at a:9090 is in touch with no quorum, and serves nobody."
-              action: "Start or reconnect the missing replicas: \"The quorum is lost\" in docs/operations.md."
+              action: "Start or reconnect the missing replicas: \"The quorum is lost\" in docs/guides/operations.md."
       - eval_time: 2m
         alertname: QuorumscaleNoLeader
         exp_alerts:
@@ -102,7 +102,7 @@ tests:
           - exp_labels: { severity: critical, job: quorumscale, instance: "c:9090" }
             exp_annotations:
               summary: "The disk of c:9090 is full up to its reserve: the replica takes no writes."
-              action: "Make room on the disk of data_dir: \"The disk\" in docs/operations.md."
+              action: "Make room on the disk of data_dir: \"The disk\" in docs/guides/operations.md."
 
   - name: a certificate ends
     interval: 1m
@@ -149,7 +149,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: "The last good backup of the cluster is older than two intervals."
-              action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/backups.md."
+              action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/guides/backups.md."
 
   - name: refreshes at the identity provider go wrong
     interval: 5m
@@ -165,7 +165,7 @@ tests:
           - exp_labels: { severity: warning, provider: oidc }
             exp_annotations:
               summary: "Identity provider oidc refused many users at once. They keep their access."
-              action: "Check the provider and the oidc settings: \"Refresh\" in docs/groups-and-roles.md."
+              action: "Check the provider and the oidc settings: \"Refresh\" in docs/guides/groups-and-roles.md."
       - { eval_time: 40m, alertname: QuorumscaleUsersNotRefreshed, exp_alerts: [] }
       - eval_time: 70m
         alertname: QuorumscaleUsersNotRefreshed
@@ -188,7 +188,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: "Clients that restart depend on a single replica or address."
-              action: "\"cluster status\" shows the cause and the remedy. See docs/client-access.md."
+              action: "\"cluster status\" shows the cause and the remedy. See docs/guides/client-access.md."
 
   - name: the virtual IP moves, and is then lost
     interval: 1m
@@ -204,4 +204,4 @@ tests:
           - exp_labels: { severity: critical }
             exp_annotations:
               summary: "No replica holds the virtual IP, so clients that restart cannot reconnect."
-              action: "\"cluster status\" shows why. See docs/client-access.md."
+              action: "\"cluster status\" shows why. See docs/guides/client-access.md."

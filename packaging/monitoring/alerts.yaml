@@ -1,5 +1,5 @@
 # Alerts for Prometheus: what somebody has to look at. The job that scrapes the replicas is
-# called "quorumscale". docs/running.md says what each means and what to do.
+# called "quorumscale". docs/guides/running.md says what each means and what to do.
 groups:
   - name: quorumscale
     rules:
@@ -9,7 +9,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The replica at {{ $labels.instance }} does not answer."
-          action: "Its clients have moved. Look at its machine; to replace it, see \"A machine died\" in docs/operations.md."
+          action: "Its clients have moved. Look at its machine; to replace it, see \"A machine died\" in docs/guides/operations.md."
 
       - alert: QuorumscaleNoQuorum
         expr: quorumscale_cluster_quorum{job="quorumscale"} == 0
@@ -17,7 +17,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The replica at {{ $labels.instance }} is in touch with no quorum, and serves nobody."
-          action: "Start or reconnect the missing replicas: \"The quorum is lost\" in docs/operations.md."
+          action: "Start or reconnect the missing replicas: \"The quorum is lost\" in docs/guides/operations.md."
 
       - alert: QuorumscaleNoLeader
         # Replicas that are all down say nothing of a leader.
@@ -43,21 +43,21 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The records of the replicas differ."
-          action: "\"Replicas differ\" in docs/operations.md."
+          action: "\"Replicas differ\" in docs/guides/operations.md."
 
       - alert: QuorumscaleWritesHalted
         expr: max(quorumscale_writes_halted{job="quorumscale"}) > 0
         labels: { severity: critical }
         annotations:
           summary: "Nothing is written, because the replicas differ and none is known to be right."
-          action: "\"Replicas differ\" in docs/operations.md."
+          action: "\"Replicas differ\" in docs/guides/operations.md."
 
       - alert: QuorumscaleDiskLow
         expr: quorumscale_disk_low{job="quorumscale"} == 1
         labels: { severity: critical }
         annotations:
           summary: "The disk of {{ $labels.instance }} is full up to its reserve: the replica takes no writes."
-          action: "Make room on the disk of data_dir: \"The disk\" in docs/operations.md."
+          action: "Make room on the disk of data_dir: \"The disk\" in docs/guides/operations.md."
 
       - alert: QuorumscaleDiskSlow
         expr: quorumscale_disk_slow{job="quorumscale"} == 1
@@ -65,7 +65,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} needs long for a sync."
-          action: "\"The disk\" in docs/operations.md."
+          action: "\"The disk\" in docs/guides/operations.md."
 
       - alert: QuorumscaleClockOff
         expr: abs(quorumscale_clock_off_seconds{job="quorumscale"}) > 5
@@ -116,7 +116,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The last good backup of the cluster is older than two intervals."
-          action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/backups.md."
+          action: "\"cluster status\" says what went wrong: \"Scheduled backups\" in docs/guides/backups.md."
 
       - alert: QuorumscaleSinglePointOfFailure
         # A single replica is a single point of failure by choice.
@@ -127,7 +127,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Clients that restart depend on a single replica or address."
-          action: "\"cluster status\" shows the cause and the remedy. See docs/client-access.md."
+          action: "\"cluster status\" shows the cause and the remedy. See docs/guides/client-access.md."
 
       - alert: QuorumscaleVirtualIpNotHeld
         expr: >-
@@ -137,7 +137,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No replica holds the virtual IP, so clients that restart cannot reconnect."
-          action: "\"cluster status\" shows why. See docs/client-access.md."
+          action: "\"cluster status\" shows why. See docs/guides/client-access.md."
 
       - alert: QuorumscaleIdentityProviderRefusesUsers
         expr: max by (provider) (quorumscale_oidc_mass_refusal{job="quorumscale"}) == 1
@@ -145,7 +145,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Identity provider {{ $labels.provider }} refused many users at once. They keep their access."
-          action: "Check the provider and the oidc settings: \"Refresh\" in docs/groups-and-roles.md."
+          action: "Check the provider and the oidc settings: \"Refresh\" in docs/guides/groups-and-roles.md."
 
       - alert: QuorumscaleUsersNotRefreshed
         expr: max by (provider) (quorumscale_oidc_users_stale{job="quorumscale"}) > 0

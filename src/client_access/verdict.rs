@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::net::IpAddr;
 
-const GUIDE: &str = "see docs/client-access.md";
+const GUIDE: &str = "see docs/guides/client-access.md";
 const SILENCE: &str = "If a load balancer serves all replicas at this URL, set cluster.load_balancer to true.";
 
 /// The facts that the verdict is based on.

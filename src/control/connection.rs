@@ -1,5 +1,5 @@
 //! One Noise connection: HTTP/2 inside, until either side has enough
-//! (docs/protocol.md, "Early payload" and "HTTP/2").
+//! (docs/contributing/protocol.md, "Early payload" and "HTTP/2").
 
 use super::Shared;
 use super::admission::{HandshakePermit, StrangerPermit};

@@ -1,4 +1,4 @@
-//! `GET /key`: by what key clients know this server (docs/protocol.md, "Server key").
+//! `GET /key`: by what key clients know this server (docs/contributing/protocol.md, "Server key").
 
 use super::Shared;
 use axum::Json;

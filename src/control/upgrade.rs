@@ -1,4 +1,4 @@
-//! `/ts2021`: from HTTP/1.1 to a Noise connection (docs/protocol.md, "Upgrade").
+//! `/ts2021`: from HTTP/1.1 to a Noise connection (docs/contributing/protocol.md, "Upgrade").
 
 use super::Shared;
 use super::client_ip::client_ip;

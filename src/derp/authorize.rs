@@ -1,4 +1,4 @@
-//! Decides which clients may use the relay: the nodes of this tailnet. (docs/protocol.md, "Other
+//! Decides which clients may use the relay: the nodes of this tailnet. (docs/contributing/protocol.md, "Other
 //! plain requests" and "Relay limits".)
 
 use axum::Router;
@@ -118,7 +118,7 @@ impl<F: Fn() -> BoxFuture<'static, LatestNode>> Leader<F> {
 }
 
 /// Returns the route `POST /verify`, with which an external relay (`derper --verify-client-url`)
-/// asks whether a client may use it. (docs/protocol.md, "Other plain requests".)
+/// asks whether a client may use it. (docs/contributing/protocol.md, "Other plain requests".)
 pub fn verify_router(admit: Authorizer) -> Router {
     Router::new().route("/verify", post(move |request| verify(admit, request)))
 }

@@ -1,5 +1,5 @@
 //! `/bootstrap-dns`: returns the addresses of the login server to a client whose own DNS does not
-//! work. (docs/protocol.md, "Other plain requests".)
+//! work. (docs/contributing/protocol.md, "Other plain requests".)
 //!
 //! Anyone can send this request, so it only answers for one name, and starts at most one DNS lookup
 //! per minute.

@@ -42,7 +42,7 @@ impl Certificate {
     ///
     /// `host` is the `HostName` of the relay in the DERP map. A Go client that has the pin checks
     /// the certificate's hash, that it is the only one in the chain, that it is for `HostName`, and
-    /// its dates, but nothing else. (docs/protocol.md, "DERP map".)
+    /// its dates, but nothing else. (docs/contributing/protocol.md, "DERP map".)
     pub fn load_or_make(path: &Path, host: &str) -> Result<Self, CertificateError> {
         if let Some(text) = files::read(path)? {
             let certificate = Self::parse(path, text.as_bytes(), text.as_bytes(), true)?;

@@ -3,7 +3,7 @@
 //! A client that knows the relay's key sends `Derp-Fast-Start: 1` to get frames at once, without an
 //! HTTP response. Clients only do this if the TLS chain contains the key. This relay's chain does
 //! not: it has only one certificate, because of the pin. The feature exists for clients that learn
-//! the key in another way. (docs/protocol.md, "Relay upgrade".)
+//! the key in another way. (docs/contributing/protocol.md, "Relay upgrade".)
 
 use std::io;
 use std::pin::Pin;

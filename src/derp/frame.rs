@@ -1,5 +1,5 @@
 //! Frames: a byte for the type, a big-endian `u32` for the length, and a payload.
-//! (docs/protocol.md, "Relay frames".)
+//! (docs/contributing/protocol.md, "Relay frames".)
 
 use bytes::{BufMut, Bytes, BytesMut};
 use quorumscale_tailcfg::NodeKey;

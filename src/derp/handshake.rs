@@ -1,5 +1,5 @@
 //! Identifies the client. The relay sends its key, and the client proves its own key with an
-//! encrypted box that only the key's holder can create. (docs/protocol.md, "Relay frames".)
+//! encrypted box that only the key's holder can create. (docs/contributing/protocol.md, "Relay frames".)
 
 use super::frame::{self, HEADER_LEN, KEY_LEN, kind};
 use bytes::Bytes;

@@ -1,5 +1,5 @@
 //! The relay's HTTP routes: the upgrade, and small answers with which clients measure latency or
-//! test their connection. (docs/protocol.md, "Other plain requests" and "Relay upgrade".)
+//! test their connection. (docs/contributing/protocol.md, "Other plain requests" and "Relay upgrade".)
 
 use super::fast_start::ResponseGate;
 use super::frame;

@@ -3,7 +3,7 @@
 //! Clients that cannot reach each other directly send their packets, which are encrypted end to
 //! end, through a relay. A client also needs a connection to a relay before it reports the state
 //! "Running". Each replica is its own region, so relays do not need to know each other.
-//! (docs/protocol.md, "DERP map" and "Relay".)
+//! (docs/contributing/protocol.md, "DERP map" and "Relay".)
 //!
 //! A connection is handled by `listen` (TLS), `http` (the upgrade), `handshake` (identifies the
 //! client), `authorize` (decides whether the client is admitted) and then `session`. That module

@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
 /// How many packets wait in one lane. A client that is further behind does not need older ones,
-/// because WireGuard repeats important data. (docs/protocol.md, "Relay limits".) The batches of several senders fit.
+/// because WireGuard repeats important data. (docs/contributing/protocol.md, "Relay limits".) The batches of several senders fit.
 const LANE_PACKETS: usize = 128;
 /// The size limit of the packets in one lane, so that packets of the largest size cannot use
 /// megabytes of memory for one client. A single packet is always accepted.

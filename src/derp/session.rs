@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// The timeout for identifying the client and deciding whether it is admitted. (docs/protocol.md,
+/// The timeout for identifying the client and deciding whether it is admitted. (docs/contributing/protocol.md,
 /// "Relay frames".)
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout of one write. A client that reads more slowly should reconnect.
@@ -29,7 +29,7 @@ const WRITE_SIZE: usize = 32 * 1024;
 /// After this many frames in a row, the tasks of their receivers get to run before their queues overflow.
 const FRAMES_PER_YIELD: usize = 48;
 /// How often a client can be notified that a peer is not connected: this many times at once, and
-/// then once per second. (docs/protocol.md, "Relay limits".)
+/// then once per second. (docs/contributing/protocol.md, "Relay limits".)
 const NOT_HERE_BURST: f64 = 3.0;
 
 /// Serves one connection until it ends.

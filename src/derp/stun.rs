@@ -1,5 +1,5 @@
 //! STUN: tells a client from which address its packets arrive. Only requests of Tailscale clients
-//! are answered. (docs/protocol.md, "STUN", RFC 8489.)
+//! are answered. (docs/contributing/protocol.md, "STUN", RFC 8489.)
 
 use metrics::{Counter, counter, describe_counter};
 use std::net::{IpAddr, SocketAddr};

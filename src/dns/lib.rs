@@ -1,4 +1,4 @@
-//! The DNS configuration that clients get (docs/protocol.md, "DNS configuration"), and the name server of the tailnet's
+//! The DNS configuration that clients get (docs/contributing/protocol.md, "DNS configuration"), and the name server of the tailnet's
 //! domain.
 //!
 //! [`config()`] makes it, [`watch_extra_records`] follows the file with records

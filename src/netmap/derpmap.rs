@@ -1,4 +1,4 @@
-//! The relays in clients' maps: the configured ones and the replicas' own (docs/protocol.md, "DERP map").
+//! The relays in clients' maps: the configured ones and the replicas' own (docs/contributing/protocol.md, "DERP map").
 
 use super::lock;
 use super::render::{Json, to_json};

@@ -1,4 +1,4 @@
-//! The addresses that a client dials when it has lost its replica (docs/protocol.md, "Dial plan").
+//! The addresses that a client dials when it has lost its replica (docs/contributing/protocol.md, "Dial plan").
 
 use quorumscale_state::{NodeId, Replica, Standing, State};
 use quorumscale_tailcfg::{ControlDialPlan, ControlIpCandidate};

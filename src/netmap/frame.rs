@@ -1,4 +1,4 @@
-//! Frames messages: a length, then JSON or one zstd frame of it (docs/protocol.md, "Framing").
+//! Frames messages: a length, then JSON or one zstd frame of it (docs/contributing/protocol.md, "Framing").
 
 use super::meters::METERS;
 use super::splice::{self, CompressedPart, WINDOW_LOG};

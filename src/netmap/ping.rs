@@ -1,7 +1,7 @@
 //! Pings clients through their streams.
 //!
 //! An open stream says little about its client: the machine may hang, or may have lost its network. So the client is
-//! sent a URL (`PingRequest`; docs/protocol.md, "Pings"), which it asks for on the Noise connection of its stream, if
+//! sent a URL (`PingRequest`; docs/contributing/protocol.md, "Pings"), which it asks for on the Noise connection of its stream, if
 //! it can.
 
 use super::{Hub, frame, lock};

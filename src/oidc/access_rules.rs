@@ -36,7 +36,7 @@ impl AccessDenied {
     pub fn name(&self) -> &'static str {
         match self {
             Self::Group => "unauthorised group",
-            Self::UnlistedGroups => "the provider leaves the groups out: see docs/oidc.md, \"Groups\"",
+            Self::UnlistedGroups => "the provider leaves the groups out: see docs/guides/oidc.md, \"Groups\"",
             Self::TooManyGroups(_) => "too many groups",
             Self::Suspended => "disabled by an administrator",
             Self::UnverifiedEmail => "unverified email",

@@ -1,4 +1,4 @@
-//! The page of an SSH session that somebody has to let through (docs/protocol.md, "SSH checks").
+//! The page of an SSH session that somebody has to let through (docs/contributing/protocol.md, "SSH checks").
 //!
 //! Like the pages of logins it sends the browser to the OpenID provider, whose word about
 //! the source's owner is enough; without one an administrator decides with the command line,

@@ -70,7 +70,7 @@ pub(super) enum AttributeValue {
 pub(super) struct MachineAttributes(pub BTreeMap<String, AttributeValue>);
 
 impl MachineAttributes {
-    /// What the node's client reported (docs/protocol.md, "Hostinfo").
+    /// What the node's client reported (docs/contributing/protocol.md, "Hostinfo").
     pub fn of(node: &Node) -> Self {
         let reported: serde_json::Value = serde_json::from_str(&node.hostinfo.json).unwrap_or_default();
         let mut facts = BTreeMap::new();

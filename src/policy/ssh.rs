@@ -1,4 +1,4 @@
-//! SSH rules, as clients read them (docs/protocol.md, "SSH policy").
+//! SSH rules, as clients read them (docs/contributing/protocol.md, "SSH policy").
 
 use super::alias::domain_of;
 use super::document_rules::{CheckPeriod, SshRule};

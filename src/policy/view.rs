@@ -172,7 +172,7 @@ impl PolicyView {
         }
     }
 
-    /// The rules of `PacketFilters["base"]` for this node, as JSON (docs/protocol.md, "Packet filter").
+    /// The rules of `PacketFilters["base"]` for this node, as JSON (docs/contributing/protocol.md, "Packet filter").
     pub fn packet_filter(&self, node: &Node) -> Arc<str> {
         self.filter_of(node.id)
     }
@@ -192,7 +192,7 @@ impl PolicyView {
         self.classes.placed(node.id).map_or(0, |placed| self.classes.filter(placed.class).fingerprint(&placed.device))
     }
 
-    /// `SSHPolicy` for this node, as JSON (docs/protocol.md, "SSH policy").
+    /// `SSHPolicy` for this node, as JSON (docs/contributing/protocol.md, "SSH policy").
     pub fn ssh_policy(&self, node: &Node) -> Arc<str> {
         self.ssh_of(node.id)
     }

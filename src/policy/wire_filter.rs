@@ -1,4 +1,4 @@
-//! Packet filters, as clients read them (docs/protocol.md, "Packet filter"), made by class.
+//! Packet filters, as clients read them (docs/contributing/protocol.md, "Packet filter"), made by class.
 //!
 //! Only a device's own addresses tell its filter from those of its class. The lists
 //! of sources, which are most of it, are shared by all filters that have them.

@@ -1,4 +1,4 @@
-//! SSH rules, as clients read them (docs/protocol.md, "SSH policy"), made by class.
+//! SSH rules, as clients read them (docs/contributing/protocol.md, "SSH policy"), made by class.
 
 use super::alias::Alias;
 use super::classes::{ClassId, Classes, ClassifiedDevice};

@@ -173,7 +173,7 @@ pub enum Command {
     /// Something was done that has no command of its own; it goes into the record.
     Note(AdminAction),
 
-    /// A registration with a pre-authenticated key (docs/protocol.md, "Pre-auth keys").
+    /// A registration with a pre-authenticated key (docs/contributing/protocol.md, "Pre-auth keys").
     RegisterWithKey {
         prefix: String,
         hash: SecretHash,

@@ -1,4 +1,4 @@
-//! Given names: the DNS labels of nodes (docs/protocol.md, "Node names").
+//! Given names: the DNS labels of nodes (docs/contributing/protocol.md, "Node names").
 
 use imbl::OrdMap;
 

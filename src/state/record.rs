@@ -305,7 +305,7 @@ pub struct SessionId {
     pub number: u64,
 }
 
-/// A login that waits for somebody's decision (docs/protocol.md, "Logins that wait for a person").
+/// A login that waits for somebody's decision (docs/contributing/protocol.md, "Logins that wait for a person").
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingLogin {
     pub id: AuthId,
@@ -391,7 +391,7 @@ pub struct ServerKeys {
     /// What clients know the server by: the Noise static key.
     pub noise_public: MachineKey,
     /// Never used, but not zero: a client that is told a zero key asks for it again
-    /// and again (docs/protocol.md, "Server key").
+    /// and again (docs/contributing/protocol.md, "Server key").
     pub legacy_public: MachineKey,
     /// The private keys, encrypted under the data key; base64.
     pub sealed: String,
@@ -442,7 +442,7 @@ pub enum Standing {
     Away,
 }
 
-/// A replica's embedded DERP server: a region of its own (docs/protocol.md, "DERP map").
+/// A replica's embedded DERP server: a region of its own (docs/contributing/protocol.md, "DERP map").
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relay {
     pub region_id: u32,

@@ -1,4 +1,4 @@
-//! SSH sessions that somebody has to let through (docs/protocol.md, "SSH checks").
+//! SSH sessions that somebody has to let through (docs/contributing/protocol.md, "SSH checks").
 
 use super::{AuthId, NodeId, Owner, Time};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! A client's connection: the upgrade, Noise, and HTTP/2 inside it (docs/protocol.md, "The Noise
+//! A client's connection: the upgrade, Noise, and HTTP/2 inside it (docs/contributing/protocol.md, "The Noise
 //! connection").
 
 use super::VERSION;

@@ -1,4 +1,4 @@
-//! Reads the messages of a map stream (docs/protocol.md, "Framing").
+//! Reads the messages of a map stream (docs/contributing/protocol.md, "Framing").
 
 use super::connection::ConnectionError;
 use bytes::{Buf, BytesMut};

@@ -43,7 +43,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 use token_watch::TokenWatch;
 
-/// The capability version that the nodes report: that of Tailscale 1.102 (docs/protocol.md,
+/// The capability version that the nodes report: that of Tailscale 1.102 (docs/contributing/protocol.md,
 /// "Capability versions").
 const VERSION: u16 = 142;
 /// The number of error messages that the report keeps. Thousands of nodes may fail with the same

@@ -1,4 +1,4 @@
-//! The relays that clients may use (docs/protocol.md, "DERP map").
+//! The relays that clients may use (docs/contributing/protocol.md, "DERP map").
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

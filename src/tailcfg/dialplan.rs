@@ -1,4 +1,4 @@
-//! Where clients find the control server without DNS (docs/protocol.md, "Dial plan").
+//! Where clients find the control server without DNS (docs/contributing/protocol.md, "Dial plan").
 
 use serde::Serialize;
 use std::net::IpAddr;

@@ -1,5 +1,5 @@
 //! Requests as Go's decoder reads them: keys in any case, `null` as absent
-//! (docs/protocol.md, "JSON"). Known fields get their Go names and are checked for
+//! (docs/contributing/protocol.md, "JSON"). Known fields get their Go names and are checked for
 //! their type, since what is stored here is replayed to peers, whose decoders
 //! would otherwise drop their whole map.
 

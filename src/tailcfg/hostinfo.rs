@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// A client's `Hostinfo`, split into what the server reads and what it only
-/// keeps for the node's peers. (`tailcfg.Hostinfo`; docs/protocol.md, "Hostinfo".)
+/// keeps for the node's peers. (`tailcfg.Hostinfo`; docs/contributing/protocol.md, "Hostinfo".)
 ///
 /// `json` and `net_info` are JSON objects with Go's key names, keys sorted,
 /// unknown keys kept, so that fields newer than this server survive.

@@ -1,4 +1,4 @@
-//! Limits on the `Hostinfo` in a client's request (docs/protocol.md, "Request limits").
+//! Limits on the `Hostinfo` in a client's request (docs/contributing/protocol.md, "Request limits").
 //!
 //! They apply to requests only, so that stored and imported nodes load regardless of their size.
 

@@ -1,4 +1,4 @@
-//! Reading a client's `Hostinfo` (docs/protocol.md, "Hostinfo").
+//! Reading a client's `Hostinfo` (docs/contributing/protocol.md, "Hostinfo").
 
 use super::go_json::{FieldType, StructSchema, fold};
 use super::{Hostinfo, RequestError};

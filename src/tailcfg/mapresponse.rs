@@ -1,4 +1,4 @@
-//! One message of a map stream (docs/protocol.md, "Map response").
+//! One message of a map stream (docs/contributing/protocol.md, "Map response").
 
 use super::{ClientVersion, ControlDialPlan, DisplayMessage, UserProfile};
 use serde::Serialize;

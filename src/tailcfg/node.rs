@@ -1,4 +1,4 @@
-//! A node as clients are told of it (docs/protocol.md, "Node").
+//! A node as clients are told of it (docs/contributing/protocol.md, "Node").
 
 use super::{CapVer, DiscoKey, MachineKey, NodeKey, PeerHostinfo};
 use ipnet::IpNet;

@@ -1,4 +1,4 @@
-//! A small change of one peer (docs/protocol.md, "Patches").
+//! A small change of one peer (docs/contributing/protocol.md, "Patches").
 
 use super::{DiscoKey, NodeKey};
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! What a client gets for a registration (docs/protocol.md, "Register response").
+//! What a client gets for a registration (docs/contributing/protocol.md, "Register response").
 
 use serde::Serialize;
 

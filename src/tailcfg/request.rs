@@ -1,4 +1,4 @@
-//! What clients send: `RegisterRequest` and `MapRequest` (docs/protocol.md, "Register request"
+//! What clients send: `RegisterRequest` and `MapRequest` (docs/contributing/protocol.md, "Register request"
 //! and "Map request"), read as Go's decoder would read them.
 
 use super::go_json::{FieldType, StructSchema, fold, peek_int};

@@ -1,4 +1,4 @@
-//! How people are shown to clients (docs/protocol.md, "User profiles").
+//! How people are shown to clients (docs/contributing/protocol.md, "User profiles").
 
 use serde::Serialize;
 
@@ -19,7 +19,7 @@ pub struct UserProfile {
 
 /// `text` with what JSON would escape replaced. Tailscale's Rust client borrows
 /// its strings from the message, and stops at the first one with an escape
-/// (docs/protocol.md, "JSON").
+/// (docs/contributing/protocol.md, "JSON").
 pub fn plain(text: &str) -> String {
     let replaced = |c: char| match c {
         '"' => '\'',

@@ -61,7 +61,7 @@ async fn the_first_hour() {
     // Waits for tests that need the whole machine.
     let _share = crate::support::Loopback::new().await;
     let [first, second, third, shared] = [1, 2, 3, 200].map(|host| network.peer_address(host).to_string());
-    let mut page = Page::open("docs/first-hour.md").on(network);
+    let mut page = Page::open("docs/getting-started.md").on(network);
     page.fill("192.168.1.100", &shared);
     page.fill("setup", &format!("setup --address {first}"));
     page.go_to_host(1);
@@ -93,7 +93,7 @@ async fn the_first_hour() {
 #[tokio::test(flavor = "multi_thread")]
 async fn running() {
     let cluster = Cluster::start(3).await;
-    let mut page = Page::open("docs/running.md").with(&cluster);
+    let mut page = Page::open("docs/guides/running.md").with(&cluster);
     page.fill("DIRECTORY", "manual");
     page.up_to("quorumscale configtest").await;
     page.fill("/etc/quorumscale", ".");
@@ -110,7 +110,7 @@ async fn running() {
 #[tokio::test(flavor = "multi_thread")]
 async fn dns() {
     let cluster = Cluster::start(3).await;
-    let mut page = Page::open("docs/dns.md").with(&cluster);
+    let mut page = Page::open("docs/guides/dns.md").with(&cluster);
     page.fill("set-domain", "set-domain --force");
     cluster.set_policy(1, &page.block("app-connectors"));
     page.finish().await;
@@ -120,8 +120,12 @@ async fn dns() {
 async fn the_pages_about_nodes() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
-    for path in ["docs/device-approval.md", "docs/addresses.md", "docs/client-messages.md", "docs/groups-and-roles.md"]
-    {
+    for path in [
+        "docs/guides/device-approval.md",
+        "docs/guides/addresses.md",
+        "docs/guides/client-messages.md",
+        "docs/guides/groups-and-roles.md",
+    ] {
         let mut page = Page::open(path).with(&cluster);
         join(&mut page, &cluster).await;
         page.finish().await;
@@ -133,7 +137,7 @@ async fn the_pages_about_nodes() {
 async fn wireguard_peers() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
-    let page = Page::open("docs/wireguard.md").with(&cluster);
+    let page = Page::open("docs/guides/wireguard.md").with(&cluster);
     page.write("peers.yaml", &page.block("- name: se-malmo-1"));
     page.finish().await;
 }
@@ -141,7 +145,7 @@ async fn wireguard_peers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn moving_in() {
     let cluster = Cluster::start(3).await;
-    let mut page = Page::open("docs/migrating.md").with(&cluster);
+    let mut page = Page::open("docs/guides/migrating.md").with(&cluster);
     headscale(&page, &cluster);
     // "Copy Headscale's config.yaml, and add cluster:" on this machine it is what the replica has.
     for file in ["config.yaml", "secret"] {
@@ -170,7 +174,7 @@ async fn join(page: &mut Page, cluster: &Cluster) {
 #[tokio::test(flavor = "multi_thread")]
 async fn operations() {
     let mut cluster = Cluster::start(3).await;
-    let mut page = Page::open("docs/operations.md").with(&cluster);
+    let mut page = Page::open("docs/guides/operations.md").with(&cluster);
     page.fill("FILE", "first.snapshot");
 
     // "Replace a replica, or add one"
@@ -208,7 +212,7 @@ async fn operations() {
 #[tokio::test(flavor = "multi_thread")]
 async fn backups() {
     let mut cluster = Cluster::start(3).await;
-    let mut page = Page::open("docs/backups.md").with(&cluster);
+    let mut page = Page::open("docs/guides/backups.md").with(&cluster);
     let path = |name: &str| cluster.dir().join(name).display().to_string();
     for (word, meaning) in [
         ("FILE", path("first.snapshot")),
@@ -245,7 +249,7 @@ async fn backups() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_policy() {
     let cluster = Cluster::start(3).await;
-    let mut page = Page::open("docs/policy.md").with(&cluster);
+    let mut page = Page::open("docs/guides/policy.md").with(&cluster);
     cluster.create_user(1, "alice");
     page.write("policy.hujson", POLICY);
     for version in 1..=5 {
@@ -260,7 +264,7 @@ async fn the_policy() {
     page.finish().await;
 }
 
-/// With line 8 as `docs/policy.md` shows it.
+/// With line 8 as `docs/guides/policy.md` shows it.
 const POLICY: &str = r#"{
   "tagOwners": {"tag:server": ["alice@"], "tag:db": ["alice@"]},
   "autoApprovers": {"routes": {"10.0.0.0/8": ["alice@"]}},
@@ -300,11 +304,11 @@ async fn ssh_session(cluster: &Cluster, from: u64, server: &Machine) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn logins_through_a_provider() {
     let provider = Provider::start().await;
-    let example = Page::open("docs/groups-and-roles.md").block("roles:");
+    let example = Page::open("docs/guides/groups-and-roles.md").block("roles:");
     let roles = &example[example.find("  scope:").expect("a scope")..];
     let cluster = Cluster::start_with(3, Settings { config: provider.config(roles), ..Settings::default() }).await;
     cluster.create_user(1, "alice");
-    let mut page = Page::open("docs/oidc.md").with(&cluster);
+    let mut page = Page::open("docs/guides/oidc.md").with(&cluster);
     page.fill("https://headscale.example.com", &cluster.url(1));
     join(&mut page, &cluster).await;
     page.is_named("tailscale up").await;
@@ -317,7 +321,7 @@ async fn logins_through_a_provider() {
 async fn clients() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
-    let mut page = Page::open("docs/clients.md").with(&cluster);
+    let mut page = Page::open("docs/guides/clients.md").with(&cluster);
     page.fill("https://hs.example.com", &cluster.url(1));
     // On Linux the machine asks, and somebody lets it in; it is the router.
     page.next().await;
@@ -343,7 +347,7 @@ async fn clients() {
 async fn what_things_cost() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
-    let mut page = Page::open("docs/performance.md").with(&cluster);
+    let mut page = Page::open("docs/concepts/performance.md").with(&cluster);
     page.fill("-n 1000", "-n 10 --rounds 2");
     page.up_to("quorumscale debug swarm").await;
     page.is_named("quorumscale debug swarm").await;
@@ -353,13 +357,13 @@ async fn what_things_cost() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_console() {
     let cluster = Cluster::start(3).await;
-    Page::open("docs/console.md").with(&cluster).finish().await;
+    Page::open("docs/guides/console.md").with(&cluster).finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_api() {
     let cluster = Cluster::start(3).await;
-    Page::open("docs/api.md").with(&cluster).finish().await;
+    Page::open("docs/reference/api.md").with(&cluster).finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -420,10 +424,10 @@ async fn the_reference_of_commands() {
 async fn pages_that_ask_nothing_of_their_reader() {
     let names = [
         "CONTRIBUTING.md",
-        "docs/testing.md",
-        "docs/reliability.md",
-        "docs/security.md",
-        "docs/limits.md",
+        "docs/contributing/testing.md",
+        "docs/concepts/reliability.md",
+        "docs/concepts/security.md",
+        "docs/reference/limits.md",
         "docs/reference/configuration.md",
     ];
     for name in names {
@@ -436,8 +440,8 @@ async fn pages_that_ask_nothing_of_their_reader() {
 
 #[test]
 fn every_example_of_a_policy_can_be_put_in_force() {
-    let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/policy-examples.md")).expect("a page");
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/policy-examples.md"))
+        .expect("a page");
     let blocks = markdown::code(&page).into_iter().filter_map(|code| match code {
         markdown::Code::Block { line, text } => Some((line, text)),
         markdown::Code::Span { .. } => None,
@@ -445,7 +449,7 @@ fn every_example_of_a_policy_can_be_put_in_force() {
     let mut seen = 0;
     for (line, text) in blocks {
         if let Err(error) = Policy::check_first(&text, &State::default()) {
-            panic!("docs/policy-examples.md:{line}: {error}");
+            panic!("docs/guides/policy-examples.md:{line}: {error}");
         }
         seen += 1;
     }

@@ -1,4 +1,4 @@
-//! What an operator does when something is wrong: `docs/operations.md` and `docs/backups.md`, command by command.
+//! What an operator does when something is wrong: `docs/guides/operations.md` and `docs/guides/backups.md`, command by command.
 
 use crate::support::{Cluster, Fleet, Machine, Settings, Up, eventually, eventually_some, request, server_key};
 use serde_json::{Value, json};

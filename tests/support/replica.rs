@@ -118,7 +118,7 @@ impl Replica {
         std::fs::write(self.config(), format!("{server}{cluster}{config}")).expect("its configuration");
     }
 
-    /// The file that Headscale's operators begin with, changed as docs/migrating.md says, and where this machine has
+    /// The file that Headscale's operators begin with, changed as docs/guides/migrating.md says, and where this machine has
     /// one directory and one address for each replica.
     fn headscales_example(&self) -> String {
         let example = std::fs::read_to_string(program("headscale-config.yaml")).expect("Headscale's example");

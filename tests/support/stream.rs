@@ -1,4 +1,4 @@
-//! A map stream, frame by frame (docs/protocol.md, "Framing").
+//! A map stream, frame by frame (docs/contributing/protocol.md, "Framing").
 
 use http_body_util::BodyExt;
 use hyper::body::Incoming;

@@ -1,5 +1,5 @@
 //! A client that is only its protocol: Noise and HTTP/2 inside of it, as many
-//! machines as a test wants. Written from the protocol (docs/protocol.md)
+//! machines as a test wants. Written from the protocol (docs/contributing/protocol.md)
 //! and from nothing of the server's own code.
 
 use super::http::request;
@@ -349,7 +349,7 @@ where
     }
 }
 
-/// What follows the early payload (docs/protocol.md, "Early payload"); `None`: it has not all arrived.
+/// What follows the early payload (docs/contributing/protocol.md, "Early payload"); `None`: it has not all arrived.
 fn after_early_payload(start: &[u8]) -> Option<&[u8]> {
     if start.len() < 9 {
         return None;

@@ -1,5 +1,5 @@
 //! Nodes that hold their map streams, and move as Tailscale's Go client moves
-//! (docs/protocol.md, "How clients dial" and "End of a stream"), and that watch each other: every mark by which one
+//! (docs/contributing/protocol.md, "How clients dial" and "End of a stream"), and that watch each other: every mark by which one
 //! could be told that another is offline is compared with where that one really is.
 
 use super::cluster::Cluster;

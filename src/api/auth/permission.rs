@@ -116,7 +116,8 @@ mod tests {
 
     #[test]
     fn manual_has_the_table() {
-        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/security.md")).unwrap();
+        let manual =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/concepts/security.md")).unwrap();
         let row = |permission: &Permission| {
             let cells = Role::ALL.map(|role| match permission.extent(role) {
                 Some(Extent::All) => "yes",
@@ -128,6 +129,6 @@ mod tests {
             format!("| {}{rest} | {} | {scope} |\n", first.to_uppercase(), cells.join(" | "))
         };
         let table: String = Permission::ALL.iter().map(row).collect();
-        assert!(manual.contains(&table), "docs/security.md should have these rows:\n{table}");
+        assert!(manual.contains(&table), "docs/concepts/security.md should have these rows:\n{table}");
     }
 }

@@ -31,7 +31,7 @@ cluster that survives the loss of this machine needs one address for all replica
   a virtual IP on this subnet   --virtual-ip ADDRESS
   a DNS name for all replicas   --server-url https://NAME
   a load balancer               --load-balancer --server-url URL
-Run setup again with --force and those flags, or see docs/client-access.md.";
+Run setup again with --force and those flags, or see docs/guides/client-access.md.";
 
 /// The URL that clients log in with, and how it leads to the replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]

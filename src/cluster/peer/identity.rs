@@ -96,7 +96,7 @@ impl Checker {
             return ErrorCode::OtherCluster.refuse(format!(
                 "replica {} belongs to cluster {ours}, replica {source} to cluster {theirs}: correct the address; if it \
                  is right, two clusters exist: keep both data directories, the older one may be the only copy \
-                 (\"Two clusters exist\" in docs/operations.md)",
+                 (\"Two clusters exist\" in docs/guides/operations.md)",
                 self.own
             ));
         }

@@ -1,5 +1,5 @@
 //! `POST /machine/feature/query`: the client asks how to enable `tailscale serve` or `tailscale funnel`, and prints the
-//! text of the response (docs/protocol.md, "Certificates").
+//! text of the response (docs/contributing/protocol.md, "Certificates").
 
 use super::ClientMachine;
 use super::node_lookup::now;

@@ -1,4 +1,4 @@
-//! Waiting for somebody's verdict about a pending login or an SSH session (docs/protocol.md, "Logins that wait for a
+//! Waiting for somebody's verdict about a pending login or an SSH session (docs/contributing/protocol.md, "Logins that wait for a
 //! person" and "SSH checks").
 
 use quorumscale_cluster::Cluster;

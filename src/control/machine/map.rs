@@ -1,5 +1,5 @@
 //! `POST /machine/map`: what a node says about itself, and what it sees of its
-//! tailnet (docs/protocol.md, "Map request").
+//! tailnet (docs/contributing/protocol.md, "Map request").
 
 use super::ClientMachine;
 use super::lookup_limiter::{LookupLimiter, RetryLater};

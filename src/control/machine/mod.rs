@@ -1,4 +1,4 @@
-//! What a client may ask on its Noise connection: `/machine/…` (docs/protocol.md, "Registration", "Maps" and
+//! What a client may ask on its Noise connection: `/machine/…` (docs/contributing/protocol.md, "Registration", "Maps" and
 //! "Other requests inside of Noise").
 //!
 //! The connection has proven the client's machine key; a request's node key must

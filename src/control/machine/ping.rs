@@ -1,4 +1,4 @@
-//! `HEAD /machine/ping/{name}`: a client gives the sign of life that it was asked for (docs/protocol.md, "Pings").
+//! `HEAD /machine/ping/{name}`: a client gives the sign of life that it was asked for (docs/contributing/protocol.md, "Pings").
 
 use super::ClientMachine;
 use axum::Extension;

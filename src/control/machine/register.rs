@@ -1,5 +1,5 @@
 //! `POST /machine/register`: a node joins, comes back, logs in anew or logs out
-//! (docs/protocol.md, "Registration" and "Order of decisions").
+//! (docs/contributing/protocol.md, "Registration" and "Order of decisions").
 
 use super::ClientMachine;
 use super::auth_key::AuthKey;

@@ -9,7 +9,7 @@ use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_state::Refused;
 use quorumscale_tailcfg::{CapVer, RegisterResponse, one_line};
 
-/// The first clients that understand a 429 (docs/protocol.md, "Rate limits").
+/// The first clients that understand a 429 (docs/contributing/protocol.md, "Rate limits").
 const UNDERSTANDS_429: CapVer = CapVer(137);
 
 /// Why a registration came to nothing.

@@ -1,4 +1,4 @@
-//! `POST /machine/set-dns`: a node publishes its response to an ACME DNS challenge (docs/protocol.md, "Certificates").
+//! `POST /machine/set-dns`: a node publishes its response to an ACME DNS challenge (docs/contributing/protocol.md, "Certificates").
 
 use super::ClientMachine;
 use super::lookup_limiter::{LookupLimiter, RetryLater};

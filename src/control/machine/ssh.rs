@@ -1,5 +1,5 @@
 //! `GET /machine/ssh/action/{src}/to/{dst}`: the machine that an SSH session goes to asks
-//! what to do with it (docs/protocol.md, "SSH checks").
+//! what to do with it (docs/contributing/protocol.md, "SSH checks").
 //!
 //! It asks first for the session, and is sent to itself again with the id of a check; that
 //! request is held until somebody has decided, maybe through another replica. What the

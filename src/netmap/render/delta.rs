@@ -182,7 +182,7 @@ impl Renderer {
         }
     }
 
-    /// The DNS configuration, if it changed or `always` (docs/protocol.md, "DNS configuration").
+    /// The DNS configuration, if it changed or `always` (docs/contributing/protocol.md, "DNS configuration").
     fn add_dns(&self, context: &RenderContext, always: bool, sent: &mut SentState, message: &mut Message) {
         let dns = self.dns.get(context);
         let now = fingerprint(dns.get());

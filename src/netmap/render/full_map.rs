@@ -1,4 +1,4 @@
-//! The full map: the first message of a stream, and what is sent when it is not known what changed (docs/protocol.md,
+//! The full map: the first message of a stream, and what is sent when it is not known what changed (docs/contributing/protocol.md,
 //! "Complete map").
 
 use super::message::Message;

@@ -1,4 +1,4 @@
-//! The JSON of one node, for its peers and for itself (docs/protocol.md, "Node").
+//! The JSON of one node, for its peers and for itself (docs/contributing/protocol.md, "Node").
 
 use super::profile::owner;
 use super::sent_state::fingerprint;

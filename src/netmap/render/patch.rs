@@ -1,4 +1,4 @@
-//! Renders changes of a node as patches, where that is possible (docs/protocol.md, "Patches").
+//! Renders changes of a node as patches, where that is possible (docs/contributing/protocol.md, "Patches").
 
 use super::node::{NodeFields, home_derp};
 use super::{Json, to_json};

@@ -1,4 +1,4 @@
-//! The owners of nodes, as clients see them (docs/protocol.md, "User profiles").
+//! The owners of nodes, as clients see them (docs/contributing/protocol.md, "User profiles").
 
 use quorumscale_state::{Node, Owner, State, User, UserId, tagged_devices};
 use quorumscale_tailcfg::{UserProfile, plain};

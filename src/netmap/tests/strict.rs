@@ -1,4 +1,4 @@
-//! Reads messages as strictly as Tailscale's Rust client does (docs/protocol.md, "Tailscale's Rust client"): it borrows
+//! Reads messages as strictly as Tailscale's Rust client does (docs/contributing/protocol.md, "Tailscale's Rust client"): it borrows
 //! strings from the message, does not accept `null` for a value, and stops at the first error.
 
 use serde::Deserialize;

@@ -41,7 +41,7 @@ struct Known {
 }
 
 impl Known {
-    /// As a client applies it (docs/protocol.md, "Map response").
+    /// As a client applies it (docs/contributing/protocol.md, "Map response").
     fn apply(&mut self, message: &Value) {
         let list = |name: &str| message[name].as_array().cloned().unwrap_or_default();
         if message.get("Node").is_some() {

@@ -1,4 +1,4 @@
-//! What a node is told, read as its client reads it (docs/protocol.md, "Packet filter" and "SSH policy").
+//! What a node is told, read as its client reads it (docs/contributing/protocol.md, "Packet filter" and "SSH policy").
 
 use super::super::ipset::AddressSet;
 use super::super::ranges::Range;

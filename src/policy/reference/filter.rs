@@ -1,4 +1,4 @@
-//! Packet filters, as clients read them (docs/protocol.md, "Packet filter").
+//! Packet filters, as clients read them (docs/contributing/protocol.md, "Packet filter").
 
 use super::compile::{Entry, Grant, ReferenceDevice, Target};
 use crate::document_rules::Ports;

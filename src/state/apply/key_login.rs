@@ -1,4 +1,4 @@
-//! A machine logs in with a pre-authenticated key (docs/protocol.md, "Pre-auth keys"). Registrations
+//! A machine logs in with a pre-authenticated key (docs/contributing/protocol.md, "Pre-auth keys"). Registrations
 //! from before format 8 are judged by [`register::with_key`].
 
 use super::super::table::PreAuthKeys;

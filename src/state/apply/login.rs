@@ -1,4 +1,4 @@
-//! Logins that wait for somebody's decision (docs/protocol.md, "Logins that wait for a person").
+//! Logins that wait for somebody's decision (docs/contributing/protocol.md, "Logins that wait for a person").
 
 use super::super::table::Logins;
 use super::super::*;

@@ -34,7 +34,7 @@ pub(super) fn close_where(step: &mut Transaction, is_over: impl Fn(&SessionId) -
 
 /// Takes over what a client says about its machine. What it leaves out stays:
 /// most requests have no `NetInfo`, and a node without a home relay would be cut
-/// off (docs/protocol.md, "Map request").
+/// off (docs/contributing/protocol.md, "Map request").
 pub(super) fn merge_hostinfo(step: &mut Transaction, id: NodeId, news: &Hostinfo) -> Result<(), Refused> {
     let node = step.node(id).cloned().ok_or(Refused::NodeNotFound)?;
     let old = &node.hostinfo;
@@ -88,7 +88,7 @@ fn close(step: &mut Transaction, session: SessionId) {
 }
 
 /// Stores what is new, and never overwrites something with nothing: a stream and
-/// a lite update come in any order (docs/protocol.md, "Map request").
+/// a lite update come in any order (docs/contributing/protocol.md, "Map request").
 fn update(step: &mut Transaction, news: &NodeUpdate, also: impl FnOnce(&mut Node)) -> Result<(), Refused> {
     let node = step.node(news.node).ok_or(Refused::NodeNotFound)?;
     if node.node_key != news.node_key {

@@ -1,4 +1,4 @@
-//! SSH sessions that wait for somebody's decision (docs/protocol.md, "SSH checks").
+//! SSH sessions that wait for somebody's decision (docs/contributing/protocol.md, "SSH checks").
 
 use super::super::table::{SshApprovals, SshChecks};
 use super::super::*;

@@ -95,7 +95,7 @@ pub(super) fn delete(step: &mut Transaction, id: UserId) -> Outcome {
 }
 
 /// Refuses names that a policy could not name, that would not survive a client's
-/// strict JSON (docs/protocol.md, "JSON"), or that mean somebody else.
+/// strict JSON (docs/contributing/protocol.md, "JSON"), or that mean somebody else.
 pub(crate) fn validate(name: &str) -> Result<(), Refused> {
     let reason = if name.is_empty() {
         "it is empty"

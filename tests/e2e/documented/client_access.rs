@@ -15,7 +15,7 @@ async fn existing_cluster_gets_a_virtual_ip() {
     let mut laptop = lan.add_client(20).await;
     laptop.join(url, "laptop", &key, &[]);
 
-    let mut page = Page::open("docs/client-access.md");
+    let mut page = Page::open("docs/guides/client-access.md");
     page.write("config.yaml", &format!("unix_socket: {:?}\n", lan.socket(2).display().to_string()));
     page.up_to("quorumscale settings set cluster.virtual_ip 192.168.1.10 ").await;
     let _exclusive = lan.watch(old_address);

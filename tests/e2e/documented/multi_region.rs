@@ -1,4 +1,4 @@
-//! Runs the commands of docs/multi-region.md.
+//! Runs the commands of docs/guides/multi-region.md.
 
 use super::page::Page;
 use crate::support::distance::Distance;
@@ -8,7 +8,7 @@ use crate::support::{Cluster, Settings};
 async fn multi_region() {
     let cluster =
         Cluster::start_with(3, Settings { distance: Some(Distance::millis(40)), ..Settings::default() }).await;
-    let mut page = Page::open("docs/multi-region.md").with(&cluster);
+    let mut page = Page::open("docs/guides/multi-region.md").with(&cluster);
     let preferred = cluster.leader(1).await % 3 + 1;
     page.fill("ID", &preferred.to_string());
     page.up_to("quorumscale settings unset").await;

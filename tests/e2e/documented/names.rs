@@ -8,12 +8,9 @@ use std::process::Command;
 /// All pages, by their path in the project.
 pub fn pages() -> Vec<(String, String)> {
     let mut pages = vec![read("README.md".into()), read("CONTRIBUTING.md".into())];
-    for directory in ["docs", "docs/reference"] {
-        for file in
-            files(&project().join(directory)).into_iter().filter(|file| file.extension().is_some_and(|e| e == "md"))
-        {
-            let name = file.strip_prefix(project()).expect("it is in the project").display().to_string();
-            pages.push(read(name));
+    for file in files_below(&project().join("docs")) {
+        if file.extension().is_some_and(|extension| extension == "md") {
+            pages.push(read(file.strip_prefix(project()).expect("it is in the project").display().to_string()));
         }
     }
     assert!(pages.len() > 10, "the documentation is where it was");
@@ -114,7 +111,7 @@ fn every_file_test_metric_and_key_that_is_named_is_there() {
     assert!(dead.is_empty(), "{dead:#?}");
 }
 
-/// Comments cite sections by their titles: `docs/protocol.md, "Framing"`.
+/// Comments cite sections by their titles: `docs/contributing/protocol.md, "Framing"`.
 #[test]
 fn every_section_that_a_comment_cites_is_there() {
     let mut titles: Vec<(String, Vec<String>)> = Vec::new();

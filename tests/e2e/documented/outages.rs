@@ -6,7 +6,7 @@ use crate::support::Cluster;
 #[tokio::test(flavor = "multi_thread")]
 async fn outages() {
     let mut cluster = Cluster::start(3).await;
-    let mut page = Page::open("docs/outages.md").with(&cluster);
+    let mut page = Page::open("docs/guides/outages.md").with(&cluster);
     page.sees("quorumscale cluster events", "Replica is a voter").await;
     cluster.kill(2);
     cluster.kill(3);

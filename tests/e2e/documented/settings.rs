@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/settings.md`.
+//! Runs the commands of `docs/guides/settings.md`.
 
 use super::page::Page;
 use crate::support::Cluster;
@@ -6,5 +6,5 @@ use crate::support::Cluster;
 #[tokio::test(flavor = "multi_thread")]
 async fn settings() {
     let cluster = Cluster::start(3).await;
-    Page::open("docs/settings.md").with(&cluster).finish().await;
+    Page::open("docs/guides/settings.md").with(&cluster).finish().await;
 }

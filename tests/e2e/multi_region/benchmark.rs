@@ -1,4 +1,4 @@
-//! Measures the figures in docs/multi-region.md.
+//! Measures the figures in docs/guides/multi-region.md.
 
 use super::{start, status};
 use crate::support::distance::Distance;
