@@ -13,7 +13,8 @@ mod event_recorder;
 mod gauges;
 mod identity;
 mod identity_providers;
-pub(crate) mod leader_tasks;
+#[doc(hidden)]
+pub mod leader_tasks;
 mod listen;
 mod listener_limiter;
 mod log;
