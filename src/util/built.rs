@@ -1,28 +1,28 @@
-//! What this program was built from.
+//! The commit that this program was built from.
 //!
-//! `main.rs` has it from the build's environment and says it at the start. In the library each
-//! commit would compile everything anew.
+//! `main.rs` reads it from the build environment and records it at startup. If a library read it,
+//! every commit would recompile that library and all crates above it.
 
 use std::sync::OnceLock;
 
 static BUILT: OnceLock<Built> = OnceLock::new();
 
-/// The sources' commit, if the build knew it.
+/// The source commit, if it was known at build time.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Built {
-    /// Its hash; `-dirty` follows where files were changed since.
+    /// The commit hash, followed by `-dirty` if there were uncommitted changes.
     pub commit: Option<&'static str>,
-    /// When it was made, as RFC 3339 has it.
+    /// The commit time in RFC 3339 format.
     pub time: Option<&'static str>,
 }
 
 impl Built {
-    /// For the whole process; only the first call counts.
+    /// Records this value for the whole process. Only the first call has an effect.
     pub fn remember(self) {
         let _ = BUILT.set(self);
     }
 
-    /// Nothing is known where nobody said it, as in tests.
+    /// Returns the value that [`Built::remember`] recorded, or an empty one in tests.
     pub fn of_this_program() -> Self {
         BUILT.get().copied().unwrap_or_default()
     }
