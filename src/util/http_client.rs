@@ -2,7 +2,8 @@
 //! not followed.
 
 use bytes::Bytes;
-use http::uri::PathAndQuery;
+use http::header::InvalidHeaderValue;
+use http::uri::{InvalidUri, PathAndQuery};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Body, Incoming};
@@ -10,7 +11,8 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::{CertificateDer, InvalidDnsNameError, ServerName};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,12 +48,12 @@ pub struct HttpRequest<'a> {
     pub form: Option<&'a str>,
 }
 
-/// A request that got no readable response.
+/// A [`RequestError`] along with the server that the request was sent to.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{host}: {reason}")]
 pub struct HttpError {
     host: String,
-    reason: String,
+    reason: Arc<RequestError>,
 }
 
 /// A response with any status except a redirection.
@@ -68,10 +70,45 @@ pub struct StreamingResponse {
     _connection: AbortOnDropHandle<hyper::Result<()>>,
 }
 
-/// A streamed request or response failed. The text never includes the URL, which may be signed.
+/// Why a request failed. The message never includes the request's URL, which may be signed.
 #[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct TransferError(String);
+pub enum RequestError {
+    #[error("not a URL: {0}")]
+    InvalidUrl(InvalidUri),
+    #[error("not a URL that starts with http:// or https://")]
+    UnsupportedScheme,
+    #[error("the URL has no host")]
+    MissingHost,
+    #[error("{host:?} is no host name: {error}")]
+    InvalidServerName { host: String, error: InvalidDnsNameError },
+    #[error("{host:?} is no host name: {error}")]
+    InvalidHostHeader { host: String, error: InvalidHeaderValue },
+    #[error("a credential that no header can have")]
+    InvalidCredential,
+    #[error("not a URL that can be asked for: {0}")]
+    InvalidRequest(http::Error),
+    #[error("connecting: {0}")]
+    Connect(io::Error),
+    #[error("TLS: {0}")]
+    Tls(io::Error),
+    #[error("HTTP: {0}")]
+    Http(hyper::Error),
+    #[error("the server answers {0}")]
+    Status(StatusCode),
+    #[error("the server answers {status} and points to {:?}: use that URL", location.as_deref().unwrap_or("nowhere"))]
+    Redirect { status: StatusCode, location: Option<String> },
+    /// The body exceeded the limit, or the connection failed before it was complete.
+    #[error("reading the answer (at most {limit} bytes): {error}")]
+    Body { limit: usize, error: Box<dyn std::error::Error + Send + Sync> },
+    #[error("reading the response: {0}")]
+    StreamedBody(hyper::Error),
+    #[error("no complete answer in {} s", .0.as_secs())]
+    Timeout(Duration),
+    #[error("no response in {} s", .0.as_secs())]
+    HeaderTimeout(Duration),
+    #[error("no data for {} s", .0.as_secs())]
+    IdleTimeout(Duration),
+}
 
 impl HttpClient {
     /// Returns a client that trusts Mozilla's list of CAs and those of this machine
@@ -87,14 +124,13 @@ impl HttpClient {
         Self { tls: Arc::new(tls), limits }
     }
 
-    /// Sends a GET and returns the body of the response, if its status is 200. Otherwise returns
-    /// what went wrong.
-    pub async fn get(&self, url: &str) -> Result<Bytes, String> {
-        let url: Uri = url.parse().map_err(|e| format!("not a URL: {e}"))?;
-        let reply = self.ask(HttpRequest { url: &url, authorization: None, form: None }).await.map_err(|e| e.reason)?;
-        match reply.status {
-            StatusCode::OK => Ok(reply.body),
-            status => Err(format!("the server answers {status}")),
+    /// Sends a GET request and returns the response body. Any status other than 200 is an error.
+    pub async fn get(&self, url: &str) -> Result<Bytes, RequestError> {
+        let url: Uri = url.parse().map_err(RequestError::InvalidUrl)?;
+        let response = self.fetch(request(&HttpRequest { url: &url, authorization: None, form: None })?).await?;
+        match response.status() {
+            StatusCode::OK => Ok(response.into_body()),
+            status => Err(RequestError::Status(status)),
         }
     }
 
@@ -108,35 +144,37 @@ impl HttpClient {
     /// Sends any request with an absolute URL. The response is as with [`HttpClient::ask`].
     pub async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         let url = request.uri().clone();
-        let sent = timeout(self.limits.time, self.send_without_timeout(request)).await;
-        sent.unwrap_or_else(|_| Err(format!("no complete answer in {} s", self.limits.time.as_secs())))
-            .map_err(|reason| HttpError::at(&url, reason))
+        self.fetch(request).await.map_err(|reason| HttpError::at(&url, reason))
     }
 
     /// Sends a request whose body may be large, and returns as soon as the response's headers
     /// arrive. The caller handles redirections and limits the size of the response.
-    pub async fn stream<B>(&self, request: Request<B>, within: Duration) -> Result<StreamingResponse, TransferError>
+    pub async fn stream<B>(&self, request: Request<B>, within: Duration) -> Result<StreamingResponse, RequestError>
     where
         B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
     {
-        let opened = timeout(within, self.open(request)).await;
-        opened.unwrap_or_else(|_| Err(format!("no response in {} s", within.as_secs()))).map_err(TransferError)
+        timeout(within, self.open(request)).await.map_err(|_| RequestError::HeaderTimeout(within))?
     }
 
-    async fn send_without_timeout(&self, request: Request<Bytes>) -> Result<Response<Bytes>, String> {
+    async fn fetch(&self, request: Request<Bytes>) -> Result<Response<Bytes>, RequestError> {
+        let limit = self.limits.time;
+        timeout(limit, self.fetch_without_timeout(request)).await.map_err(|_| RequestError::Timeout(limit))?
+    }
+
+    async fn fetch_without_timeout(&self, request: Request<Bytes>) -> Result<Response<Bytes>, RequestError> {
         let StreamingResponse { response, _connection, .. } = self.open(request.map(Full::new)).await?;
         let (status, limit) = (response.status(), self.limits.body);
         if status.is_redirection() {
-            let to = response.headers().get(header::LOCATION).and_then(|v| v.to_str().ok()).unwrap_or("nowhere");
-            return Err(format!("the server answers {status} and points to {to:?}: use that URL"));
+            let location = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
+            return Err(RequestError::Redirect { status, location: location.map(str::to_owned) });
         }
         let (head, body) = response.into_parts();
         let body = Limited::new(body, limit).collect().await;
-        let body = body.map_err(|e| format!("reading the answer (at most {limit} bytes): {e}"))?.to_bytes();
+        let body = body.map_err(|error| RequestError::Body { limit, error })?.to_bytes();
         Ok(Response::from_parts(head, body))
     }
 
-    async fn open<B>(&self, request: Request<B>) -> Result<StreamingResponse, String>
+    async fn open<B>(&self, request: Request<B>) -> Result<StreamingResponse, RequestError>
     where
         B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
     {
@@ -144,18 +182,19 @@ impl HttpClient {
         let https = match url.scheme_str() {
             Some("https") => true,
             Some("http") => false,
-            _ => return Err("not a URL that starts with http:// or https://".into()),
+            _ => return Err(RequestError::UnsupportedScheme),
         };
-        let authority = url.authority().ok_or("the URL has no host")?;
+        let authority = url.authority().ok_or(RequestError::MissingHost)?;
         let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();
         let port = authority.port_u16().unwrap_or(if https { 443 } else { 80 });
-        let stream = TcpStream::connect((host.as_str(), port)).await.map_err(|e| format!("connecting: {e}"))?;
+        let stream = TcpStream::connect((host.as_str(), port)).await.map_err(RequestError::Connect)?;
         if !https {
             return exchange(stream, request, self.limits.time).await;
         }
-        let name = ServerName::try_from(host.clone()).map_err(|e| format!("{host:?} is no host name: {e}"))?;
+        let name =
+            ServerName::try_from(host.clone()).map_err(|error| RequestError::InvalidServerName { host, error })?;
         let connector = TlsConnector::from(self.tls.clone());
-        let stream = connector.connect(name, stream).await.map_err(|e| format!("TLS: {e}"))?;
+        let stream = connector.connect(name, stream).await.map_err(RequestError::Tls)?;
         exchange(stream, request, self.limits.time).await
     }
 }
@@ -166,18 +205,18 @@ impl StreamingResponse {
     }
 
     /// Returns the next part of the body, or `None` at its end.
-    pub async fn next_part(&mut self) -> Result<Option<Bytes>, TransferError> {
+    pub async fn next_part(&mut self) -> Result<Option<Bytes>, RequestError> {
         let frame = timeout(self.idle, self.response.body_mut().frame()).await;
-        let frame = frame.map_err(|_| TransferError(format!("no data for {} s", self.idle.as_secs())))?;
-        let frame = frame.transpose().map_err(|e| TransferError(format!("reading the response: {e}")))?;
+        let frame = frame.map_err(|_| RequestError::IdleTimeout(self.idle))?;
+        let frame = frame.transpose().map_err(RequestError::StreamedBody)?;
         // Trailers end the body.
         Ok(frame.and_then(|frame| frame.into_data().ok()))
     }
 }
 
 impl HttpError {
-    fn at(url: &Uri, reason: String) -> Self {
-        Self { host: url.authority().map(ToString::to_string).unwrap_or_default(), reason }
+    fn at(url: &Uri, reason: RequestError) -> Self {
+        Self { host: url.authority().map(ToString::to_string).unwrap_or_default(), reason: Arc::new(reason) }
     }
 }
 
@@ -199,7 +238,7 @@ pub fn the_machines_roots() -> RootCertStore {
 }
 
 /// Returns Mozilla's list of CAs and those in a file.
-pub fn roots_with(file: &Path) -> std::io::Result<RootCertStore> {
+pub fn roots_with(file: &Path) -> io::Result<RootCertStore> {
     let certificates = crate::text_file::read_bytes(file)?;
     let mut roots = mozilla_roots();
     // Such files often contain a few certificates that cannot be parsed as roots.
@@ -212,26 +251,26 @@ pub fn mozilla_roots() -> RootCertStore {
     RootCertStore::from_iter(webpki_roots::TLS_SERVER_ROOTS.iter().cloned())
 }
 
-async fn exchange<S, B>(stream: S, request: Request<B>, idle: Duration) -> Result<StreamingResponse, String>
+async fn exchange<S, B>(stream: S, request: Request<B>, idle: Duration) -> Result<StreamingResponse, RequestError>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
 {
-    let http = |e: hyper::Error| format!("HTTP: {e}");
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(http)?;
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(RequestError::Http)?;
     // Ends the connection's task when the response is dropped or this function is cancelled.
     let connection = AbortOnDropHandle::new(tokio::spawn(connection));
-    let response = sender.send_request(to_origin(request)?).await.map_err(http)?;
+    let response = sender.send_request(to_origin(request)?).await.map_err(RequestError::Http)?;
     Ok(StreamingResponse { response, idle, _connection: connection })
 }
 
 /// Converts a request to the form that the server itself expects: only a path in the request line,
 /// and the host in a header.
-fn to_origin<B>(request: Request<B>) -> Result<Request<B>, String> {
+fn to_origin<B>(request: Request<B>) -> Result<Request<B>, RequestError> {
     let (mut head, body) = request.into_parts();
     let authority = head.uri.authority().map(|a| a.as_str()).unwrap_or_default();
     let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
-    let host = HeaderValue::from_str(host).map_err(|e| format!("{host:?} is no host name: {e}"))?;
+    let host =
+        HeaderValue::from_str(host).map_err(|error| RequestError::InvalidHostHeader { host: host.into(), error })?;
     head.headers.insert(header::HOST, host);
     let agent = HeaderValue::from_static(concat!("quorumscale/", env!("CARGO_PKG_VERSION")));
     head.headers.insert(header::USER_AGENT, agent);
@@ -240,13 +279,13 @@ fn to_origin<B>(request: Request<B>) -> Result<Request<B>, String> {
     Ok(Request::from_parts(head, body))
 }
 
-fn request(ask: &HttpRequest<'_>) -> Result<Request<Bytes>, String> {
+fn request(ask: &HttpRequest<'_>) -> Result<Request<Bytes>, RequestError> {
     let mut request = Request::builder()
         .method(if ask.form.is_some() { Method::POST } else { Method::GET })
         .uri(ask.url.clone())
         .header(header::ACCEPT, "application/json");
     if let Some(authorization) = ask.authorization {
-        let mut value = HeaderValue::from_str(authorization).map_err(|_| "a credential that no header can have")?;
+        let mut value = HeaderValue::from_str(authorization).map_err(|_| RequestError::InvalidCredential)?;
         value.set_sensitive(true);
         request = request.header(header::AUTHORIZATION, value);
     }
@@ -254,5 +293,5 @@ fn request(ask: &HttpRequest<'_>) -> Result<Request<Bytes>, String> {
         request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
     }
     let body = Bytes::copy_from_slice(ask.form.unwrap_or_default().as_bytes());
-    request.body(body).map_err(|e| format!("not a URL that can be asked for: {e}"))
+    request.body(body).map_err(RequestError::InvalidRequest)
 }

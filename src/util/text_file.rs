@@ -6,6 +6,23 @@ use std::path::Path;
 /// U+FEFF, which editors on Windows put before UTF-8 text.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
+/// Why a file is not UTF-8 text. The functions here wrap it in an [`io::Error`] of kind `InvalidData`.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum EncodingError {
+    #[error("line {line} is not UTF-8 text: save the file as UTF-8")]
+    InvalidUtf8 { line: usize },
+    #[error("the file is UTF-16 (\"Unicode\" in Windows programs) text: save it as UTF-8")]
+    Utf16,
+    #[error("the file is UTF-32 text: save it as UTF-8")]
+    Utf32,
+}
+
+impl From<EncodingError> for io::Error {
+    fn from(error: EncodingError) -> Self {
+        Self::new(io::ErrorKind::InvalidData, error)
+    }
+}
+
 /// Reads a file's text, without a byte order mark. The error for other encodings names them.
 pub fn read(path: &Path) -> io::Result<String> {
     decode(std::fs::read(path)?)
@@ -22,7 +39,7 @@ pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
     let mut text = String::from_utf8(decode_bytes(bytes)?).map_err(|error| {
         let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = valid.iter().filter(|byte| **byte == b'\n').count() + 1;
-        invalid(format!("line {line} is not UTF-8 text: save the file as UTF-8"))
+        EncodingError::InvalidUtf8 { line }
     })?;
     // Not only at the beginning of the bytes: a mark that was already there when another program added its own.
     while text.starts_with(BYTE_ORDER_MARK) {
@@ -32,8 +49,8 @@ pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
 }
 
 fn decode_bytes(mut bytes: Vec<u8>) -> io::Result<Vec<u8>> {
-    if let Some(encoding) = other_encoding(&bytes) {
-        return Err(invalid(format!("the file is {encoding} text: save it as UTF-8")));
+    if let Some(error) = other_encoding(&bytes) {
+        return Err(error.into());
     }
     if bytes.starts_with(BYTE_ORDER_MARK.as_bytes()) {
         bytes.drain(..BYTE_ORDER_MARK.len());
@@ -46,21 +63,17 @@ pub fn without_mark(text: &str) -> &str {
     text.trim_start_matches(BYTE_ORDER_MARK)
 }
 
-fn invalid(reason: String) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, reason)
-}
-
 /// Encodings with two or four bytes for each letter, by their byte order mark, or by the zeros in ASCII text.
-fn other_encoding(bytes: &[u8]) -> Option<&'static str> {
+fn other_encoding(bytes: &[u8]) -> Option<EncodingError> {
     const SNIFFED_BYTES: usize = 64;
     let has_zeros = |offset: usize| {
         let mut halves = bytes.iter().skip(offset).step_by(2).take(SNIFFED_BYTES).peekable();
         halves.peek().is_some() && halves.all(|byte| *byte == 0)
     };
     match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Some("UTF-32"),
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some("UTF-16 (\"Unicode\" in Windows programs)"),
-        _ if has_zeros(0) || has_zeros(1) => Some("UTF-16 (\"Unicode\" in Windows programs)"),
+        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Some(EncodingError::Utf32),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(EncodingError::Utf16),
+        _ if has_zeros(0) || has_zeros(1) => Some(EncodingError::Utf16),
         _ => None,
     }
 }

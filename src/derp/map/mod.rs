@@ -162,7 +162,7 @@ pub fn check_map(text: &str) -> Result<(), String> {
 async fn read(http: &HttpClient, source: &MapSource) -> Result<(ParsedMap, Bytes), String> {
     match source {
         MapSource::Url(url) => {
-            let text = http.get(url).await?;
+            let text = http.get(url).await.map_err(|e| e.to_string())?;
             Ok((parse::json(&text)?, text))
         }
         MapSource::Path(path) => {

@@ -209,7 +209,7 @@ async fn the_map_is_read_again_while_the_server_runs() {
 async fn what_cannot_be_fetched_is_an_error_that_says_why() {
     let server = Server::start(JSON).await;
     let http = HttpClient::new(RequestLimits { body: 100, ..FETCH });
-    let error = async |url: &str| http.get(url).await.unwrap_err();
+    let error = async |url: &str| http.get(url).await.unwrap_err().to_string();
     assert!(error("ftp://example.com").await.contains("http://"));
     assert!(error(":").await.contains("not a URL"));
     assert!(error(&server.url).await.contains("100 bytes"));
