@@ -1,67 +1,54 @@
-//! The administrators' REST API, `/api/v1` (and `v2`, which is Tailscale's): Headscale's operations, paths,
-//! shapes and statuses, served by every replica.
+//! The admin REST API, which every replica serves: `/api/v1` is compatible with Headscale's API, and `/api/v2` with
+//! Tailscale's. [`router`] serves the Unix socket, whose file permissions control access. [`authenticated`] serves the
+//! network, and requires an API key, an OAuth token or a console session.
 //!
-//! [`router`] serves the unix socket, where the file's permissions decide who
-//! may ask; [`authenticated`] serves the network and wants an API key.
+//! **To see what a role or an OAuth scope may do, read the table in `auth/permission.rs`.**
 //!
-//! - **Reads** see everything that was acknowledged before, by any replica.
-//!   `?stale=true` (or the header `X-Quorumscale-Stale: true`) reads what this
-//!   replica has, which also works without a quorum.
-//! - **Writes** may carry an `Idempotency-Key` (1 to 128 visible ASCII
-//!   characters): a retry by the same principal within a day, through any replica, changes
-//!   nothing and gets the first one's answer, a created key's text included. (What
-//!   names a key by its prefix finds nothing once the key is deleted.)
-//! - **Errors** are RFC 9457 problems ([`types::Problem`]), with `code` and
-//!   `message` beside for clients of Headscale 0.29. Without a quorum: 503 and
-//!   `Retry-After`. A request that fits the description and names nothing that is not there
-//!   fails with 409, unless programs for Headscale look for another status.
-//! - **Access** is decided in `auth`, by one table of what each role and OAuth scope allows. A revocation is answered
-//!   when no replica accepts the credential any more.
-//! - Keys that are created without an `expiration` get one:
-//!   [`preauthkeys::DEFAULT_LIFETIME`], [`apikeys::DEFAULT_LIFETIME`].
+//! | Module | Contents |
+//! |---|---|
+//! | `auth` | authentication, the permission table, and rate limits for invalid credentials |
+//! | `rest` | operation declarations, request extractors and validation, and error responses |
+//! | `openapi` | the OpenAPI document, generated from the operations |
+//! | [`types`] | the JSON objects that the server and the CLI share |
+//! | `users` | users and their roles |
+//! | `keys` | API keys and auth keys |
+//! | `nodes` | nodes, addresses, routes, pending logins and WireGuard peers |
+//! | `policy` | the policy, its history, tests and explanations |
+//! | `tailnet` | settings, DNS, imports and the stream of changes |
+//! | `cluster` | health, membership, invitations and backups |
+//! | `audit` | the audit log |
+//! | `console` | console sessions and sign-in |
+//! | `v2` | Tailscale's API |
 //!
-//! Each file has its operations as a list of `Operation`s: the router, the rights of keys and the
-//! API's description (`openapi`, served as `/api/v1/openapi.json`) are made from these lists.
+//! Each topic lists its endpoints in an `operations` function. The router, the permission checks and the OpenAPI
+//! document are all built from those lists.
+//!
+//! - **Reads** are linearizable. With `?stale=true` or the header `X-Quorumscale-Stale: true`, they return this
+//!   replica's local state, which also works without a quorum.
+//! - **Writes** accept an `Idempotency-Key` of 1 to 128 visible ASCII characters. A retry by the same principal within
+//!   a day, through any replica, changes nothing and returns the first response, including the secret of a new key.
+//!   A retry that names a deleted key by its prefix returns 404.
+//! - **Errors** are RFC 9457 problems ([`types::Problem`]), with `code` and `message` for clients of Headscale 0.29.
+//!   Without a quorum, the status is 503 with `Retry-After`. A well-formed request that conflicts with the current
+//!   state returns 409, unless Headscale's clients expect another status.
+//! - **Revocations** return once no replica accepts the credential.
+//! - **Keys** without an `expiration` expire after [`preauthkeys::DEFAULT_LIFETIME`] or [`apikeys::DEFAULT_LIFETIME`].
 
 #![forbid(unsafe_code)]
 
-mod addresses;
-mod admin_actions;
-pub mod apikeys;
 mod audit;
 mod auth;
-mod body;
 mod cluster;
 mod console;
-mod dns;
-mod events;
-mod health;
-pub mod import;
-mod invitations;
-mod logins;
-mod node_connection;
-mod node_peers;
+mod keys;
 mod nodes;
 mod openapi;
-mod operation;
-mod pending;
 mod policy;
-mod policy_explain;
-mod policy_history;
-pub mod preauthkeys;
-mod problem;
-mod query;
-mod render;
-mod request;
-mod roles;
-mod routes;
-mod schema;
-mod secret;
-pub mod settings;
+mod rest;
+mod tailnet;
 pub mod types;
 mod users;
 mod v2;
-mod wireguard;
 
 #[cfg(test)]
 mod tests;
@@ -71,14 +58,17 @@ pub use auth::{OutageSessions, limited};
 use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
 pub use console::{COOKIE, SESSION_LIFETIME, sign_in_from_provider};
-pub use logins::owner_of_login;
-use operation::{Operation, group};
-use problem::ApiError;
+pub use keys::{apikeys, preauthkeys};
+pub use nodes::logins::owner_of_login;
 use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
-pub use request::SocketUser;
+use rest::operation::{Operation, group};
+use rest::problem::{self, ApiError};
+pub use rest::request::SocketUser;
 use std::sync::Arc;
+use tailnet::{dns, events};
+pub use tailnet::{import, settings};
 
 /// Where Headscale's operations are, and those of a cluster; [`v2`] has Tailscale's.
 const ROOT: &str = "/api/v1";
@@ -149,24 +139,24 @@ fn operations() -> Vec<Operation> {
     let admin = |operations| group(operations, ReadTailnet, Administer);
     let groups = [
         group(users::operations(), ReadUsers, Administer),
-        admin(roles::operations()),
+        admin(users::roles::operations()),
         group(preauthkeys::operations(), ReadAuthKeys, ManageAuthKeys),
         admin(apikeys::operations()),
         group(nodes::operations(), ReadTailnet, ManageNodes),
-        admin(logins::operations()),
+        admin(nodes::logins::operations()),
         group(policy::operations(), ReadPolicy, ManagePolicy),
-        group(policy_history::operations(), ReadPolicy, ManagePolicy),
-        group(policy_explain::operations(), ReadPolicy, ReadPolicy),
+        group(policy::history::operations(), ReadPolicy, ManagePolicy),
+        group(policy::explain::operations(), ReadPolicy, ReadPolicy),
         admin(audit::operations()),
-        admin(health::operations()),
+        admin(cluster::health::operations()),
         admin(cluster::operations()),
-        admin(invitations::operations()),
+        admin(cluster::invitations::operations()),
         admin(import::operations()),
-        admin(pending::operations()),
+        admin(nodes::pending::operations()),
         admin(console::operations()),
         group(dns::operations(), ReadTailnet, ManageNetwork),
-        group(addresses::operations(), ReadTailnet, ManageNetwork),
-        admin(wireguard::operations()),
+        group(nodes::addresses::operations(), ReadTailnet, ManageNetwork),
+        admin(nodes::wireguard::operations()),
         group(settings::operations(), ReadSettings, Administer),
     ];
     groups.into_iter().flatten().collect()

@@ -8,7 +8,7 @@ use super::credentials::{ClientSecret, PresentedKey};
 use super::key_usage::KeyUsage;
 use super::token::Token;
 use crate::console::SESSION_START;
-use crate::problem::ApiError;
+use crate::rest::problem::ApiError;
 use axum::http::StatusCode;
 use quorumscale_cluster::first_use::{self, FirstUseError};
 use quorumscale_cluster::{Cluster, Unavailable};

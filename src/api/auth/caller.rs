@@ -6,7 +6,7 @@ use super::lease::Credential;
 use super::outage::OutageSessions;
 use super::principal::{Operator, Principal};
 use super::token;
-use crate::problem::ApiError;
+use crate::rest::problem::ApiError;
 use axum::http::request::Parts;
 use axum::http::{Method, header};
 use quorumscale_state::{Actor, ApiKey, Authority, ConsoleSession, Issuer, Role, Root, State, Time};

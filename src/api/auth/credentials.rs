@@ -17,7 +17,7 @@ pub struct PresentedKey {
 impl PresentedKey {
     /// Returns `None` if the text does not have the form of a key.
     pub fn parse(text: &str) -> Option<Self> {
-        let (prefix, secret) = match text.strip_prefix(crate::apikeys::KEY_START) {
+        let (prefix, secret) = match text.strip_prefix(crate::keys::apikeys::KEY_START) {
             Some(rest) => key_parts(rest)?,
             None => text.split_once('.').filter(|(prefix, secret)| (prefix.len(), secret.len()) == OLD_FORM)?,
         };

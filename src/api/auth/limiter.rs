@@ -3,7 +3,7 @@
 use super::credentials::{PresentedKey, presented};
 use super::token::Token;
 use crate::console;
-use crate::problem::ApiError;
+use crate::rest::problem::ApiError;
 use crate::v2::oauth;
 use axum::Router;
 use axum::extract::{Request, State};

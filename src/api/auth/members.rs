@@ -4,8 +4,8 @@
 //! [`Principal::member`](super::Principal::member) itself.
 
 use super::Permission;
-use crate::problem::ApiError;
-use crate::request;
+use crate::rest::problem::ApiError;
+use crate::rest::request;
 use axum::extract::{FromRequestParts, RawPathParams};
 use axum::http::request::Parts;
 use quorumscale_cluster::Cluster;

@@ -32,9 +32,10 @@ pub use outage::OutageSessions;
 pub use permission::Permission;
 pub use principal::Principal;
 
-use super::problem::ApiError;
-use super::request::{AllowStale, RequestAuthor, SocketUser, peer_address};
-use super::{Options, ROOT, events, v2};
+use crate::rest::problem::ApiError;
+use crate::rest::request::{AllowStale, RequestAuthor, SocketUser, peer_address};
+use crate::tailnet::events;
+use crate::{Options, ROOT, v2};
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{Extensions, Method, StatusCode};
 use axum::middleware::Next;
@@ -161,7 +162,7 @@ pub(super) fn permissions(method: &Method, path: &str) -> &'static [Permission] 
     static TABLE: LazyLock<HashMap<(String, Method), Vec<Permission>>> = LazyLock::new(|| {
         let mut table =
             HashMap::from([((format!("{ROOT}{}", events::PATH), Method::GET), vec![Permission::ReadNodes])]);
-        for (root, operations) in super::versions() {
+        for (root, operations) in crate::versions() {
             table.extend(operations.into_iter().map(|it| ((format!("{root}{}", it.path), it.method), it.permissions)));
         }
         table

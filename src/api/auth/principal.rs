@@ -2,7 +2,7 @@
 
 use super::permission::Permission;
 use super::token::Grant;
-use crate::problem::ApiError;
+use crate::rest::problem::ApiError;
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;

@@ -1,12 +1,12 @@
 //! A backup as a file that can be restored as it is: for browsers, which cannot encrypt it.
 
-use super::super::Options;
-use super::super::admin_actions::AdminActions;
-use super::super::audit::admin_action;
-use super::super::body::Body;
-use super::super::problem::ApiError;
-use super::super::request::{ReadState, WriteContext};
-use super::super::schema::{ObjectSchema, PASSPHRASE, Property, PropertyType};
+use crate::Options;
+use crate::audit::admin_action;
+use crate::audit::admin_actions::AdminActions;
+use crate::rest::body::Body;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::schema::{ObjectSchema, PASSPHRASE, Property, PropertyType};
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};

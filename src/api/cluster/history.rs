@@ -1,10 +1,10 @@
 //! Lists the events of the cluster.
 
 use crate::Options;
-use crate::problem::ApiError;
-use crate::query::Query;
-use crate::request::wrong;
-use crate::schema::{ObjectSchema, Property, PropertyType, TextFormat};
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::request::wrong;
+use crate::rest::schema::{ObjectSchema, Property, PropertyType, TextFormat};
 use crate::types::{ClusterEvent as Listed, ClusterEventList};
 use axum::Json;
 use axum::extract::State;

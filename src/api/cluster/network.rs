@@ -1,9 +1,9 @@
 //! What clients are told about DNS and relays, and where it is from.
 
-use super::super::Options;
-use super::super::openapi::{Describe, Draft};
-use super::super::request::ReadState;
-use super::super::types::{LocalSettings, NetworkSetting, NetworkSettings, RelayRegion, SettingDifference};
+use crate::Options;
+use crate::openapi::{Describe, Draft};
+use crate::rest::request::ReadState;
+use crate::types::{LocalSettings, NetworkSetting, NetworkSettings, RelayRegion, SettingDifference};
 use axum::extract::State;
 use axum::{Extension, Json};
 use quorumscale_dns::DnsSettings;

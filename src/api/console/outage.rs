@@ -5,7 +5,7 @@ use crate::audit::admin_action;
 use crate::auth::Caller;
 use crate::auth::outage::{COOKIE, Issued, SESSION_LIFETIME};
 use crate::cluster::own_url;
-use crate::problem::ApiError;
+use crate::rest::problem::ApiError;
 use crate::{Options, types};
 use axum::http::{StatusCode, Uri};
 use quorumscale_state::{ConsoleSession, Origin, Time};

@@ -1,13 +1,13 @@
 //! What the parts of an operation's signature tell of it.
 
-use super::super::Options;
-use super::super::auth::CurrentSession;
-use super::super::auth::Principal;
-use super::super::body::Body;
-use super::super::problem::ApiError;
-use super::super::query::{LegacyParams, Query};
-use super::super::request::{AllowStale, MAX_IDEMPOTENCY_KEY, ReadState, RequestAuthor, WriteContext};
-use super::super::schema::{MAX_ID_DIGITS, ObjectSchema, Property, PropertyType, TextFormat};
+use crate::Options;
+use crate::auth::CurrentSession;
+use crate::auth::Principal;
+use crate::rest::body::Body;
+use crate::rest::problem::ApiError;
+use crate::rest::query::{LegacyParams, Query};
+use crate::rest::request::{AllowStale, MAX_IDEMPOTENCY_KEY, ReadState, RequestAuthor, WriteContext};
+use crate::rest::schema::{MAX_ID_DIGITS, ObjectSchema, Property, PropertyType, TextFormat};
 use axum::Json;
 use axum::extract::{Extension, Path, Request, State};
 use axum::response::Response;

@@ -1,10 +1,10 @@
 //! The whole description.
 
-use super::super::ROOT;
-use super::super::operation::Operation;
-use super::super::schema::{NODE_NAME, USER_NAME};
-use super::super::types::Problem;
 use super::describe::{Draft, formed, id_in_text};
+use crate::ROOT;
+use crate::rest::operation::Operation;
+use crate::rest::schema::{NODE_NAME, USER_NAME};
+use crate::types::Problem;
 use axum::http::StatusCode;
 use quorumscale_state::Role;
 use schemars::generate::SchemaSettings;

@@ -15,8 +15,8 @@ mod page;
 
 pub use describe::{Describe, Draft};
 
-use super::ROOT;
-use super::operation::Operation;
+use crate::ROOT;
+use crate::rest::operation::Operation;
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::Redirect;
@@ -31,7 +31,7 @@ pub fn document(operations: &[Operation]) -> Value {
 
 /// Serves it, in all forms.
 pub fn router() -> Router {
-    static DOCUMENT: LazyLock<Value> = LazyLock::new(|| document(&super::operations()));
+    static DOCUMENT: LazyLock<Value> = LazyLock::new(|| document(&crate::operations()));
     static JSON: LazyLock<String> = LazyLock::new(|| DOCUMENT.to_string());
     static YAML: LazyLock<String> = LazyLock::new(|| serde_saphyr::to_string(&*DOCUMENT).unwrap_or_default());
     let at = |path: &str| format!("{ROOT}/{path}");

@@ -2,7 +2,7 @@
 //!
 //! A [`Budget`] limits one request, and these queues limit how many run together, which bounds the total memory.
 
-use super::super::problem::ApiError;
+use crate::rest::problem::ApiError;
 use axum::http::StatusCode;
 use quorumscale_policy::{Budget, Cancellation};
 use quorumscale_state::State as View;

@@ -1,8 +1,8 @@
 //! Who may do what over the network, and the record of what was done.
 
-use super::super::auth::{Permission, permissions};
-use super::super::{Operation, operations};
 use super::*;
+use crate::auth::{Permission, permissions};
+use crate::{Operation, operations};
 use axum::http::Method;
 use quorumscale_state::Role;
 
@@ -47,8 +47,7 @@ async fn key(world: &World, body: Value) -> String {
 
 #[test]
 fn every_operation_names_a_permission() {
-    for Operation { id, permissions, .. } in super::super::versions().into_iter().flat_map(|(_, operations)| operations)
-    {
+    for Operation { id, permissions, .. } in crate::versions().into_iter().flat_map(|(_, operations)| operations) {
         assert!(!permissions.is_empty(), "{id}");
     }
 }

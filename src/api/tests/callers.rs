@@ -1,7 +1,7 @@
 //! Requests over the network, with each kind of credential.
 
-use super::super::{COOKIE, sign_in_from_provider};
 use super::*;
+use crate::{COOKIE, sign_in_from_provider};
 use quorumscale_state::{Origin, Role, UserAccess};
 
 /// A credential as a client holds it.

@@ -2,8 +2,8 @@
 
 mod outage;
 
-use super::super::{COOKIE, Operation, sign_in_from_provider, versions};
 use super::*;
+use crate::{COOKIE, Operation, sign_in_from_provider, versions};
 use quorumscale_cluster::RequestContext;
 use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;

@@ -20,8 +20,8 @@ mod tailnet_keys;
 mod users;
 mod v2;
 
-use super::types::Problem;
-use super::{Options, PolicyMode, authenticated, router};
+use crate::types::Problem;
+use crate::{Options, PolicyMode, authenticated, router};
 use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, StatusCode};

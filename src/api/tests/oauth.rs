@@ -103,7 +103,7 @@ async fn who_has_no_good_secret_gets_an_error_of_rfc_6749() {
 #[tokio::test]
 async fn a_token_does_what_its_scopes_say_and_nothing_else() {
     let client = Client::new().await;
-    let operations = super::super::v2::operations();
+    let operations = crate::v2::operations();
     let needed = |operation: &crate::Operation| {
         let areas: &[&str] = match operation.path.rsplit('/').find(|part| !part.starts_with('{')).unwrap() {
             "keys" => &["auth_keys", "oauth_keys"],

@@ -1,8 +1,8 @@
 //! The API's description is whole, and is where programs look for it.
 
-use super::super::openapi::document;
-use super::super::operations;
 use super::*;
+use crate::openapi::document;
+use crate::operations;
 use std::collections::BTreeSet;
 
 /// Headscale's operations, by its own description (`openapi/v1`, made by its `gen-openapi`): names

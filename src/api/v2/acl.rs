@@ -1,12 +1,12 @@
 //! The policy, as a file with an entity tag.
 
-use super::super::Options;
-use super::super::body::{MAX_BODY, read_up_to};
-use super::super::operation::Operation;
-use super::super::policy::{examine_for_write, refuse_in_file_mode, refused};
-use super::super::problem::ApiError;
-use super::super::request::{ReadState, RequestAuthor, WriteContext};
 use super::only_ours;
+use crate::Options;
+use crate::policy::{examine_for_write, refuse_in_file_mode, refused};
+use crate::rest::body::{MAX_BODY, read_up_to};
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};

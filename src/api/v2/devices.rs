@@ -1,15 +1,16 @@
 //! Nodes, as Tailscale calls and shows them.
 
-use super::super::auth::{Permission, Principal};
-use super::super::body::Body;
-use super::super::nodes::{self, SetRoutes, SetTags};
-use super::super::operation::Operation;
-use super::super::problem::ApiError;
-use super::super::query::Query;
-use super::super::request::{ReadState, WriteContext};
-use super::super::schema::{NODE_NAME, ObjectSchema, Property, PropertyType, TAG};
-use super::super::{Options, render, types};
 use super::{device, only_ours, tags};
+use crate::auth::{Permission, Principal};
+use crate::nodes::{self, SetRoutes, SetTags};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::render;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::schema::{NODE_NAME, ObjectSchema, Property, PropertyType, TAG};
+use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_state::{Command, Expiry, Node, State as View};

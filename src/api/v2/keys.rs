@@ -1,17 +1,17 @@
 //! Keys for machines (`auth`) and OAuth clients (`client`), which Tailscale's API has in one place.
 
-use super::super::Options;
-use super::super::apikeys::revoked_everywhere;
-use super::super::auth::Permission::{ManageAuthKeys, ManageOauthClients, ReadAuthKeys, ReadOauthClients};
-use super::super::auth::{CLIENT_START, Principal};
-use super::super::body::{MAX_BODY, read_up_to};
-use super::super::operation::Operation;
-use super::super::preauthkeys::KEY_START;
-use super::super::problem::{ApiError, unexpected};
-use super::super::request::{ReadState, WriteContext, read_id};
-use super::super::secret::{Lifetime, NewKey};
-use super::super::types::{DeviceCapabilities, Empty, KeyCapabilities, NewDevices, TailnetKey};
 use super::{only_ours, tags};
+use crate::Options;
+use crate::auth::Permission::{ManageAuthKeys, ManageOauthClients, ReadAuthKeys, ReadOauthClients};
+use crate::auth::{CLIENT_START, Principal};
+use crate::keys::apikeys::revoked_everywhere;
+use crate::keys::preauthkeys::KEY_START;
+use crate::keys::secret::{Lifetime, NewKey};
+use crate::rest::body::{MAX_BODY, read_up_to};
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::request::{ReadState, WriteContext, read_id};
+use crate::types::{DeviceCapabilities, Empty, KeyCapabilities, NewDevices, TailnetKey};
 use axum::Json;
 use axum::extract::{Path, Request, State};
 use quorumscale_state::{

@@ -14,9 +14,9 @@ pub mod oauth;
 mod settings;
 mod users;
 
-use super::auth::Permission;
-use super::operation::{Operation, group};
-use super::problem::ApiError;
+use crate::auth::Permission;
+use crate::rest::operation::{Operation, group};
+use crate::rest::problem::ApiError;
 use quorumscale_state::{Node, NodeId, State, Tag};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -49,6 +49,6 @@ fn tags(texts: &[String]) -> Result<BTreeSet<Tag>, ApiError> {
 }
 
 fn device<'v>(view: &'v State, id: &str) -> Result<&'v Arc<Node>, ApiError> {
-    let node = super::request::read_id::<NodeId>(id).ok().and_then(|id| view.node(id));
+    let node = crate::rest::request::read_id::<NodeId>(id).ok().and_then(|id| view.node(id));
     node.ok_or_else(|| ApiError::not_found("device not found"))
 }

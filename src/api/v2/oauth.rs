@@ -1,8 +1,8 @@
 //! Where OAuth clients get their tokens: RFC 6749, section 4.4, with its own forms and errors.
 
-use super::super::auth::token::{LIFETIME, Token};
-use super::super::auth::{AuthAttempts, Authenticator, ClientSecret, basic};
-use super::super::body::read_up_to;
+use crate::auth::token::{LIFETIME, Token};
+use crate::auth::{AuthAttempts, Authenticator, ClientSecret, basic};
+use crate::rest::body::read_up_to;
 use axum::extract::{Extension, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};

@@ -1,10 +1,10 @@
 //! The tailnet's settings, by Tailscale's names. They are changed through `/api/v1/settings`.
 
-use super::super::operation::Operation;
-use super::super::problem::ApiError;
-use super::super::request::ReadState;
-use super::super::{Options, PolicyMode};
 use super::only_ours;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::ReadState;
+use crate::{Options, PolicyMode};
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;

@@ -1,12 +1,12 @@
 //! Users, as Tailscale shows them.
 
-use super::super::operation::Operation;
-use super::super::problem::ApiError;
-use super::super::query::Query;
-use super::super::request::{ReadState, read_id};
-use super::super::schema::{ObjectSchema, Property, PropertyType};
-use super::super::types::ZERO_TIME;
 use super::only_ours;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::request::{ReadState, read_id};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType};
+use crate::types::ZERO_TIME;
 use axum::Json;
 use axum::extract::Path;
 use quorumscale_state::{State as View, User, UserId};

@@ -1,9 +1,9 @@
 //! Read-only console sessions and the history of the cluster, without a quorum.
 
-use super::super::access::example;
-use super::super::callers::{Secret, sign_in, text};
 use super::*;
 use crate::auth::outage;
+use crate::tests::access::example;
+use crate::tests::callers::{Secret, sign_in, text};
 use quorumscale_state::{ClusterEvent, ClusterEventKind};
 
 /// A browser with an outage session, on a replica that has no quorum.

@@ -1,0 +1,27 @@
+//! Whether the cluster can answer.
+
+use crate::Options;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use axum::Json;
+use axum::extract::State;
+use schemars::JsonSchema;
+use serde::Serialize;
+use std::sync::Arc;
+
+/// The health check.
+pub fn operations() -> Vec<Operation> {
+    vec![Operation::get("/health", "health", "Says whether the cluster can answer", health)]
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct HealthAnswer {
+    database_connectivity: bool,
+}
+
+/// Asks the leader, so that a replica that has lost touch does not call itself healthy.
+async fn health(State(options): State<Arc<Options>>) -> Result<Json<HealthAnswer>, ApiError> {
+    options.cluster.linearizable().await?;
+    Ok(Json(HealthAnswer { database_connectivity: true }))
+}

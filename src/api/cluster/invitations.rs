@@ -1,0 +1,96 @@
+//! Invitations for machines that are to become replicas.
+
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_cluster::invite::InvitationRequest;
+use quorumscale_state::{Command, Invitation, InvitationStep};
+use serde::Deserialize;
+use std::sync::Arc;
+
+/// The operations on invitations.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::post("/cluster/invitation", "createInvitation", "Invites one more machine", create).more(
+            "`quorumscale join TOKEN` makes it a replica. Whoever has the token can join, once, and then has the cluster's \
+             secret; it is shown only here.",
+        ),
+        Operation::get("/cluster/invitation", "listInvitations", "Lists invitations, without their tokens", list),
+        Operation::delete("/cluster/invitation/{id}", "revokeInvitation", "Revokes an invitation", revoke)
+            .more("A machine that accepted it before stays a replica."),
+    ]
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct CreateInvitation {
+    replaces: Option<String>,
+    one_more: bool,
+}
+
+impl ObjectSchema for CreateInvitation {
+    const PROPERTIES: &'static [Property] = &[
+        (
+            "replaces",
+            PropertyType::Number,
+            "The dead replica whose place the new one takes. If it is not said: a voter that does not answer, if there is \
+             one.",
+        ),
+        ("oneMore", PropertyType::Flag, "Whether dead replicas keep their places."),
+    ];
+    const MAY_BE_ABSENT: bool = true;
+}
+
+async fn create(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Body(body): Body<CreateInvitation>,
+) -> Result<Json<types::NewInvitation>, ApiError> {
+    let replaces = body.replaces.as_deref().filter(|text| !text.is_empty());
+    let replaces = replaces.map(|text| id("invalid replica id", text)).transpose()?;
+    let request = match (replaces, body.one_more) {
+        (Some(dead), _) => InvitationRequest::InsteadOf(dead),
+        (None, true) => InvitationRequest::OneMore,
+        (None, false) => InvitationRequest::InsteadOfTheDead,
+    };
+    let issued = options.cluster.invite(once.0, request).await?;
+    Ok(Json(types::NewInvitation {
+        id: issued.token.invitation(),
+        token: issued.token.to_string(),
+        expiration: issued.expires.to_string(),
+        replaces: issued.replaces.map(|id| id.0),
+    }))
+}
+
+async fn list(ReadState(view): ReadState) -> Result<Json<types::InvitationList>, ApiError> {
+    Ok(Json(types::InvitationList { invitations: view.invitations().map(|invitation| info(invitation)).collect() }))
+}
+
+async fn revoke(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(invitation): Path<String>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let number: u64 = id("invalid invitation id", &invitation)?;
+    let revoke = Command::AdvanceInvitation { id: number.to_string(), step: InvitationStep::Revoke };
+    let revoked = options.cluster.write_once(once.0, revoke).await;
+    revoked.map_err(|error| ApiError::write("revoking invitation", error))?;
+    Ok(Json(types::Empty {}))
+}
+
+fn info(invitation: &Invitation) -> types::Invitation {
+    let admission = invitation.admission.as_ref();
+    types::Invitation {
+        id: invitation.id.clone(),
+        created: invitation.created.to_string(),
+        expiration: invitation.expires.to_string(),
+        replaces: invitation.replaces.map(|id| id.0),
+        replica: admission.map(|admission| admission.replica.0),
+        address: admission.map(|admission| admission.address.clone()),
+    }
+}

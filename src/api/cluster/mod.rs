@@ -1,0 +1,240 @@
+//! The cluster itself: who is well, who belongs to it, who leads.
+
+mod encrypted_backup;
+pub mod health;
+mod history;
+pub mod invitations;
+mod network;
+
+use crate::audit::admin_action;
+use crate::audit::admin_actions::AdminActions;
+use crate::auth::Permission;
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{AllowStale, ReadState, WriteContext, id};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType};
+use crate::{Options, types};
+use axum::body::Body as Bytes;
+use axum::extract::{Path, State};
+use axum::http::{Uri, header};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use quorumscale_cluster::{ClusterStatus, Rotation, Unavailable, Verification};
+use quorumscale_state::{LoginDecision, Replica, ReplicaId, SshVerdict, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The operations on the cluster. What the cluster refuses is 409 with the reason.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/cluster", "getCluster", "Shows the replicas, and how many more may fail", status)
+            .more("Also without a quorum."),
+        Operation::get("/cluster/events", "listClusterEvents", "Lists the history of the cluster", history::list).more(
+            "It includes events that the responding replica could not replicate yet, and works without a quorum.",
+        ),
+        Operation::get("/network", "getNetwork", "Shows what clients are told about DNS and relays", network::show)
+            .more("Each value says where it is from."),
+        Operation::get("/cluster/verify", "verifyCluster", "Compares the records of all replicas", verify),
+        Operation::post("/cluster/member", "addMember", "Adds a replica as a learner", add)
+            .more("It is answered when the replica has caught up."),
+        Operation::post("/cluster/member/{id}/promote", "promoteMember", "Makes a learner a voter", promote),
+        Operation::delete("/cluster/member/{id}", "removeMember", "Removes a replica for good", remove),
+        Operation::post("/cluster/leader", "transferLeader", "Hands leadership over", lead)
+            .more("Without an id: to the voter that is most up to date."),
+        Operation::post("/cluster/secret", "rotateSecret", "Goes over to the new shared secret", rotate)
+            .more("When all replicas accept it."),
+        Operation::get("/cluster/snapshot", "getBackup", "Takes a backup", backup)
+            .needs(Permission::TakeBackups)
+            .more("It holds the server's keys in the clear. With `stale` it can also be had without a quorum."),
+        Operation::post(
+            "/cluster/snapshot",
+            "createBackup",
+            "Takes a backup that is encrypted",
+            encrypted_backup::take,
+        )
+        .needs(Permission::TakeBackups)
+        .more("A file as `cluster snapshot save` writes it, which was read back and found whole."),
+    ]
+}
+
+#[derive(Deserialize)]
+struct AddMember {
+    id: String,
+    address: String,
+}
+
+impl ObjectSchema for AddMember {
+    const PROPERTIES: &'static [Property] = &[
+        ("id", PropertyType::Number, "Its `cluster.id`."),
+        ("address", PropertyType::Text, "Where its peers reach it, as a host and a port."),
+    ];
+    const REQUIRED: &'static [&'static str] = &["id", "address"];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct TransferLeader {
+    id: Option<String>,
+}
+
+impl ObjectSchema for TransferLeader {
+    const PROPERTIES: &'static [Property] = &[("id", PropertyType::Number, "The replica that is to lead.")];
+    const MAY_BE_ABSENT: bool = true;
+}
+
+#[derive(JsonSchema, Serialize)]
+struct LeaderAnswer {
+    leader: u64,
+}
+
+/// The cluster's state, and what an administrator wants to know of the replica that answers.
+#[derive(JsonSchema, Serialize)]
+struct ClusterAnswer {
+    #[serde(flatten)]
+    status: ClusterStatus,
+    /// The URL that clients are given.
+    server_url: String,
+    /// Whether clients and browsers reach this replica over TLS.
+    has_tls: bool,
+    /// When the certificate for that ends (RFC 3339), if it is known.
+    certificate_end: Option<String>,
+    /// How many machines there are, and how many of them are online.
+    nodes: usize,
+    nodes_online: usize,
+    /// How many machines and SSH sessions wait for a decision.
+    pending: usize,
+    /// Where browsers reach each replica by itself; none that they only reach by the name that all share.
+    urls: Vec<ReplicaUrl>,
+}
+
+#[derive(JsonSchema, Serialize)]
+pub(super) struct ReplicaUrl {
+    id: u64,
+    pub url: String,
+}
+
+async fn status(
+    State(options): State<Arc<Options>>,
+    local: Option<Extension<types::LocalSettings>>,
+) -> Json<ClusterAnswer> {
+    let view = options.cluster.view();
+    let url = options.server_url.get().parse::<Uri>().unwrap_or_default();
+    let host = url.host().unwrap_or_default();
+    let from_ca = || {
+        let own = view.certificates().filter(|(id, _)| id.host_name.eq_ignore_ascii_case(host));
+        own.filter_map(|(_, certificate)| Some(certificate.issued.as_ref()?.not_after)).max()
+    };
+    let mut status = options.cluster.status().await;
+    status.warnings.extend(local.as_ref().and_then(|local| local.delegation_problem.borrow().clone()));
+    let end = local.and_then(|Extension(local)| (local.certificate_end)()).or_else(from_ca);
+    let now = Time::now().max(view.clock());
+    let logins = view.logins().filter(|login| login.verdict == LoginDecision::Waiting && now < login.deadline);
+    let checks = view.ssh_checks().filter(|check| check.verdict == SshVerdict::Waiting && now < check.deadline);
+    Json(ClusterAnswer {
+        status,
+        server_url: options.server_url.get(),
+        has_tls: options.has_tls,
+        certificate_end: end.map(|end| end.to_string()),
+        nodes: view.node_count(),
+        nodes_online: view.online_count(),
+        pending: logins.count() + checks.count() + view.nodes_awaiting_approval().count(),
+        urls: view.replicas().filter_map(|replica| own_url(&url, replica)).collect(),
+    })
+}
+
+/// The URL of one replica, by the one that clients are given. A certificate for a name is good for no address.
+pub(super) fn own_url(shared: &Uri, replica: &Replica) -> Option<ReplicaUrl> {
+    let (scheme, host) = (shared.scheme_str()?, shared.host()?);
+    let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    let address = replica.client_addresses.first().filter(|_| is_address || scheme == "http")?;
+    let port = shared.port_u16().map_or_else(String::new, |port| format!(":{port}"));
+    let host = if address.is_ipv6() { format!("[{address}]") } else { address.to_string() };
+    Some(ReplicaUrl { id: replica.id.0, url: format!("{scheme}://{host}{port}") })
+}
+
+async fn verify(State(options): State<Arc<Options>>) -> Result<Json<Verification>, ApiError> {
+    Ok(Json(options.cluster.verify().await?))
+}
+
+async fn add(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Body(body): Body<AddMember>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let id = replica(&body.id)?;
+    let recorder = AdminActions::begin(&options, once, "replica.add", format!("replica {id}"), &body.address).await?;
+    recorder.end(options.cluster.add(id, body.address).await).await?;
+    Ok(Json(types::Empty {}))
+}
+
+async fn promote(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(member): Path<String>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let id = replica(&member)?;
+    let recorder = AdminActions::begin(&options, once, "replica.promote", format!("replica {id}"), "").await?;
+    recorder.end(options.cluster.promote(id).await).await?;
+    Ok(Json(types::Empty {}))
+}
+
+async fn remove(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(member): Path<String>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let id = replica(&member)?;
+    let recorder = AdminActions::begin(&options, once, "replica.remove", format!("replica {id}"), "").await?;
+    let removed = options.cluster.remove(id).await;
+    match removed {
+        // It can record nothing any more.
+        Ok(_) if id == options.cluster.id() => {}
+        other => drop(recorder.end(other).await?),
+    }
+    Ok(Json(types::Empty {}))
+}
+
+/// A leader whose disk takes no writes has to be able to hand over: what it cannot record
+/// before, its successor records after.
+async fn lead(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Body(body): Body<TransferLeader>,
+) -> Result<Json<LeaderAnswer>, ApiError> {
+    let to = body.id.as_deref().filter(|id| !id.is_empty()).map(replica).transpose()?;
+    let leader = options.cluster.transfer_leader(to).await?;
+    AdminActions::note(&options, &once, admin_action("leader.transfer", format!("replica {leader}"), "")).await;
+    Ok(Json(LeaderAnswer { leader: leader.0 }))
+}
+
+async fn rotate(State(options): State<Arc<Options>>, once: WriteContext) -> Result<Json<Rotation>, ApiError> {
+    let recorder = AdminActions::begin(&options, once, "secret.rotate", "cluster secret".into(), "").await?;
+    let rotated = options.cluster.rotate_secret().await;
+    let secret = rotated.as_ref().map(|rotation| rotation.secret.to_string()).unwrap_or_default();
+    Ok(Json(recorder.about(format!("to {secret}")).end(rotated).await?))
+}
+
+/// Whoever has a backup has the server's keys, so that taking one is recorded first. Where
+/// that cannot be (no quorum, no room on a disk) only `?stale=true` gives one, and the log tells of it.
+async fn backup(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    AllowStale(stale): AllowStale,
+    ReadState(view): ReadState,
+) -> Result<Response, ApiError> {
+    let parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
+    let admin_action = admin_action("backup.take", "the whole state and the server's keys", "");
+    match stale {
+        true => AdminActions::note(&options, &once, admin_action).await,
+        false => AdminActions::must_note(&options, &once, admin_action).await?,
+    }
+    let body = Bytes::from_stream(tokio_stream::wrappers::ReceiverStream::new(parts));
+    Ok(([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response())
+}
+
+fn replica(text: &str) -> Result<ReplicaId, ApiError> {
+    id("invalid replica id", text)
+}

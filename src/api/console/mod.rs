@@ -1,0 +1,372 @@
+//! Sign-in to the web console.
+//!
+//! A browser has a cookie instead of an API key. Sessions are replicated, so every replica accepts them. A session starts
+//! with an API key, a single-use link, or a login at the identity provider (`oidc`), and is revoked with that credential.
+//! While the cluster cannot store a session, the socket creates links for local, read-only ones instead.
+
+mod outage;
+
+use crate::auth::{
+    AuthAttempts, Authenticator, Caller, CurrentSession, Permission, PresentedKey, Principal, key_in_cookie, now,
+};
+use crate::keys::apikeys::{checked_owner, checked_role, revoked_everywhere};
+use crate::keys::secret::NewKey;
+use crate::openapi::{Describe, Draft};
+use crate::rest::body::{Body, read_up_to};
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::request::{ReadState, RequestAuthor, WriteContext, peer_address};
+use crate::rest::schema::{KEY_OWNER, ObjectSchema, Property, PropertyType, ROLE};
+use crate::{Options, types};
+use axum::extract::{Extension, Path, Request, State};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::post;
+use axum::{Json, Router};
+use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
+use quorumscale_state::{
+    Command, ConsoleSession, ConsoleSessionKind, Done, Issuer, Origin, Refused, Role, STRICT_ACCESS_FORMAT,
+    State as View, Time, UserId, key_parts,
+};
+use quorumscale_util::sensitive::Sensitive;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Where a browser signs in; it has nothing to show before.
+pub const SIGN_IN_PATH: &str = "/api/v1/console/signin";
+
+/// What the text of a session and of a link starts with.
+pub const SESSION_START: &str = "hskey-console-";
+
+/// The cookie that has a session's text.
+pub const COOKIE: &str = "quorumscale_session";
+
+/// How long a browser stays signed in.
+pub const SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
+
+/// How long a link can be used.
+const LINK_LIFETIME: Duration = Duration::from_secs(5 * 60);
+
+/// The largest body of a sign-in, in bytes: one key.
+const MAX_SIGN_IN: usize = 1 << 10;
+
+/// The operations on sessions.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/console/session", "getConsoleSession", "Shows the session that asks", current)
+            .needs(Permission::OwnSession),
+        Operation::delete("/console/session", "signOut", "Ends the session that asks", sign_out).needs(Permission::OwnSession),
+        Operation::get("/console/sessions", "listConsoleSessions", "Lists who is signed in to the console", list),
+        Operation::delete("/console/sessions/{id}", "endConsoleSession", "Ends a session", end)
+            .more("From the answer on, no replica accepts it."),
+        Operation::post("/console/links", "createConsoleLink", "Makes a link that signs in to the console once", link)
+            .more(
+                "It is valid for five minutes. The link and its session are revoked with the credential that creates it. \
+                 While the cluster accepts no writes, the socket returns a link for a read-only session on its replica.",
+            ),
+    ]
+}
+
+/// What needs neither a key nor a session.
+pub fn router(options: Options, authenticator: Authenticator) -> Router {
+    Router::new().route(SIGN_IN_PATH, post(sign_in).get(ways_to_sign_in)).with_state((Arc::new(options), authenticator))
+}
+
+fn shown(options: &Options, session: &ConsoleSession) -> types::ConsoleSession {
+    types::ConsoleSession {
+        id: session.id.clone(),
+        owner: session.owner.clone(),
+        role: session.nominal_role(&options.cluster.view()).wire_name().into(),
+        is_link: session.is_link(),
+        is_outage: options.outage_sessions.contains(&session.id, Time::now()),
+        created_at: session.created.to_string(),
+        expiration: session.expires.to_string(),
+    }
+}
+
+async fn current(
+    State(options): State<Arc<Options>>,
+    session: Option<Extension<CurrentSession>>,
+) -> Result<Json<types::ConsoleSession>, ApiError> {
+    let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
+    Ok(Json(shown(&options, &session)))
+}
+
+impl Describe for HeaderMap {
+    fn describe(_: &mut Draft) {}
+}
+
+async fn sign_out(
+    State(options): State<Arc<Options>>,
+    session: Option<Extension<CurrentSession>>,
+    context: WriteContext,
+    headers: HeaderMap,
+) -> Result<Json<types::Empty>, ApiError> {
+    let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
+    // Otherwise the browser would fall back to its outage session.
+    let fallback = options.outage_sessions.of_request(&headers, Time::now());
+    if let Some(fallback) = fallback.filter(|fallback| fallback.id != session.id) {
+        outage::end(&options, origin_of(&context), &fallback.id).await;
+    }
+    end_session(&options, context, session.id.clone()).await
+}
+
+fn origin_of(ctx: &WriteContext) -> Origin {
+    ctx.0.origin.clone().unwrap_or_else(|| Origin::new("unknown", "unknown"))
+}
+
+fn no_session() -> ApiError {
+    ApiError::not_found("this request came with an API key or over the socket, not from the console")
+}
+
+async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<types::ConsoleSessions> {
+    let now = now(&options.cluster, &view);
+    let valid = view.console_sessions().filter(|session| view.session_authority(session, now).is_some());
+    let local = options.outage_sessions.list(Time::now());
+    Json(types::ConsoleSessions { sessions: valid.chain(&local).map(|session| shown(&options, session)).collect() })
+}
+
+async fn end(
+    State(options): State<Arc<Options>>,
+    context: WriteContext,
+    Path(id): Path<String>,
+) -> Result<Json<types::Empty>, ApiError> {
+    end_session(&options, context, id).await
+}
+
+async fn end_session(options: &Options, context: WriteContext, id: String) -> Result<Json<types::Empty>, ApiError> {
+    if outage::end(options, origin_of(&context), &id).await {
+        return Ok(Json(types::Empty {}));
+    }
+    let written = options.cluster.write_once(context.0, Command::EndConsoleSession { id }).await;
+    written.map_err(|error| ApiError::write("ending the session", error))?;
+    revoked_everywhere(options).await;
+    Ok(Json(types::Empty {}))
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct NewLink {
+    role: String,
+    owner: String,
+}
+
+impl ObjectSchema for NewLink {
+    const PROPERTIES: &'static [Property] = &[
+        (
+            "role",
+            PropertyType::Formed(&ROLE),
+            "`admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.",
+        ),
+        ("owner", PropertyType::Formed(&KEY_OWNER), "Who signs in, for the audit log; whoever asks unless given."),
+    ];
+    const MAY_BE_ABSENT: bool = true;
+}
+
+async fn link(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    author: RequestAuthor,
+    ctx: WriteContext,
+    Body(body): Body<NewLink>,
+) -> Result<Json<types::ConsoleLink>, ApiError> {
+    const ACTION: &str = "creating a sign-in link";
+    let (creator, role) = (principal.operator()?, checked_role(&body.role)?);
+    let owners = [checked_owner(&body.owner)?, creator.owner.clone(), author.0];
+    let owner = owners.into_iter().find(|owner| !owner.is_empty()).unwrap_or_default();
+    let (origin, issuer) = (origin_of(&ctx), Some(creator.credential.clone()));
+    let link = NewSession { kind: ConsoleSessionKind::Link, role, owner: owner.clone(), issuer };
+    let started = async {
+        // A read notices a lost quorum sooner than a write, and leaves nothing behind in the log.
+        options.cluster.linearizable().await?;
+        link.start(&options.cluster, ctx, None).await
+    };
+    let (key, link) = match started.await {
+        Err(WriteError::Unavailable(
+            reason @ (Unavailable::NoQuorum | Unavailable::Timeout(_) | Unavailable::Refused(_)),
+        )) if creator.credential == Issuer::Socket => {
+            return outage::create_link(&options, origin, owner, reason.to_string()).await.map(Json);
+        }
+        started => started.map_err(|error| ApiError::write(ACTION, error))?,
+    };
+    let expiration = link.ok_or_else(|| unexpected(ACTION, &Done::Nothing))?.expires.to_string();
+    let url = link_url(&options.server_url.get(), &key.text());
+    let other_urls = fallback_url(&options).iter().map(|server| link_url(server, &key.text())).collect();
+    Ok(Json(types::ConsoleLink { url, other_urls, key: key.text(), expiration, read_only_reason: None }))
+}
+
+/// Returns this replica's own URL if `server_url` is the address of another replica, which may be down.
+fn fallback_url(options: &Options) -> Option<String> {
+    let (view, id) = (options.cluster.view(), options.cluster.id());
+    let shared: Uri = options.server_url.get().parse().ok()?;
+    let address = shared.host()?.trim_matches(['[', ']']).parse().ok()?;
+    let is_another = view.replicas().any(|replica| replica.id != id && replica.client_addresses.contains(&address));
+    crate::cluster::own_url(&shared, view.replica(id)?).filter(|_| is_another).map(|own| own.url)
+}
+
+fn link_url(server_url: &str, key: &str) -> String {
+    format!("{}/console/#signin={key}", server_url.trim_end_matches('/'))
+}
+
+/// A session or link to be started.
+struct NewSession {
+    kind: ConsoleSessionKind,
+    role: Role,
+    owner: String,
+    issuer: Option<Issuer>,
+}
+
+impl NewSession {
+    /// Starts the session, using up `link` if there is one. Returns its secret and, unless it has ended already, its record.
+    async fn start(
+        self,
+        cluster: &Cluster,
+        ctx: WriteContext,
+        link: Option<String>,
+    ) -> Result<(NewKey, Option<ConsoleSession>), WriteError> {
+        let Self { kind, role, owner, issuer } = self;
+        // People must be able to sign in during a rolling upgrade. The first revocation after it ends such a session.
+        let issuer = issuer.filter(|_| cluster.supports(STRICT_ACCESS_FORMAT));
+        let lifetime = if kind == ConsoleSessionKind::Link { LINK_LIFETIME } else { SESSION_LIFETIME };
+        let command = |key: &NewKey| {
+            let (id, hash, expires) = (key.prefix.clone(), key.hash(), key.expiration(None, lifetime));
+            let (owner, issuer, created) = (owner.clone(), issuer.clone(), Time::default());
+            let session = ConsoleSession { id, hash, kind, role, owner, created, expires, issuer };
+            Command::StartConsoleSession { session, link: link.clone() }
+        };
+        let (key, done) = NewKey::create(cluster, SESSION_START, ctx, command).await?;
+        let session = match done {
+            Done::ConsoleSession(session) => Some(session),
+            _ => cluster.view().console_session(&key.prefix).map(|session| ConsoleSession::clone(session)),
+        };
+        Ok((key, session))
+    }
+}
+
+#[derive(Deserialize)]
+struct SignIn {
+    key: String,
+}
+
+/// What the sign-in page can offer beside a key.
+#[derive(Serialize)]
+struct WaysToSignIn {
+    /// Whether `/console/login` leads to an OpenID provider.
+    provider: bool,
+    /// Without a quorum, only a link from the socket signs in. `/readyz` reveals the same.
+    quorum: bool,
+}
+
+async fn ways_to_sign_in(State((options, _)): State<(Arc<Options>, Authenticator)>) -> Json<WaysToSignIn> {
+    let quorum = *options.cluster.quorum().borrow();
+    Json(WaysToSignIn { provider: options.has_provider.get(), quorum })
+}
+
+/// Begins a session with a link's key or an API key. Wrong ones count against the address, as elsewhere.
+async fn sign_in(
+    State((options, authenticator)): State<(Arc<Options>, Authenticator)>,
+    attempts: Option<Extension<AuthAttempts>>,
+    request: Request,
+) -> Response {
+    let (headers, from) = (request.headers().clone(), peer_address(request.extensions()));
+    let answer = async {
+        let body = read_up_to(MAX_SIGN_IN, request).await?;
+        let body: SignIn =
+            serde_json::from_slice(&body).map_err(|error| ApiError::bad_request("signing in").because(error))?;
+        start(&options, &authenticator, body.key.trim(), &from).await
+    };
+    let answer = async { answer.await.map_or_else(IntoResponse::into_response, |cookie| cookie.response(&headers)) };
+    match attempts {
+        Some(Extension(attempts)) => attempts.count(false, answer).await,
+        None => answer.await,
+    }
+}
+
+/// A session that has started, with its secret.
+struct SignedIn {
+    cookie: &'static str,
+    text: String,
+    lifetime: Duration,
+    session: types::ConsoleSession,
+    has_tls: bool,
+}
+
+impl SignedIn {
+    fn response(self, headers: &HeaderMap) -> Response {
+        // Behind a proxy with TLS this server speaks plain HTTP.
+        let has_tls = self.has_tls || headers.get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");
+        let secure = if has_tls { "; Secure" } else { "" };
+        let cookie = format!(
+            "{}={}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict{secure}",
+            self.cookie,
+            self.text,
+            self.lifetime.as_secs()
+        );
+        let mut response = ([(header::CACHE_CONTROL, "no-store")], Json(self.session)).into_response();
+        if let Ok(cookie) = HeaderValue::from_str(&cookie) {
+            response.headers_mut().insert(header::SET_COOKIE, cookie);
+        }
+        response
+    }
+}
+
+async fn start(options: &Options, authenticator: &Authenticator, text: &str, from: &str) -> Result<SignedIn, ApiError> {
+    const ACTION: &str = "signing in";
+    if text.starts_with(crate::auth::outage::KEY_START) {
+        return outage::sign_in(options, text, from).await;
+    }
+    let kind = ConsoleSessionKind::Browser;
+    let (caller, session, link) = if text.starts_with(SESSION_START) {
+        let (link, authority) = authenticator.console_link(text).await?;
+        let session = NewSession { kind, role: link.role, owner: link.owner.clone(), issuer: link.issuer.clone() };
+        (Caller::with_session(&options.cluster.view(), &link, &authority), session, Some(link.id.clone()))
+    } else {
+        let key = PresentedKey::parse(text).ok_or_else(not_a_key)?;
+        let (key, authority) = authenticator.api_key(&key).await.map_err(|error| match error.status() {
+            StatusCode::UNAUTHORIZED => not_a_key(),
+            _ => error,
+        })?;
+        let owner = if key.owner.is_empty() { format!("API key {}", key.prefix) } else { key.owner.clone() };
+        let session = NewSession { kind, role: authority.role, owner, issuer: Some(Issuer::ApiKey(key.id)) };
+        (Caller::with_key(&key, &authority), session, None)
+    };
+    let origin = Origin { by: caller.name, from: from.into(), actor: Some(caller.actor) };
+    let started = session.start(&options.cluster, WriteContext(origin.into()), link).await;
+    let (key, session) = started.map_err(|error| match error {
+        WriteError::Refused(refused @ Refused::SignInLinkInvalid) => {
+            ApiError::new(StatusCode::UNAUTHORIZED, refused.to_string())
+        }
+        other => ApiError::write(ACTION, other),
+    })?;
+    let session = shown(options, &session.ok_or_else(no_session)?);
+    Ok(SignedIn { cookie: COOKIE, text: key.text(), lifetime: SESSION_LIFETIME, session, has_tls: options.has_tls })
+}
+
+/// Starts the session of a user who logged in at the identity provider, and returns the value of the cookie [`COOKIE`].
+pub async fn sign_in_from_provider(
+    cluster: &Cluster,
+    user: UserId,
+    owner: String,
+    ctx: RequestContext,
+) -> Result<Sensitive<String>, WriteError> {
+    // The session has the user's current role. The stored one is ignored, so it is the lowest that every release can read.
+    let session = NewSession { kind: ConsoleSessionKind::Member(user), role: Role::Auditor, owner, issuer: None };
+    let (key, _) = session.start(cluster, WriteContext(ctx), None).await?;
+    Ok(Sensitive::new(key.text()))
+}
+
+fn not_a_key() -> ApiError {
+    ApiError::new(
+        StatusCode::UNAUTHORIZED,
+        "this API key is wrong, expired or revoked: run \"quorumscale console\" on a server for a new link, or \"quorumscale apikeys \
+         create\" for a key",
+    )
+}
+
+/// Whether this replica knows the session of a request's cookie; `None`: there is none.
+pub fn is_known(view: &View, headers: &HeaderMap) -> Option<bool> {
+    let text = key_in_cookie(headers)?;
+    let id = text.strip_prefix(SESSION_START).and_then(key_parts).map(|(id, _)| id);
+    Some(id.is_some_and(|id| view.console_session(id).is_some()))
+}

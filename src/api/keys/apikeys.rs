@@ -1,0 +1,231 @@
+//! API keys: what lets administrators in over the network.
+
+use super::secret::NewKey;
+use crate::auth::{Principal, REVOKED_EVERYWHERE};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::query::Query;
+use crate::rest::render;
+use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::schema::{KEY_OWNER, ObjectSchema, Property, PropertyType, ROLE};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use quorumscale_state::{ApiKeyId, Command, Done, Refused, Role, STRICT_ACCESS_FORMAT, shown_part};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What a key's text starts with.
+pub const KEY_START: &str = "hskey-api-";
+
+/// How long a key lives whose creation names no `expiration`: 90 days, as the
+/// command line's default is. (Headscale's API makes such keys expired.)
+pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+
+/// The operations on API keys.
+pub fn operations() -> Vec<Operation> {
+    const REVOKED: &str = "From the answer on, no replica accepts it.";
+    vec![
+        Operation::get("/apikey", "listApiKeys", "Lists API keys", list),
+        Operation::post("/apikey", "createApiKey", "Creates an API key", create)
+            .more("Only this answer has the whole key."),
+        Operation::post("/apikey/expire", "expireApiKey", "Revokes an API key", expire).more(REVOKED),
+        Operation::delete("/apikey/{prefix}", "deleteApiKey", "Deletes an API key", destroy).more(REVOKED),
+        Operation::delete("/apikey/", "deleteApiKeyById", "Deletes an API key that is named by its id", destroy_by_id)
+            .more(REVOKED),
+    ]
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ApiKeyAnswer {
+    api_key: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ApiKeysAnswer {
+    api_keys: Vec<types::ApiKey>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct CreateKey {
+    expiration: Option<jiff::Timestamp>,
+    role: String,
+    owner: String,
+}
+
+/// The longest owner of a key, in characters: a name, an address, a team.
+const MAX_OWNER: usize = 64;
+
+/// Parses the role of a new API key or sign-in link, which is admin by default.
+pub fn checked_role(text: &str) -> Result<Role, ApiError> {
+    const ROLES: &str = "use admin, network-admin or auditor";
+    match text.parse() {
+        _ if text.is_empty() => Ok(Role::Admin),
+        Ok(Role::Member) => Err(wrong("role", format!("members sign in through the identity provider: {ROLES}"), text)),
+        Ok(role) => Ok(role),
+        Err(_) => Err(wrong("role", format!("{text:?} is not a role: {ROLES}"), text)),
+    }
+}
+
+/// The owner of a key or session, as a request names it.
+pub fn checked_owner(owner: &str) -> Result<String, ApiError> {
+    if owner.chars().count() > MAX_OWNER || owner.chars().any(char::is_control) {
+        let expected = format!("expected at most {MAX_OWNER} characters on one line");
+        return Err(wrong("owner", expected, owner));
+    }
+    Ok(owner.trim().into())
+}
+
+fn wrong(name: &str, why: impl std::fmt::Display, got: &str) -> ApiError {
+    ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "validation failed").at(
+        format!("body.{name}"),
+        format!("{name}: {why}"),
+        got.into(),
+    )
+}
+
+impl ObjectSchema for CreateKey {
+    const PROPERTIES: &'static [Property] = &[
+        ("expiration", PropertyType::Time, "Until when it is good; 90 days from now unless given."),
+        (
+            "role",
+            PropertyType::Formed(&ROLE),
+            "`admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.",
+        ),
+        ("owner", PropertyType::Formed(&KEY_OWNER), "Whose key it is, for the record of changes."),
+    ];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct WhichKey {
+    prefix: String,
+    id: String,
+}
+
+impl ObjectSchema for WhichKey {
+    const PROPERTIES: &'static [Property] = &[
+        ("prefix", PropertyType::Text, "The key's prefix, also as it is listed, or the whole key."),
+        ("id", PropertyType::Number, "Instead of the prefix: the key's id."),
+    ];
+
+    /// One of them, and not both.
+    fn condition() -> Value {
+        let has_prefix = json!({"required": ["prefix"], "properties": {"prefix": {"type": "string", "minLength": 1}}});
+        let no_id = json!({"type": ["string", "integer", "null"], "pattern": "^0*$", "maximum": 0});
+        let an_id = json!({"type": ["string", "integer"], "pattern": "[1-9]", "minimum": 1});
+        json!({
+            "if": has_prefix,
+            "then": {"properties": {"id": no_id}},
+            "else": {"required": ["id"], "properties": {"id": an_id}},
+        })
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct KeyId {
+    id: String,
+}
+
+impl ObjectSchema for KeyId {
+    const PROPERTIES: &'static [Property] = &[("id", PropertyType::Number, "The key's id.")];
+    const NEEDED: &'static [&'static str] = &["id"];
+}
+
+async fn create(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Body(body): Body<CreateKey>,
+) -> Result<Json<ApiKeyAnswer>, ApiError> {
+    const ACTION: &str = "creating api key";
+    let (role, owner) = (checked_role(&body.role)?, checked_owner(&body.owner)?);
+    let user = principal.operator()?.user.filter(|_| options.cluster.supports(STRICT_ACCESS_FORMAT));
+    let command = |key: &NewKey| {
+        let expiration = Some(key.expiration(body.expiration, DEFAULT_LIFETIME));
+        Command::CreateApiKey {
+            prefix: key.prefix.clone(),
+            hash: key.hash(),
+            expiration,
+            role,
+            owner: owner.clone(),
+            user,
+        }
+    };
+    match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
+        Ok((key, Done::ApiKey(_))) => Ok(Json(ApiKeyAnswer { api_key: key.text() })),
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
+    }
+}
+
+async fn list(ReadState(view): ReadState) -> Json<ApiKeysAnswer> {
+    Json(ApiKeysAnswer { api_keys: view.api_keys().map(|key| render::api_key(&view, key)).collect() })
+}
+
+async fn expire(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Body(body): Body<WhichKey>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let id = find(&options, &body.id, &body.prefix).await?;
+    let written = options.cluster.write_once(once.0, Command::ExpireApiKey { id }).await;
+    written.map_err(|error| ApiError::write("getting api key", error))?;
+    revoked_everywhere(&options).await;
+    Ok(Json(types::Empty {}))
+}
+
+/// Waits until no replica accepts a credential that has been revoked on this one.
+pub async fn revoked_everywhere(options: &Options) {
+    options.cluster.applied_everywhere(REVOKED_EVERYWHERE).await;
+}
+
+async fn destroy(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(prefix): Path<String>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let id = find(&options, "", &prefix).await?;
+    delete_key(&options, once, id).await
+}
+
+async fn destroy_by_id(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Query(which): Query<KeyId>,
+) -> Result<Json<types::Empty>, ApiError> {
+    delete_key(&options, once, id("invalid api key id", &which.id)?).await
+}
+
+async fn delete_key(options: &Options, once: WriteContext, id: ApiKeyId) -> Result<Json<types::Empty>, ApiError> {
+    let written = options.cluster.write_once(once.0, Command::DeleteApiKey { id }).await;
+    written.map_err(|error| ApiError::write("getting api key", error))?;
+    revoked_everywhere(options).await;
+    Ok(Json(types::Empty {}))
+}
+
+/// The key that is named by its id, or by its prefix in any form that the API
+/// or the command line shows.
+async fn find(options: &Options, by_id: &str, prefix: &str) -> Result<ApiKeyId, ApiError> {
+    let number = if by_id.is_empty() { ApiKeyId(0) } else { id("invalid api key id", by_id)? };
+    match (number.0 != 0, !prefix.is_empty()) {
+        (true, true) => Err(ApiError::bad_request("provide either id or prefix, not both")),
+        (false, false) => Err(ApiError::bad_request("must provide id or prefix")),
+        (true, false) => Ok(number),
+        (false, true) => {
+            let bare = shown_part(prefix.strip_prefix(KEY_START).unwrap_or(prefix));
+            let view = options.cluster.linearizable().await?;
+            let key = view.api_key_by_prefix(bare);
+            key.map(|key| key.id).ok_or_else(|| ApiError::refused("getting api key", &Refused::ApiKeyNotFound))
+        }
+    }
+}

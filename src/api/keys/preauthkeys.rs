@@ -1,0 +1,250 @@
+//! Pre-authenticated keys: with one, a client joins without anybody's decision.
+
+use super::secret::NewKey;
+use crate::auth::{self, Permission, Principal, members};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::query::{Query, UserParam};
+use crate::rest::render;
+use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType, TAG};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::State;
+use quorumscale_cluster::{Unavailable, WriteError};
+use quorumscale_state::{
+    AuthKeyId, Command, Done, KeyNote, Owner, PreAuthKey, Refused, State as View, Tag, Time, UserId, shown_part,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What a key's text starts with.
+pub const KEY_START: &str = "hskey-auth-";
+
+/// How long a key lives whose creation names no `expiration`: an hour, as the
+/// command line's default is. (Headscale's API makes such keys expired.)
+pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(60 * 60);
+
+/// The operations on pre-authenticated keys.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/preauthkey", "listPreAuthKeys", "Lists pre-authenticated keys", list)
+            .more("`user` is an ID or a name. Members see the keys for their own nodes."),
+        Operation::post("/preauthkey", "createPreAuthKey", "Creates a key with which machines join", create)
+            .more("Only this answer has the whole key. Its nodes belong to its tags, or else to its user."),
+        Operation::post("/preauthkey/expire", "expirePreAuthKey", "Lets nobody join with a key any more", expire),
+        Operation::delete("/preauthkey", "deletePreAuthKey", "Deletes a pre-authenticated key", destroy)
+            .needs(Permission::Administer),
+    ]
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct PreAuthKeyAnswer {
+    pre_auth_key: types::PreAuthKey,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct PreAuthKeysAnswer {
+    pre_auth_keys: Vec<types::PreAuthKey>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct CreateKey {
+    user: String,
+    reusable: bool,
+    ephemeral: bool,
+    preapproved: bool,
+    expiration: Option<jiff::Timestamp>,
+    acl_tags: Vec<String>,
+}
+
+impl ObjectSchema for CreateKey {
+    const PROPERTIES: &'static [Property] = &[
+        (
+            "user",
+            PropertyType::Number,
+            "The id of the user to whom its nodes will belong; beside tags, of who makes the key.",
+        ),
+        ("reusable", PropertyType::Flag, "Whether more than one machine may join with it."),
+        ("ephemeral", PropertyType::Flag, "Whether its nodes are deleted some time after they went offline."),
+        ("preapproved", PropertyType::Flag, "Whether its nodes need no approval where `devices.approval` is set."),
+        ("expiration", PropertyType::Time, "Until when machines may join with it; an hour from now unless given."),
+        ("aclTags", PropertyType::AllFormed(&TAG), "The tags that its nodes will have."),
+    ];
+
+    /// Somebody has to own its nodes.
+    fn condition() -> Value {
+        let has_tags = json!({"required": ["aclTags"], "properties": {"aclTags": {"type": "array", "minItems": 1}}});
+        let a_user = json!({"type": ["string", "integer"], "pattern": "[1-9]", "minimum": 1});
+        json!({"if": has_tags, "else": {"required": ["user"], "properties": {"user": a_user}}})
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct WhichKey {
+    id: String,
+    key: String,
+}
+
+impl ObjectSchema for WhichKey {
+    const PROPERTIES: &'static [Property] = &[
+        ("id", PropertyType::Number, "The key's id."),
+        ("key", PropertyType::Text, "Instead of the id, for older programs: the key, in full or as it is listed."),
+        ("user", PropertyType::Text, "Not looked at; older programs name the key's user."),
+    ];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct KeyId {
+    id: String,
+}
+
+impl ObjectSchema for KeyId {
+    const PROPERTIES: &'static [Property] = &[("id", PropertyType::Number, "The key's id.")];
+}
+
+async fn create(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    once: WriteContext,
+    Body(body): Body<CreateKey>,
+) -> Result<Json<PreAuthKeyAnswer>, ApiError> {
+    const ACTION: &str = "creating pre-auth key";
+    let is_valid = |view: &View| principal.member().is_none() && owner(view, ACTION, &body).is_ok();
+    let view = options.cluster.view_for_write(is_valid).await?;
+    let (owner, mut creator) = match principal.member() {
+        None => owner(&view, ACTION, &body)?,
+        Some(_) if !body.acl_tags.is_empty() => return Err(members::tags_refused()),
+        Some(_) if body.preapproved => {
+            return Err(ApiError::forbidden("members cannot create pre-approved keys: ask an admin"));
+        }
+        Some(member) => {
+            members::only_self(&view, member, &body.user)?;
+            members::check_key_lifetime(body.expiration.map(Time::from_jiff), auth::now(&options.cluster, &view))?;
+            (Owner::User(member), Some(member))
+        }
+    };
+    let created = loop {
+        let command = |key: &NewKey| Command::CreatePreAuthKey {
+            prefix: key.prefix.clone(),
+            hash: key.hash(),
+            owner: owner.clone(),
+            reusable: body.reusable,
+            ephemeral: body.ephemeral,
+            expiration: Some(key.expiration(body.expiration, DEFAULT_LIFETIME)),
+            note: KeyNote { creator, description: String::new() },
+            preapproved: body.preapproved,
+        };
+        match NewKey::create(&options.cluster, KEY_START, once.clone(), command).await {
+            // While replicas are upgraded, a key without its creator is better than none.
+            Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if creator.is_some() => creator = None,
+            created => break created,
+        }
+    };
+    match created {
+        Ok((key, Done::PreAuthKey(created))) => {
+            let shown = render::pre_auth_key(&options.cluster.view(), &created);
+            Ok(Json(PreAuthKeyAnswer { pre_auth_key: types::PreAuthKey { key: key.text(), ..shown } }))
+        }
+        Ok((_, other)) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
+    }
+}
+
+/// Whom the key's nodes will belong to: its tags, else its user. A user that is
+/// named beside tags is who made the key, and must exist too.
+fn owner(view: &View, action: &str, body: &CreateKey) -> Result<(Owner, Option<UserId>), ApiError> {
+    let user = match body.user.as_str() {
+        "" => UserId(0),
+        text => id("invalid user id", text)?,
+    };
+    let mut tags = BTreeSet::new();
+    for text in &body.acl_tags {
+        let tag: Tag = text.parse().map_err(|error| ApiError::bad_request("invalid tag").because(error))?;
+        tags.insert(tag);
+    }
+    if user.0 != 0 && !tags.is_empty() && view.user(user).is_none() {
+        return Err(ApiError::refused(action, &Refused::UserNotFound));
+    }
+    match (user.0, tags.is_empty()) {
+        (0, false) => Ok((Owner::Tags(tags), None)),
+        (_, false) => Ok((Owner::Tags(tags), Some(user))),
+        (0, true) => Err(ApiError::bad_request(action).because("auth-key must be either tagged or owned by user")),
+        (_, true) => Ok((Owner::User(user), None)),
+    }
+}
+
+/// Headscale since 0.28 does not look at the filter; programs for older ones add up what they get for each user.
+async fn list(
+    principal: Principal,
+    Query(filter): Query<UserParam>,
+    ReadState(view): ReadState,
+) -> Result<Json<PreAuthKeysAnswer>, ApiError> {
+    if let Some(member) = principal.member() {
+        let owner = Owner::User(members::only_self(&view, member, &filter.user)?);
+        let own = view.pre_auth_keys().filter(|key| key.owner == owner);
+        return Ok(Json(PreAuthKeysAnswer {
+            pre_auth_keys: own.map(|key| render::pre_auth_key(&view, key)).collect(),
+        }));
+    }
+    let by_id = id::<UserId>("", &filter.user).ok().filter(|id| view.user(*id).is_some());
+    let wanted = by_id.or_else(|| view.user_by_name(&filter.user).map(|user| user.id));
+    let is_of = |user: UserId, key: &PreAuthKey| key.owner == Owner::User(user) || key.note.creator == Some(user);
+    let is_wanted = |key: &PreAuthKey| filter.user.is_empty() || wanted.is_some_and(|user| is_of(user, key));
+    let keys = view.pre_auth_keys().filter(|key| is_wanted(key));
+    Ok(Json(PreAuthKeysAnswer { pre_auth_keys: keys.map(|key| render::pre_auth_key(&view, key)).collect() }))
+}
+
+async fn expire(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    once: WriteContext,
+    Body(body): Body<WhichKey>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let view = options.cluster.linearizable().await?;
+    let id = match body.id.as_str() {
+        "" => id_of(&view, &body.key),
+        id => key_id(id)?,
+    };
+    if let Some(member) = principal.member()
+        && view.pre_auth_key(id).is_none_or(|key| key.owner != Owner::User(member))
+    {
+        return Err(ApiError::refused("expiring pre-auth key", &Refused::AuthKeyNotFound));
+    }
+    let command = Command::ExpirePreAuthKey { id };
+    let written = options.cluster.write_once(once.0, command).await;
+    written.map_err(|error| ApiError::write("expiring pre-auth key", error))?;
+    Ok(Json(types::Empty {}))
+}
+
+async fn destroy(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Query(which): Query<KeyId>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let command = Command::DeletePreAuthKey { id: key_id(&which.id)? };
+    let written = options.cluster.write_once(once.0, command).await;
+    written.map_err(|error| ApiError::write("deleting pre-auth key", error))?;
+    Ok(Json(types::Empty {}))
+}
+
+/// The id of the key with this text, in full or as it is listed; 0 if there is none.
+fn id_of(view: &View, key: &str) -> AuthKeyId {
+    let prefix = key.strip_prefix(KEY_START).map_or("", shown_part);
+    view.pre_auth_key_by_prefix(prefix).map_or(AuthKeyId(0), |key| key.id)
+}
+
+/// No id is 0, which no key has: the same answer as for any unknown id.
+fn key_id(text: &str) -> Result<AuthKeyId, ApiError> {
+    if text.is_empty() { Ok(AuthKeyId(0)) } else { id("invalid pre-auth key id", text) }
+}

@@ -1,0 +1,108 @@
+//! Creates the secrets of keys, OAuth clients and console sessions: `hskey-KIND-PREFIX-SECRET`.
+//!
+//! The prefix is always random. For a request with an `Idempotency-Key`, the secret is derived from that prefix, the key,
+//! its principal and the cluster's secret. A retry finds the prefix in the remembered outcome and gets the same secret,
+//! which is never stored. Once the outcome is forgotten, the same `Idempotency-Key` leads to an unrelated secret.
+
+use crate::rest::request::WriteContext;
+use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_state::{Command, Done, Refused, SecretHash, State, Time};
+use quorumscale_util::sensitive::Sensitive;
+
+/// A new credential. Its secret is shown only in the response to its creation.
+pub struct NewKey {
+    /// `hskey-KIND-`.
+    start: &'static str,
+    /// 12 hex digits.
+    pub prefix: String,
+    /// 64 hex digits.
+    secret: Sensitive<String>,
+    /// For a retry, the lifetime that the first request gave the key. A default that depends on the current time has to
+    /// be replaced by it, or the retry would be another command.
+    pub original: Option<Lifetime>,
+}
+
+/// When a key was created and when it expires.
+#[derive(Clone, Copy)]
+pub struct Lifetime {
+    pub created: Time,
+    pub expires: Time,
+}
+
+impl NewKey {
+    /// Creates a key with `command`, and returns it with the command's outcome.
+    pub async fn create(
+        cluster: &Cluster,
+        start: &'static str,
+        ctx: WriteContext,
+        command: impl Fn(&Self) -> Command,
+    ) -> Result<(Self, Done), WriteError> {
+        let prefix = hex::encode(rand::random::<[u8; 6]>());
+        let Some(request) = ctx.0.idempotency_key.clone() else {
+            let key = Self::new(start, prefix, rand::random());
+            return cluster.write_once(ctx.0, command(&key)).await.map(|done| (key, done));
+        };
+        let derive = |prefix: String| {
+            let secret = cluster.derive("new key", format!("{start}{prefix} {request}").as_bytes());
+            Self::new(start, prefix, secret)
+        };
+        let replay = |view: &State| {
+            let done = view.remembered_outcome(&request)?;
+            let (prefix, original) = created_key(done)?;
+            let key = Self { original, ..derive(prefix.into()) };
+            view.is_replay(&request, &command(&key)).then(|| (key, done.clone()))
+        };
+        let key = derive(prefix);
+        match cluster.write_once(ctx.0, command(&key)).await {
+            // A retry differs from the first request in its random prefix.
+            Err(reused @ WriteError::Refused(Refused::IdempotencyKeyReused(_))) => {
+                replay(&cluster.view()).ok_or(reused)
+            }
+            written => written.map(|done| (key, done)),
+        }
+    }
+
+    fn new(start: &'static str, prefix: String, secret: [u8; 32]) -> Self {
+        Self { start, prefix, secret: Sensitive::new(hex::encode(secret)), original: None }
+    }
+
+    /// Returns the hash that is stored instead of the secret.
+    pub fn hash(&self) -> SecretHash {
+        SecretHash::of(&self.secret)
+    }
+
+    /// Returns the requested expiration, or else the original one, or else the one that is `lifetime` from now.
+    pub fn expiration(&self, requested: Option<jiff::Timestamp>, lifetime: std::time::Duration) -> Time {
+        let original = self.original.map(|original| original.expires);
+        requested.map(Time::from_jiff).or(original).unwrap_or_else(|| Time::now() + lifetime)
+    }
+
+    /// Returns the whole key.
+    pub fn text(&self) -> String {
+        format!("{}{}-{}", self.start, self.prefix, *self.secret)
+    }
+}
+
+/// Returns the prefix and lifetime of the credential that a command created.
+fn created_key(done: &Done) -> Option<(&str, Option<Lifetime>)> {
+    let lifetime = |created, expires: Option<Time>| expires.map(|expires| Lifetime { created, expires });
+    match done {
+        Done::PreAuthKey(key) => Some((&key.prefix, lifetime(key.created, key.expiration))),
+        Done::ApiKey(key) => Some((&key.prefix, lifetime(key.created, key.expiration))),
+        Done::OauthClient(client) => Some((&client.id, None)),
+        Done::ConsoleSession(session) => Some((&session.id, lifetime(session.created, Some(session.expires)))),
+        _ => None,
+    }
+}
+
+/// Randomness for a command: derived for a request with an `Idempotency-Key`, so
+/// that its repetition is the same command.
+pub fn seed(cluster: &Cluster, label: &str, once: &WriteContext) -> u64 {
+    match &once.0.idempotency_key {
+        None => rand::random(),
+        Some(key) => {
+            let derived = cluster.derive(label, format!("seed {key}").as_bytes());
+            u64::from_be_bytes(derived[..8].try_into().unwrap_or_default())
+        }
+    }
+}

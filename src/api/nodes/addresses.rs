@@ -1,0 +1,132 @@
+//! Fixed and reserved addresses.
+
+use crate::nodes::{self, NodeAnswer};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use ipnet::IpNet;
+use quorumscale_state::Command;
+use serde::Deserialize;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// In characters.
+const MAX_COMMENT: usize = 200;
+
+/// The operations on addresses.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::post("/node/{nodeId}/ip", "setNodeAddresses", "Changes a node's addresses", assign),
+        Operation::get("/reservations", "listReservations", "Lists reserved addresses", list),
+        Operation::post("/reservations", "reserveAddresses", "Keeps addresses from new nodes", reserve),
+        Operation::delete("/reservations", "releaseAddresses", "Removes a reservation", release),
+    ]
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Addresses {
+    ipv4: String,
+    ipv6: String,
+}
+
+impl ObjectSchema for Addresses {
+    const PROPERTIES: &'static [Property] = &[
+        ("ipv4", PropertyType::Text, "The new IPv4 address; unchanged unless given."),
+        ("ipv6", PropertyType::Text, "The new IPv6 address; unchanged unless given."),
+    ];
+}
+
+const PREFIX: Property = ("prefix", PropertyType::Text, "A prefix, or one address.");
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct NewReservation {
+    prefix: String,
+    comment: String,
+}
+
+impl ObjectSchema for NewReservation {
+    const PROPERTIES: &'static [Property] = &[PREFIX, ("comment", PropertyType::Text, "What it is for.")];
+    const REQUIRED: &'static [&'static str] = &["prefix"];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct WhichReservation {
+    prefix: String,
+}
+
+impl ObjectSchema for WhichReservation {
+    const PROPERTIES: &'static [Property] = &[PREFIX];
+    const NEEDED: &'static [&'static str] = &["prefix"];
+}
+
+async fn assign(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(node): Path<String>,
+    Body(body): Body<Addresses>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let id = nodes::node_id(&node)?;
+    let _ = NodeAnswer::of(&*options.cluster.linearizable().await?, id)?;
+    let mut addresses = Vec::new();
+    if !body.ipv4.is_empty() || body.ipv6.is_empty() {
+        let wrong = |_| ApiError::conflict(format!("{:?} is no IPv4 address: write it like 100.64.0.7", body.ipv4));
+        addresses.push(IpAddr::V4(body.ipv4.parse().map_err(wrong)?));
+    }
+    if !body.ipv6.is_empty() {
+        let wrong =
+            |_| ApiError::conflict(format!("{:?} is no IPv6 address: write it like fd7a:115c:a1e0::7", body.ipv6));
+        addresses.push(IpAddr::V6(body.ipv6.parse().map_err(wrong)?));
+    }
+    nodes::write(&options, once, "setting addresses", id, Command::SetNodeAddresses { id, addresses }).await
+}
+
+async fn list(ReadState(view): ReadState) -> Json<types::Reservations> {
+    let all = view.reservations().map(|(prefix, reservation)| types::Reservation {
+        comment: reservation.comment.clone(),
+        created_at: reservation.created.to_string(),
+        prefix: prefix.to_string(),
+    });
+    Json(types::Reservations { reservations: all.collect() })
+}
+
+async fn reserve(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Body(NewReservation { prefix, comment }): Body<NewReservation>,
+) -> Result<Json<types::Empty>, ApiError> {
+    if comment.chars().count() > MAX_COMMENT || comment.contains(char::is_control) {
+        return Err(ApiError::conflict(format!("the comment has to be one line of at most {MAX_COMMENT} characters")));
+    }
+    let command = Command::ReserveAddresses { prefix: parse(&prefix)?, comment };
+    options.cluster.write_once(once.0, command).await.map_err(|error| ApiError::write("reserving addresses", error))?;
+    Ok(Json(types::Empty {}))
+}
+
+async fn release(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Query(which): Query<WhichReservation>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let command = Command::ReleaseAddresses { prefix: parse(&which.prefix)? };
+    options.cluster.write_once(once.0, command).await.map_err(|error| ApiError::write("releasing addresses", error))?;
+    Ok(Json(types::Empty {}))
+}
+
+fn parse(text: &str) -> Result<IpNet, ApiError> {
+    match text.parse::<IpNet>().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)) {
+        Ok(prefix) if prefix == prefix.trunc() => Ok(prefix),
+        Ok(prefix) => {
+            Err(ApiError::conflict(format!("{text:?} has host bits: write {} or {}", prefix.trunc(), prefix.addr())))
+        }
+        Err(_) => Err(ApiError::conflict(format!("{text:?} is no address or prefix: write it like 100.64.8.0/24"))),
+    }
+}

@@ -1,0 +1,278 @@
+//! Pending logins: somebody decides what becomes of a machine that asked.
+
+use super::NodeAnswer;
+use super::routes;
+use crate::auth::{Permission, Principal, members};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::query::Query;
+use crate::rest::render;
+use crate::rest::request::{RequestAuthor, WriteContext};
+use crate::rest::schema::{AUTH_ID, ObjectSchema, PREFIX, Property, PropertyType};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::State;
+use quorumscale_cluster::WriteError;
+use quorumscale_policy::PolicyView;
+use quorumscale_state::{
+    AuthId, Command, Done, LoginDecision, Owner, PendingLogin, Refused, RegisterMethod, State as View, Tag, Time,
+    UserId,
+};
+use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use serde::Deserialize;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a login that `debug/node` makes waits: as long as a real one.
+const DEBUG_LOGIN_LIFETIME: Duration = Duration::from_secs(15 * 60);
+
+/// The operations on pending logins.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::post("/auth/register", "authRegister", "Lets a machine join that waits for it", auth_register)
+            .more("It will belong to the tags that it asked for, all of which the user must be allowed to give, or to the user.")
+            .needs(Permission::RegisterNodes),
+        Operation::post("/auth/approve", "authApprove", "Approves a login or an SSH session that waits for it", approve),
+        Operation::post("/auth/reject", "authReject", "Rejects a login or an SSH session that waits for it", reject),
+        Operation::post("/node/register", "registerNode", "The older form of authRegister", node_register),
+        Operation::post("/debug/node", "debugCreateNode", "Makes a login as if a machine had asked", debug_create)
+            .more("For trying things out: nobody has the machine's keys."),
+    ]
+}
+
+const AUTH_ID_IS: &str = "The last part of the address that the machine shows.";
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Register {
+    user: String,
+    auth_id: String,
+}
+
+impl ObjectSchema for Register {
+    const PROPERTIES: &'static [Property] = &[
+        ("user", PropertyType::Text, "The name of the user who answers for it."),
+        ("authId", PropertyType::Formed(&AUTH_ID), AUTH_ID_IS),
+    ];
+    const NEEDED: &'static [&'static str] = &["user", "authId"];
+}
+
+/// The older form.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RegisterByKey {
+    user: String,
+    key: String,
+}
+
+impl ObjectSchema for RegisterByKey {
+    const PROPERTIES: &'static [Property] = &[
+        ("user", PropertyType::Text, "The name of the user who answers for it."),
+        ("key", PropertyType::Formed(&AUTH_ID), AUTH_ID_IS),
+    ];
+    const NEEDED: &'static [&'static str] = &["user", "key"];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Decide {
+    auth_id: String,
+}
+
+impl ObjectSchema for Decide {
+    const PROPERTIES: &'static [Property] = &[("authId", PropertyType::Formed(&AUTH_ID), AUTH_ID_IS)];
+    const NEEDED: &'static [&'static str] = &["authId"];
+}
+
+async fn auth_register(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    once: WriteContext,
+    Body(body): Body<Register>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    register(&options, &principal, once, &body.user, &body.auth_id).await
+}
+
+/// The older form, which the registration page shows; its arguments are in the query.
+async fn node_register(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    once: WriteContext,
+    Query(login): Query<RegisterByKey>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    register(&options, &principal, once, &login.user, &login.key).await
+}
+
+async fn register(
+    options: &Options,
+    principal: &Principal,
+    once: WriteContext,
+    user: &str,
+    auth_id: &str,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    const ACTION: &str = "registering node";
+    let auth_id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
+    let seed = crate::keys::secret::seed(&options.cluster, "registration", &once);
+    let decide = |view: &Arc<View>| {
+        let named =
+            || view.user_by_name(user).ok_or_else(|| ApiError::refused("looking up user", &Refused::UserNotFound));
+        let user = match principal.member() {
+            Some(member) => members::only_self(view, member, user)?,
+            None => named()?.id,
+        };
+        let login = view.login(&auth_id).ok_or_else(|| ApiError::refused(ACTION, &Refused::LoginNotFound))?;
+        if principal.member().is_some() && !login.hostinfo.request_tags.is_empty() {
+            return Err(members::tags_refused());
+        }
+        let policy = options.policies.in_force(view);
+        let owner =
+            owner_of_login(&policy, view, user, login).map_err(|refused| ApiError::refused(ACTION, &refused))?;
+        let method = if principal.member().is_some() { RegisterMethod::Oidc } else { RegisterMethod::Cli };
+        Ok::<_, ApiError>(Command::ApproveLogin {
+            auth_id: auth_id.clone(),
+            user,
+            v4_pools: policy.ip_pools(&owner),
+            provider_expiry: None,
+            owner,
+            method,
+            policy_version: view.policy_version(),
+            seed,
+        })
+    };
+    match options.cluster.write_optimistic(&once.0, decide).await? {
+        Ok(Done::Node(id)) => NodeAnswer::of(&options.cluster.view(), id),
+        Ok(other) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
+    }
+}
+
+/// Whom a node will belong to: the tags that its client asked for, all of which the user
+/// must be allowed to give, or the user.
+pub fn owner_of_login(policy: &PolicyView, view: &View, user: UserId, login: &PendingLogin) -> Result<Owner, Refused> {
+    let mut tags = BTreeSet::new();
+    let mut refused = Vec::new();
+    for text in &login.hostinfo.request_tags {
+        match text.parse::<Tag>() {
+            Ok(tag) if policy.may_own(view, user, &tag) => drop(tags.insert(tag)),
+            _ => refused.push(text.as_str()),
+        }
+    }
+    if !refused.is_empty() {
+        return Err(Refused::TagsNotPermitted(format!("[{}]", refused.join(" "))));
+    }
+    if tags.is_empty() { Ok(Owner::User(user)) } else { Ok(Owner::Tags(tags)) }
+}
+
+async fn approve(
+    State(options): State<Arc<Options>>,
+    author: RequestAuthor,
+    once: WriteContext,
+    Body(body): Body<Decide>,
+) -> Result<Json<types::Empty>, ApiError> {
+    decide(&options, author, once, &body.auth_id, true).await
+}
+
+async fn reject(
+    State(options): State<Arc<Options>>,
+    author: RequestAuthor,
+    once: WriteContext,
+    Body(body): Body<Decide>,
+) -> Result<Json<types::Empty>, ApiError> {
+    decide(&options, author, once, &body.auth_id, false).await
+}
+
+/// About an SSH session, or about a login.
+async fn decide(
+    options: &Options,
+    author: RequestAuthor,
+    once: WriteContext,
+    auth_id: &str,
+    approve: bool,
+) -> Result<Json<types::Empty>, ApiError> {
+    let auth_id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request("invalid auth_id").because(error))?;
+    let view = options.cluster.linearizable().await?;
+    let command = match view.ssh_check(&auth_id) {
+        Some(_) => Command::DecideSshCheck { auth_id: auth_id.clone(), approve, by: author.0 },
+        None => Command::DecideLogin { auth_id: auth_id.clone(), approve },
+    };
+    match options.cluster.write_once(once.0, command).await {
+        Ok(_) => Ok(Json(types::Empty {})),
+        Err(WriteError::Refused(Refused::LoginNotFound | Refused::SshCheckNotFound)) => {
+            Err(ApiError::not_found(format!("no pending auth session for auth_id {auth_id}")))
+        }
+        Err(error) => Err(ApiError::write(if approve { "approving login" } else { "rejecting login" }, error)),
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct DebugCreate {
+    user: String,
+    key: String,
+    name: String,
+    routes: Vec<String>,
+}
+
+impl ObjectSchema for DebugCreate {
+    const PROPERTIES: &'static [Property] = &[
+        ("user", PropertyType::Text, "The name of a user."),
+        ("key", PropertyType::Formed(&AUTH_ID), "The id that the login will have."),
+        ("name", PropertyType::Text, "The machine's name."),
+        ("routes", PropertyType::AllFormed(&PREFIX), "The routes that it offers."),
+    ];
+    const NEEDED: &'static [&'static str] = &["user", "key"];
+}
+
+/// A login as if a machine had asked, for trying things out: it has keys that
+/// nobody holds. The answer shows what `auth register` would make of it.
+async fn debug_create(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Body(body): Body<DebugCreate>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    const ACTION: &str = "debug creating node";
+    let view = options.cluster.linearizable().await?;
+    let user =
+        view.user_by_name(&body.user).ok_or_else(|| ApiError::refused("looking up user", &Refused::UserNotFound))?;
+    let announced =
+        routes::parse(&body.routes).map_err(|error| ApiError::bad_request("parsing routes").because(error))?;
+    let id: AuthId = body.key.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
+    let now = Time::now().max(view.clock());
+    let login = PendingLogin {
+        id,
+        machine_key: MachineKey(options.cluster.derive("debug/node", format!("machine {}", body.key).as_bytes())),
+        node_key: NodeKey(options.cluster.derive("debug/node", format!("node {}", body.key).as_bytes())),
+        hostinfo: Hostinfo {
+            json: serde_json::json!({"Hostname": body.name, "OS": "TestOS", "RoutableIPs": announced}).to_string(),
+            hostname: body.name,
+            os: "TestOS".into(),
+            routable_ips: announced.into_iter().collect(),
+            ..Hostinfo::default()
+        },
+        cap_ver: CapVer::MIN,
+        expiry: None,
+        source: IpAddr::V4(Ipv4Addr::LOCALHOST),
+        created: now,
+        deadline: now + DEBUG_LOGIN_LIFETIME,
+        verdict: LoginDecision::Waiting,
+        ephemeral: false,
+    };
+    let node = types::Node {
+        available_routes: login.hostinfo.routable_ips.iter().map(ToString::to_string).collect(),
+        created_at: types::ZERO_TIME.into(),
+        disco_key: quorumscale_tailcfg::DiscoKey([0; 32]).to_string(),
+        id: "0".into(),
+        machine_key: login.machine_key.to_string(),
+        name: login.hostinfo.hostname.clone(),
+        node_key: login.node_key.to_string(),
+        register_method: "REGISTER_METHOD_UNSPECIFIED".into(),
+        user: Some(render::user(user)),
+        ..types::Node::default()
+    };
+    let written = options.cluster.write_once(once.0, Command::StartLogin(login)).await;
+    written.map_err(|error| ApiError::write(ACTION, error))?;
+    Ok(Json(NodeAnswer { node: node.into() }))
+}

@@ -1,0 +1,370 @@
+//! Nodes.
+
+pub mod addresses;
+mod connection;
+pub mod logins;
+mod peers;
+pub mod pending;
+mod routes;
+pub mod wireguard;
+
+use crate::auth::{self, Permission, Principal, members};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::query::{LegacyParams, Query, UserParam};
+use crate::rest::render;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::schema::{ObjectSchema, PREFIX, Property, PropertyType, TAG};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_cluster::WriteError;
+use quorumscale_state::{Command, Done, Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The operations on nodes.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/node", "listNodes", "Lists nodes", list)
+            .more("`user` is a name; tagged-devices names the nodes that have tags.")
+            .needs(Permission::ReadNodes),
+        Operation::get("/node/{nodeId}", "getNode", "Shows a node", show).needs(Permission::ReadNodes),
+        Operation::get(
+            "/node/{nodeId}/connection",
+            "getNodeConnection",
+            "Shows to which replica, by which relay and at which endpoints a node is connected",
+            connection::show,
+        )
+        .needs(Permission::ReadNodes),
+        Operation::get("/node/{nodeId}/peers", "getNodePeers", "Lists a node's peers and the ports that are open between them", peers::show),
+        Operation::delete("/node/{nodeId}", "deleteNode", "Deletes a node", destroy).needs(Permission::EditNodes),
+        Operation::post("/node/{nodeId}/expire", "expireNode", "Says until when a node's login is good", expire)
+            .more("Without a body: until now.")
+            .needs(Permission::EditNodes),
+        Operation::post("/node/{nodeId}/rename/{newName}", "renameNode", "Gives a node another name", rename)
+            .needs(Permission::EditNodes),
+        Operation::post("/node/{nodeId}/tags", "setTags", "Replaces a node's tags", set_tags)
+            .more("Any tag that the policy defines can be given; another one is 409. A node that has tags belongs to them for good."),
+        Operation::post(
+            "/node/{nodeId}/approve_routes",
+            "setApprovedRoutes",
+            "Replaces the approved routes",
+            approve_routes,
+        )
+        .more("0.0.0.0/0 and ::/0 make an exit node, and come together.").needs(Permission::ManageRoutes),
+        Operation::get("/approvals", "listUnapprovedNodes", "Lists the nodes that wait for approval", list_unapproved),
+        Operation::post("/node/{nodeId}/approve", "approveNode", "Gives a node that waits for approval access", approve),
+        Operation::post("/node/backfillips", "backfillNodeIPs", "Gives nodes the addresses that they lack", backfill)
+            .more("For after a range of addresses was added."),
+    ]
+}
+
+/// A node with its tags under the names that they had up to Headscale 0.27, where older programs
+/// look for them.
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "Node")]
+pub struct ShownNode {
+    #[serde(flatten)]
+    node: types::Node,
+    /// For older programs: the same as `tags`.
+    forced_tags: Vec<String>,
+    /// For older programs: always empty.
+    valid_tags: Vec<String>,
+    /// For older programs: always empty.
+    invalid_tags: Vec<String>,
+}
+
+impl From<types::Node> for ShownNode {
+    fn from(node: types::Node) -> Self {
+        Self { forced_tags: node.tags.clone(), valid_tags: Vec::new(), invalid_tags: Vec::new(), node }
+    }
+}
+
+/// An answer with one node.
+#[derive(JsonSchema, Serialize)]
+pub struct NodeAnswer {
+    pub node: ShownNode,
+}
+
+impl NodeAnswer {
+    /// The node, if it is (still) there.
+    pub fn of(view: &View, id: NodeId) -> Result<Json<Self>, ApiError> {
+        let node = view.node(id).ok_or_else(|| ApiError::not_found("node not found"))?;
+        Ok(Json(Self { node: render::node(view, node).into() }))
+    }
+}
+
+#[derive(JsonSchema, Serialize)]
+pub struct NodesAnswer {
+    pub nodes: Vec<ShownNode>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct BackfillAnswer {
+    changes: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ExpireNode {
+    expiry: Option<jiff::Timestamp>,
+    disable_expiry: bool,
+}
+
+impl ObjectSchema for ExpireNode {
+    const PROPERTIES: &'static [Property] = &[
+        ("expiry", PropertyType::Time, "Until when."),
+        ("disableExpiry", PropertyType::Flag, "For good; `expiry` cannot be given then."),
+    ];
+    const MAY_BE_ABSENT: bool = true;
+
+    fn condition() -> Value {
+        let is_disabled = json!({"properties": {"disableExpiry": {"const": true}}, "required": ["disableExpiry"]});
+        json!({"if": is_disabled, "then": {"properties": {"expiry": {"type": "null"}}}})
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct SetTags {
+    pub tags: Vec<String>,
+}
+
+impl ObjectSchema for SetTags {
+    const PROPERTIES: &'static [Property] =
+        &[("tags", PropertyType::AllFormed(&TAG), "All tags that it has from now on.")];
+    const NEEDED: &'static [&'static str] = &["tags"];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct SetRoutes {
+    routes: Vec<String>,
+}
+
+impl ObjectSchema for SetRoutes {
+    const PROPERTIES: &'static [Property] =
+        &[("routes", PropertyType::AllFormed(&PREFIX), "All routes of the node that others may use from now on.")];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Confirmation {
+    confirmed: bool,
+}
+
+impl ObjectSchema for Confirmation {
+    const PROPERTIES: &'static [Property] = &[("confirmed", PropertyType::Flag, "Has to be true.")];
+    const NEEDED: &'static [&'static str] = &["confirmed"];
+}
+
+/// All nodes, or a user's own; `tagged-devices` names the tagged ones.
+async fn list(
+    principal: Principal,
+    Query(filter): Query<UserParam>,
+    ReadState(view): ReadState,
+) -> Result<Json<NodesAnswer>, ApiError> {
+    if let Some(member) = principal.member() {
+        let member = members::only_self(&view, member, &filter.user)?;
+        let nodes = view.nodes_of_user(member).map(|node| render::node(&view, node).into()).collect();
+        return Ok(Json(NodesAnswer { nodes }));
+    }
+    let owner = match filter.user.as_str() {
+        "" => None,
+        name if name == quorumscale_state::tagged_devices().name => Some(None),
+        name => match view.user_by_name(name) {
+            Some(user) => Some(Some(user.id)),
+            None => return Err(ApiError::refused("listing nodes", &Refused::UserNotFound)),
+        },
+    };
+    let wanted = |node: &quorumscale_state::Node| match (&owner, &node.owner) {
+        (None, _) | (Some(None), Owner::Tags(_)) => true,
+        (Some(Some(wanted)), Owner::User(user)) => wanted == user,
+        _ => false,
+    };
+    let nodes = view.nodes().filter(|node| wanted(node)).map(|node| render::node(&view, node).into()).collect();
+    Ok(Json(NodesAnswer { nodes }))
+}
+
+async fn list_unapproved(ReadState(view): ReadState) -> Json<NodesAnswer> {
+    let waiting = view.nodes_awaiting_approval();
+    Json(NodesAnswer { nodes: waiting.map(|node| render::node(&view, node).into()).collect() })
+}
+
+async fn show(Path(node): Path<String>, ReadState(view): ReadState) -> Result<Json<NodeAnswer>, ApiError> {
+    NodeAnswer::of(&view, node_id(&node)?)
+}
+
+pub async fn destroy(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(node): Path<String>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let id = node_id(&node)?;
+    match options.cluster.write_once(once.0, Command::DeleteNode { id }).await {
+        Ok(_) => Ok(Json(types::Empty {})),
+        Err(error) => Err(without_action("deleting node", error)),
+    }
+}
+
+/// With neither body nor query: now. Headscale 0.29 has the same properties in the query.
+async fn expire(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    once: WriteContext,
+    Path(node): Path<String>,
+    LegacyParams(Query(query)): LegacyParams<Query<ExpireNode>>,
+    Body(body): Body<ExpireNode>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let id = node_id(&node)?;
+    // A member's request depends on the node's current expiry.
+    let view = options.cluster.view_for_write(|view| principal.member().is_none() && view.node(id).is_some()).await?;
+    let node = view.node(id).ok_or_else(|| ApiError::write_node("expiring node", id, Refused::NodeNotFound.into()))?;
+    let expiry = match (body.disable_expiry || query.disable_expiry, body.expiry.or(query.expiry)) {
+        (true, Some(_)) => return Err(ApiError::bad_request("cannot set both disable_expiry and expiry")),
+        (true, None) => Expiry::Never,
+        (false, Some(time)) => Expiry::At(Time::from_jiff(time)),
+        (false, None) => Expiry::Now,
+    };
+    let command = match principal.member() {
+        Some(_) => members::shorten_expiry(node, expiry, auth::now(&options.cluster, &view))?,
+        None => Some(Command::SetNodeExpiry { id, expiry }),
+    };
+    match command {
+        Some(command) => write(&options, once, "expiring node", id, command).await,
+        None => NodeAnswer::of(&view, id),
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Approval {
+    revoke: bool,
+}
+
+impl ObjectSchema for Approval {
+    const PROPERTIES: &'static [Property] =
+        &[("revoke", PropertyType::Flag, "Takes the access away until the next approval.")];
+    const MAY_BE_ABSENT: bool = true;
+}
+
+async fn approve(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(node): Path<String>,
+    Body(body): Body<Approval>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let id = node_id(&node)?;
+    let _ = NodeAnswer::of(&*options.cluster.view_for_write(|view| view.node(id).is_some()).await?, id)?;
+    write(&options, once, "approving node", id, Command::SetNodeApproval { id, approved: !body.revoke }).await
+}
+
+pub async fn rename(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path((node, given_name)): Path<(String, String)>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let id = node_id(&node)?;
+    let command = Command::RenameNode { id, given_name };
+    write(&options, once, "renaming node", id, command).await
+}
+
+/// Replaces the tags. An administrator may give any tag that the policy defines.
+pub async fn set_tags(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(node): Path<String>,
+    Body(body): Body<SetTags>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    const ACTION: &str = "setting tags";
+    let id = node_id(&node)?;
+    if body.tags.is_empty() {
+        return Err(ApiError::refused(ACTION, &Refused::NoTags));
+    }
+    let mut tags = BTreeSet::new();
+    for text in &body.tags {
+        let tag: Tag = text.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
+        tags.insert(tag);
+    }
+    let decide = |view: &Arc<View>| {
+        if view.node(id).is_none() {
+            return Err(ApiError::not_found("node not found"));
+        }
+        let policy = options.policies.in_force(view);
+        let unknown: Vec<&str> = tags.iter().filter(|tag| !policy.defines_tag(tag)).map(Tag::as_str).collect();
+        if !unknown.is_empty() {
+            let refused = Refused::TagsNotPermitted(format!("[{}]", unknown.join(" ")));
+            return Err(ApiError::refused(ACTION, &refused));
+        }
+        Ok(Command::SetTags { id, tags: tags.clone(), policy_version: view.policy_version() })
+    };
+    let outcome = options.cluster.write_optimistic(&once.0, decide).await?;
+    outcome.map_err(|error| without_action(ACTION, error))?;
+    NodeAnswer::of(&options.cluster.view(), id)
+}
+
+/// Replaces the approved set; an exit route of one family stands for both.
+pub async fn approve_routes(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(node): Path<String>,
+    Body(body): Body<SetRoutes>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    const ACTION: &str = "setting approved routes";
+    let id = node_id(&node)?;
+    if options.cluster.view_for_write(|view| view.node(id).is_some()).await?.node(id).is_none() {
+        return Err(ApiError::write_node(ACTION, id, Refused::NodeNotFound.into()));
+    }
+    let routes = routes::parse(&body.routes).map_err(|error| ApiError::bad_request("parsing route").because(error))?;
+    write(&options, once, ACTION, id, Command::SetApprovedRoutes { id, routes }).await
+}
+
+async fn backfill(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Query(Confirmation { confirmed }): Query<Confirmation>,
+) -> Result<Json<BackfillAnswer>, ApiError> {
+    const ACTION: &str = "backfilling node IPs";
+    if !confirmed {
+        return Err(ApiError::bad_request(ACTION).because("not confirmed, aborting"));
+    }
+    let seed = crate::keys::secret::seed(&options.cluster, "backfillips", &once);
+    match options.cluster.write_once(once.0, Command::BackfillIps { seed }).await {
+        Ok(Done::Changes(changes)) => Ok(Json(BackfillAnswer { changes })),
+        Ok(Done::Nothing) => Ok(Json(BackfillAnswer { changes: Vec::new() })),
+        Ok(other) => Err(unexpected(ACTION, &other)),
+        Err(error) => Err(ApiError::write(ACTION, error)),
+    }
+}
+
+pub async fn write(
+    options: &Options,
+    once: WriteContext,
+    action: &str,
+    id: NodeId,
+    command: Command,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let written = options.cluster.write_once(once.0, command).await;
+    written.map_err(|error| ApiError::write_node(action, id, error))?;
+    NodeAnswer::of(&options.cluster.view(), id)
+}
+
+/// Some operations say `node not found` and nothing else.
+fn without_action(action: &str, error: WriteError) -> ApiError {
+    match error {
+        WriteError::Refused(Refused::NodeNotFound) => ApiError::not_found("node not found"),
+        other => ApiError::write(action, other),
+    }
+}
+
+/// A node's id in a path; the fault in Headscale's words.
+pub fn node_id(text: &str) -> Result<NodeId, ApiError> {
+    crate::rest::request::read_id(text)
+        .map_err(|reason| ApiError::bad_request(format!("type mismatch, parameter: node_id, error: {reason}")))
+}

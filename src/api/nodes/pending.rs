@@ -1,0 +1,77 @@
+//! What waits for an administrator's decision.
+
+use crate::auth::{Permission, Principal};
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::request::ReadState;
+use crate::rest::schema::{AUTH_ID, ObjectSchema, Property, PropertyType};
+use crate::types;
+use axum::Json;
+use quorumscale_state::{AuthId, LoginDecision, NodeId, SshVerdict, State as View, Time};
+use serde::Deserialize;
+
+/// The operation. An id is enough to ask for a login's page, so it is for those who may decide.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/auth", "listPendingAuth", "Lists logins and SSH sessions that wait for a decision", list)
+            .more("A member of the tailnet gets the login that `authId` names, and no other.")
+            .needs(Permission::RegisterNodes),
+    ]
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Filter {
+    auth_id: Option<String>,
+}
+
+impl ObjectSchema for Filter {
+    const PROPERTIES: &'static [Property] =
+        &[("authId", PropertyType::Formed(&AUTH_ID), "Only this one: the last part of the address that it shows.")];
+}
+
+async fn list(
+    principal: Principal,
+    Query(Filter { auth_id }): Query<Filter>,
+    ReadState(view): ReadState,
+) -> Result<Json<types::PendingAuthList>, ApiError> {
+    let wanted = auth_id.map(|text| text.parse::<AuthId>()).transpose();
+    let wanted = wanted.map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;
+    // A new machine is nobody's yet: a member may see it who has the link that it shows.
+    let sees_all = principal.member().is_none();
+    let is_wanted = |id: &AuthId| wanted.as_ref().map_or(sees_all, |wanted| wanted == id);
+    let now = Time::now().max(view.clock());
+    let logins = view.logins().filter(|login| login.verdict == LoginDecision::Waiting && now < login.deadline);
+    let logins = logins.filter(|login| is_wanted(&login.id)).map(|login| types::PendingAuth {
+        auth_id: login.id.to_string(),
+        kind: "login".into(),
+        name: login.hostinfo.hostname.clone(),
+        os: login.hostinfo.os.clone(),
+        client_version: login.hostinfo.ipn_version.clone(),
+        address: login.source.to_string(),
+        tags: login.hostinfo.request_tags.clone(),
+        created_at: login.created.to_string(),
+        expiration: login.deadline.to_string(),
+        ..types::PendingAuth::default()
+    });
+    let checks = view.ssh_checks().filter(|check| check.verdict == SshVerdict::Waiting && now < check.deadline);
+    // A member lets a session through by logging in anew at the provider, on the page that it shows.
+    let checks = checks.filter(|check| sees_all && is_wanted(&check.id)).map(|check| types::PendingAuth {
+        auth_id: check.id.to_string(),
+        kind: "ssh".into(),
+        name: node_name(&view, check.source),
+        destination: node_name(&view, check.destination),
+        local_user: check.local_user.clone(),
+        created_at: check.created.to_string(),
+        expiration: check.deadline.to_string(),
+        ..types::PendingAuth::default()
+    });
+    let mut pending: Vec<types::PendingAuth> = logins.chain(checks).collect();
+    pending.sort_by(|a, b| a.created_at.cmp(&b.created_at));
+    Ok(Json(types::PendingAuthList { pending }))
+}
+
+fn node_name(view: &View, id: NodeId) -> String {
+    view.node(id).map_or_else(|| format!("node {id}"), |node| node.given_name.clone())
+}

@@ -1,0 +1,163 @@
+//! Checks an administrator's description of a WireGuard peer.
+
+use crate::nodes::routes;
+use crate::rest::schema::{ANY_TEXT, ObjectSchema, Property, PropertyType};
+use base64::Engine;
+use quorumscale_policy::PolicyView;
+use quorumscale_state::{Owner, State, Tag, Wireguard, WireguardPeer};
+use quorumscale_tailcfg::{Hostinfo, NodeKey};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::net::{IpAddr, SocketAddr};
+
+/// Of endpoints and resolvers. Each is in the map of every client that sees the peer.
+const MAX_ADDRESSES: usize = 16;
+/// Of the name of a country or city, in bytes.
+const MAX_PLACE: usize = 64;
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct PeerDescription {
+    name: String,
+    public_key: String,
+    endpoints: Vec<String>,
+    user: String,
+    tags: Vec<String>,
+    routes: Vec<String>,
+    masquerade_addresses: Vec<String>,
+    dns: Vec<String>,
+    jailed: bool,
+    country: String,
+    country_code: String,
+    city: String,
+}
+
+const TEXTS: PropertyType = PropertyType::AllFormed(&ANY_TEXT);
+
+impl ObjectSchema for PeerDescription {
+    const PROPERTIES: &'static [Property] = &[
+        ("name", PropertyType::Text, "The node's name."),
+        ("publicKey", PropertyType::Text, "In base64, as `wg pubkey` prints it."),
+        ("endpoints", TEXTS, "Where it listens, as IP:PORT."),
+        ("user", PropertyType::Text, "The name or id of its owner, unless it has tags."),
+        ("tags", TEXTS, "Its tags, unless it has a user."),
+        ("routes", TEXTS, "The prefixes behind it. 0.0.0.0/0 makes it an exit node."),
+        ("masqueradeAddresses", TEXTS, "The source addresses of clients: IP for all, NODE=IP for one."),
+        ("dns", TEXTS, "The resolvers that clients use while it is their exit node."),
+        ("jailed", PropertyType::Flag, "Whether clients refuse connections from it."),
+        ("country", PropertyType::Text, "As clients show it."),
+        ("countryCode", PropertyType::Text, "Two letters, by ISO 3166-1."),
+        ("city", PropertyType::Text, "As clients show it."),
+    ];
+}
+
+impl PeerDescription {
+    pub fn name(&self) -> String {
+        self.name.trim().to_ascii_lowercase()
+    }
+
+    /// Returns the peer, or what is wrong with it.
+    pub fn check(&self, view: &State, policy: &PolicyView) -> Result<WireguardPeer, String> {
+        if !(1..=MAX_ADDRESSES).contains(&self.endpoints.len()) || self.dns.len() > MAX_ADDRESSES {
+            return Err(format!("it needs 1 to {MAX_ADDRESSES} endpoints (IP:PORT), and at most as many resolvers"));
+        }
+        let owner = self.owner(view, policy)?;
+        let mut shown = json!({ "Hostname": self.name() });
+        if let Some(location) = self.location()? {
+            shown["Location"] = location;
+        }
+        let routable_ips = routes::parse(&self.routes).map_err(|error| error.to_string())?.into_iter().collect();
+        Ok(WireguardPeer {
+            name: self.name(),
+            public_key: self.key()?,
+            endpoints: self.endpoints.iter().map(|text| endpoint(text)).collect::<Result<_, _>>()?,
+            hostinfo: Hostinfo { hostname: self.name(), routable_ips, json: shown.to_string(), ..Hostinfo::default() },
+            settings: self.settings(view)?,
+            v4_pools: policy.ip_pools(&owner),
+            owner,
+        })
+    }
+
+    fn key(&self) -> Result<NodeKey, String> {
+        let bytes = base64::engine::general_purpose::STANDARD.decode(self.public_key.trim()).unwrap_or_default();
+        let key = <[u8; 32]>::try_from(bytes).ok().filter(|key| *key != [0; 32]);
+        key.map(NodeKey).ok_or_else(|| {
+            format!("{:?} is no public key: copy the 44 characters that \"wg pubkey\" prints", self.public_key)
+        })
+    }
+
+    fn owner(&self, view: &State, policy: &PolicyView) -> Result<Owner, String> {
+        let tag = |text: &String| match text.parse::<Tag>() {
+            Ok(tag) if policy.defines_tag(&tag) => Ok(tag),
+            Ok(tag) => Err(format!("the policy does not define {tag}: add it to tagOwners")),
+            Err(error) => Err(format!("{text:?}: {error}")),
+        };
+        match (self.user.as_str(), &self.tags[..]) {
+            ("", [_, ..]) => self.tags.iter().map(tag).collect::<Result<_, _>>().map(Owner::Tags),
+            ("", []) | (_, [_, ..]) => {
+                Err("it belongs to a user or to tags: give one of the two, with --user NAME or --tags tag:NAME".into())
+            }
+            (name, []) => match view.user_by_name(name).or_else(|| view.user(name.parse().ok()?)) {
+                Some(user) => Ok(Owner::User(user.id)),
+                None => Err(format!("there is no user {name:?}: see \"quorumscale users list\"")),
+            },
+        }
+    }
+
+    fn settings(&self, view: &State) -> Result<Wireguard, String> {
+        let dns = self.dns.iter().map(|text| address(text)).collect::<Result<_, _>>()?;
+        let mut settings = Wireguard { dns, jailed: self.jailed, ..Wireguard::default() };
+        for text in &self.masquerade_addresses {
+            let (masquerade, source) = match text.split_once('=') {
+                None => (&mut settings.masquerade, text.as_str()),
+                Some((name, source)) => {
+                    let node = view
+                        .node_by_name(name)
+                        .ok_or_else(|| format!("there is no node {name:?}: see \"quorumscale nodes list\""))?;
+                    (settings.masquerade_by_node.entry(node.id).or_default(), source)
+                }
+            };
+            let is_second = match address(source)? {
+                IpAddr::V4(source) => masquerade.ipv4.replace(source).is_some(),
+                IpAddr::V6(source) => masquerade.ipv6.replace(source).is_some(),
+            };
+            if is_second {
+                return Err(format!(
+                    "{text:?} is a second masquerade address of its family: write NODE=IP for each client"
+                ));
+            }
+        }
+        Ok(settings)
+    }
+
+    /// Returns `tailcfg.Location`. Clients group exit nodes by the two codes.
+    fn location(&self) -> Result<Option<Value>, String> {
+        let (country, city, code) = (&self.country, &self.city, &self.country_code.to_ascii_uppercase());
+        if [country, city, code].iter().all(|text| text.is_empty()) {
+            return Ok(None);
+        }
+        if code.len() != 2 || !code.bytes().all(|letter| letter.is_ascii_uppercase()) {
+            return Err(format!("{code:?} is no country code: a location needs one of two letters, such as SE"));
+        }
+        if let Some(place) =
+            [country, city].iter().find(|text| text.len() > MAX_PLACE || text.contains(char::is_control))
+        {
+            return Err(format!("{place:?} has to be one line of at most {MAX_PLACE} bytes"));
+        }
+        let country = if country.is_empty() { code } else { country };
+        Ok(Some(json!({ "City": city, "CityCode": city.to_uppercase(), "Country": country, "CountryCode": code })))
+    }
+}
+
+fn endpoint(text: &str) -> Result<SocketAddr, String> {
+    let endpoint = text.trim().parse().ok().filter(|at: &SocketAddr| at.port() != 0 && !at.ip().is_unspecified());
+    endpoint.ok_or_else(|| {
+        format!("{text:?} is no endpoint: clients need IP:PORT, such as 192.0.2.1:51820, and take no host name")
+    })
+}
+
+/// Accepts an address with a prefix length, too, as WireGuard's files have it.
+fn address(text: &str) -> Result<IpAddr, String> {
+    let address = text.trim().parse().or_else(|_| text.trim().parse().map(|prefix: ipnet::IpNet| prefix.addr()));
+    address.map_err(|_| format!("{text:?} is no IP address: write it like 10.64.0.1"))
+}

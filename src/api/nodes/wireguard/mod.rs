@@ -1,0 +1,138 @@
+//! Plain WireGuard peers.
+
+mod description;
+
+use super::{NodesAnswer, node_id};
+use crate::keys::secret;
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::render;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use description::PeerDescription;
+use ipnet::IpNet;
+use quorumscale_state::{Command, Masquerade, State as View};
+use serde::Deserialize;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+/// The peers of one request are one entry of the log.
+const MAX_PEERS: usize = 1000;
+
+/// The operations on WireGuard peers. Those on nodes apply to them, too.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::post("/wireguard", "addWireguardPeers", "Adds plain WireGuard peers as nodes", add)
+            .more("It adds all of them or none."),
+        Operation::get(
+            "/node/{nodeId}/wireguard",
+            "getWireguardConfig",
+            "Shows what a WireGuard peer has to know about the clients",
+            config,
+        )
+        .errors(&[409]),
+    ]
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct NewPeers {
+    peers: Vec<PeerDescription>,
+    replace: bool,
+}
+
+impl ObjectSchema for NewPeers {
+    const PROPERTIES: &'static [Property] = &[
+        ("peers", PropertyType::Objects(PeerDescription::PROPERTIES), "1 to 1,000 peers."),
+        ("replace", PropertyType::Flag, "Changes WireGuard peers that have the same names."),
+    ];
+    const REQUIRED: &'static [&'static str] = &["peers"];
+}
+
+async fn add(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Body(body): Body<NewPeers>,
+) -> Result<Json<NodesAnswer>, ApiError> {
+    if !(1..=MAX_PEERS).contains(&body.peers.len()) {
+        return Err(ApiError::conflict(format!(
+            "there are {} peers: add 1 to {MAX_PEERS} at a time",
+            body.peers.len()
+        )));
+    }
+    let mut names = BTreeSet::new();
+    if let Some(twice) = body.peers.iter().find(|peer| !names.insert(peer.name())) {
+        return Err(ApiError::conflict(format!("two peers have the name {:?}: rename one", twice.name())));
+    }
+    let seed = secret::seed(&options.cluster, "wireguard", &once);
+    let decide = |view: &Arc<View>| {
+        let policy = options.policies.in_force(view);
+        let check = |peer: &PeerDescription| {
+            peer.check(view, &policy).map_err(|fault| ApiError::conflict(format!("peer {:?}: {fault}", peer.name())))
+        };
+        let peers = body.peers.iter().map(check).collect::<Result<_, _>>()?;
+        Ok::<_, ApiError>(Command::PutWireguardPeers {
+            peers,
+            replace: body.replace,
+            seed,
+            policy_version: view.policy_version(),
+        })
+    };
+    options
+        .cluster
+        .write_optimistic(&once.0, decide)
+        .await?
+        .map_err(|error| ApiError::write("adding WireGuard peers", error))?;
+    let view = options.cluster.view();
+    let added = body.peers.iter().filter_map(|peer| view.node_by_name(&peer.name()));
+    Ok(Json(NodesAnswer { nodes: added.map(|node| render::node(&view, node).into()).collect() }))
+}
+
+async fn config(
+    State(options): State<Arc<Options>>,
+    Path(id): Path<String>,
+    ReadState(view): ReadState,
+) -> Result<Json<types::WireguardConfig>, ApiError> {
+    let peer = view.node(node_id(&id)?).ok_or_else(|| ApiError::not_found("node not found"))?;
+    let is_client = || {
+        ApiError::conflict(format!("{} runs a Tailscale client, and needs no WireGuard configuration", peer.given_name))
+    };
+    let settings = peer.wireguard.as_ref().ok_or_else(is_client)?;
+    let policy = options.policies.in_force(&view);
+    let mut sections = Vec::new();
+    let mut owners = HashMap::new();
+    let clients = view.nodes().filter(|node| node.wireguard.is_none() && view.applied_node_access(node).is_granted());
+    for client in clients.filter(|client| policy.sees(client, peer)) {
+        let (name, Masquerade { ipv4, ipv6 }) = (&client.given_name, settings.masquerade_of(client.id));
+        let source = Masquerade { ipv4: ipv4.or(client.ipv4), ipv6: ipv6.or(client.ipv6) };
+        // WireGuard would silently take the address away from the earlier client.
+        if let Some((address, other)) = source.addresses().find_map(|address| Some((address, *owners.get(&address)?))) {
+            sections.push(format!(
+                "# {name} is left out, because {other} uses {address}: set --masquerade-address {name}=IP"
+            ));
+            continue;
+        }
+        owners.extend(source.addresses().map(|address| (address, name)));
+        let allowed: Vec<_> = source.addresses().map(|address| IpNet::from(address).to_string()).collect();
+        sections.push(format!(
+            "# {name}\n[Peer]\nPublicKey = {}\nAllowedIPs = {}",
+            BASE64.encode(client.node_key.0),
+            allowed.join(", ")
+        ));
+    }
+    if sections.is_empty() {
+        sections.push(format!("# The policy lets no client reach {}.", peer.given_name));
+    }
+    Ok(Json(types::WireguardConfig {
+        config: sections.join("\n\n"),
+        dns: settings.dns.iter().map(ToString::to_string).collect(),
+        jailed: settings.jailed,
+        public_key: BASE64.encode(peer.node_key.0),
+    }))
+}

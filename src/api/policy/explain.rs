@@ -1,0 +1,193 @@
+//! Questions about the policy: do its tests pass, who gains and loses access with it, and why does it say what it says.
+//!
+//! They read, but are `POST`s: a policy that is not in force may come along.
+
+use super::workers::READS;
+use super::{examine, refused};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::ReadState;
+use crate::rest::schema::{ObjectSchema, POLICY as POLICY_TEXT, Property, PropertyType, TAG};
+use crate::types;
+use axum::Json;
+use quorumscale_policy::comparison::{self, AccessChange};
+use quorumscale_policy::explain::{ExplainError, Explanation, Question, Trials, explain_within, trials_within};
+use quorumscale_state::State as View;
+use serde::Deserialize;
+use std::sync::Arc;
+
+/// The operations; explanations are an [`Explanation`].
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::post("/policy/test", "testPolicy", "Runs the policy's tests", test)
+            .more("Tests that fail are no error."),
+        Operation::post(
+            "/policy/compare",
+            "comparePolicy",
+            "Says who gains and who loses access with a policy",
+            compare,
+        )
+        .more("Compared with the one in force, and summarised by group, tag and user."),
+        Operation::post("/policy/explain/access", "explainAccess", "Says who gets through to whom, and why", access),
+        Operation::post("/policy/explain/ssh", "explainSsh", "Says who may log in as whom, and why", ssh),
+        Operation::post("/policy/explain/route", "explainRoute", "Says who approves and who uses a route", route),
+        Operation::post("/policy/explain/tag", "explainTag", "Says who may give a tag to nodes, and why", tag),
+    ]
+}
+
+const POLICY: Property =
+    ("policy", PropertyType::Formed(&POLICY_TEXT), "A text to ask instead of the policy in force.");
+const SOURCE: Property = ("source", PropertyType::Text, "Who, as in a policy: a user, a tag, a node, an address.");
+
+#[derive(Deserialize)]
+struct Test {
+    policy: Option<String>,
+}
+
+impl ObjectSchema for Test {
+    const PROPERTIES: &'static [Property] = &[POLICY];
+    const MAY_BE_ABSENT: bool = true;
+}
+
+async fn test(ReadState(view): ReadState, Body(body): Body<Test>) -> Result<Json<Trials>, ApiError> {
+    let trials = READS.run(view, |view, budget| trials_within(&text(view, body.policy), view, budget)).await?;
+    Ok(Json(trials.map_err(|error| refused("testing policy", &error))?))
+}
+
+#[derive(Deserialize)]
+struct Proposed {
+    policy: String,
+}
+
+impl ObjectSchema for Proposed {
+    const PROPERTIES: &'static [Property] =
+        &[("policy", PropertyType::Formed(&POLICY_TEXT), "The text that would be put in force.")];
+    const REQUIRED: &'static [&'static str] = &["policy"];
+}
+
+async fn compare(
+    ReadState(view): ReadState,
+    Body(body): Body<Proposed>,
+) -> Result<Json<types::PolicyComparison>, ApiError> {
+    let compared = READS.run(view, move |view, budget| {
+        examine(view, &body.policy, budget)?;
+        comparison::compare_within(&text(view, None), &body.policy, view, budget)
+    });
+    let found = compared.await?.map_err(|error| refused("comparing policies", &error))?;
+    let change = |change: AccessChange| types::AccessChange {
+        change: if change.is_loss { "lost" } else { "gained" }.into(),
+        sources: change.sources,
+        destinations: change.destinations,
+        access: change.access,
+        source_machines: change.source_machines,
+        destination_machines: change.destination_machines,
+        text: change.text,
+    };
+    Ok(Json(types::PolicyComparison {
+        changes: found.changes.into_iter().map(change).collect(),
+        more: found.more,
+        losing_machines: found.losing_machines,
+        gaining_machines: found.gaining_machines,
+        complete: found.is_complete,
+    }))
+}
+
+#[derive(Deserialize)]
+struct Access {
+    source: String,
+    destination: String,
+    #[serde(default)]
+    protocol: String,
+    policy: Option<String>,
+}
+
+impl ObjectSchema for Access {
+    const PROPERTIES: &'static [Property] = &[
+        SOURCE,
+        ("destination", PropertyType::Text, "To whom and to which port: `server:443`."),
+        ("protocol", PropertyType::Text, "`tcp` unless given."),
+        POLICY,
+    ];
+    const REQUIRED: &'static [&'static str] = &["source", "destination"];
+}
+
+async fn access(ReadState(view): ReadState, Body(body): Body<Access>) -> Result<Json<Explanation>, ApiError> {
+    let Access { source, destination, protocol, policy } = body;
+    answer(view, policy, Question::Access { source, destination, protocol }).await
+}
+
+#[derive(Deserialize)]
+struct Ssh {
+    source: String,
+    destination: String,
+    policy: Option<String>,
+}
+
+impl ObjectSchema for Ssh {
+    const PROPERTIES: &'static [Property] =
+        &[SOURCE, ("destination", PropertyType::Text, "As whom and where: `root@server`."), POLICY];
+    const REQUIRED: &'static [&'static str] = &["source", "destination"];
+}
+
+async fn ssh(ReadState(view): ReadState, Body(body): Body<Ssh>) -> Result<Json<Explanation>, ApiError> {
+    let Ssh { source, destination, policy } = body;
+    answer(view, policy, Question::Ssh { source, destination }).await
+}
+
+#[derive(Deserialize)]
+struct Route {
+    prefix: String,
+    node: String,
+    policy: Option<String>,
+}
+
+impl ObjectSchema for Route {
+    const PROPERTIES: &'static [Property] = &[
+        ("prefix", PropertyType::Text, "The route: `10.0.0.0/8`."),
+        ("node", PropertyType::Text, "The node that offers it, by name or id."),
+        POLICY,
+    ];
+    const REQUIRED: &'static [&'static str] = &["prefix", "node"];
+}
+
+async fn route(ReadState(view): ReadState, Body(body): Body<Route>) -> Result<Json<Explanation>, ApiError> {
+    let Route { prefix, node, policy } = body;
+    answer(view, policy, Question::Route { prefix, node }).await
+}
+
+#[derive(Deserialize)]
+struct Tag {
+    tag: String,
+    user: String,
+    policy: Option<String>,
+}
+
+impl ObjectSchema for Tag {
+    const PROPERTIES: &'static [Property] = &[
+        ("tag", PropertyType::Formed(&TAG), "The tag."),
+        ("user", PropertyType::Text, "By name, e-mail address or id."),
+        POLICY,
+    ];
+    const REQUIRED: &'static [&'static str] = &["tag", "user"];
+}
+
+async fn tag(ReadState(view): ReadState, Body(body): Body<Tag>) -> Result<Json<Explanation>, ApiError> {
+    let Tag { tag, user, policy } = body;
+    answer(view, policy, Question::Tag { tag, user }).await
+}
+
+async fn answer(view: Arc<View>, policy: Option<String>, question: Question) -> Result<Json<Explanation>, ApiError> {
+    const ACTION: &str = "explaining policy";
+    match READS.run(view, move |view, budget| explain_within(&text(view, policy), view, &question, budget)).await? {
+        Ok(explanation) => Ok(Json(explanation)),
+        Err(ExplainError::Policy(error)) => Err(refused(ACTION, &error)),
+        // It names something that is not there.
+        Err(error @ ExplainError::Question(_)) => Err(ApiError::not_found(ACTION).because(error)),
+    }
+}
+
+/// What is asked about; no policy at all allows everything, as an empty one does.
+fn text(view: &View, given: Option<String>) -> String {
+    given.unwrap_or_else(|| view.policy().map_or_else(String::new, |policy| policy.text.clone()))
+}

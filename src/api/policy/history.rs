@@ -1,0 +1,183 @@
+//! Earlier policies: which there are, how they differ, and the way back to one.
+
+use super::workers::READS;
+use super::{examine_for_write, refuse_in_file_mode, refused};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::query::Query;
+use crate::rest::request::{ReadState, RequestAuthor, WriteContext, id};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_state::{Command, Done, PolicyText, State as View};
+use serde::Deserialize;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long the search for a short difference may take; after that a longer one is shown.
+const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The operations on earlier policies.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/policy/history", "listPolicies", "Lists the policies that are kept", history)
+            .more("From the newest, which is in force."),
+        Operation::get("/policy/history/{version}", "getPolicyVersion", "Shows an earlier policy", show),
+        Operation::get("/policy/diff", "diffPolicies", "Shows how two policies differ", diff),
+        Operation::post("/policy/rollback", "rollBackPolicy", "Puts an earlier policy in force anew", rollback),
+    ]
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Versions {
+    from: String,
+    to: String,
+}
+
+impl ObjectSchema for Versions {
+    const PROPERTIES: &'static [Property] = &[
+        ("from", PropertyType::Number, "The older version; the one before `to` unless given."),
+        ("to", PropertyType::Number, "The newer version; the one in force unless given."),
+    ];
+}
+
+async fn history(ReadState(view): ReadState) -> Result<Json<types::PolicyHistory>, ApiError> {
+    // The summaries read every text that is kept.
+    READS.run(view, |view, _| versions(view)).await.map(Json)
+}
+
+fn versions(view: &View) -> types::PolicyHistory {
+    let all: Vec<&Arc<PolicyText>> = view.policy_versions().collect();
+    let version = |(n, policy): (usize, &&Arc<PolicyText>)| types::PolicyVersion {
+        version: policy.version.to_string(),
+        in_force: n == 0,
+        updated_at: policy.updated.to_string(),
+        author: policy.author.clone(),
+        bytes: policy.text.len().to_string(),
+        restores: policy.restores.map(|version| version.to_string()),
+        summary: summary(policy, all.get(n + 1).copied()),
+    };
+    types::PolicyHistory { versions: all.iter().enumerate().map(version).collect() }
+}
+
+async fn show(
+    ReadState(view): ReadState,
+    Path(version): Path<String>,
+) -> Result<Json<types::PolicyOfVersion>, ApiError> {
+    Ok(Json(with_text(find(&view, number(&version)?)?)))
+}
+
+async fn diff(
+    ReadState(view): ReadState,
+    Query(versions): Query<Versions>,
+) -> Result<Json<types::PolicyDiff>, ApiError> {
+    let named = |text: &str| if text.is_empty() { Ok(None) } else { number(text).map(Some) };
+    let newest = view.policy_version();
+    let to = named(&versions.to)?.unwrap_or(newest);
+    let from = named(&versions.from)?.unwrap_or(to.saturating_sub(1));
+    let (old, new) = (find(&view, from)?.clone(), find(&view, to)?.clone());
+    let diff = READS.run(view, move |_, _| unified(&old, &new)).await?;
+    Ok(Json(types::PolicyDiff { from: from.to_string(), to: to.to_string(), diff }))
+}
+
+#[derive(Deserialize)]
+struct Rollback {
+    version: String,
+}
+
+impl ObjectSchema for Rollback {
+    const PROPERTIES: &'static [Property] = &[("version", PropertyType::Number, "Which one.")];
+    const REQUIRED: &'static [&'static str] = &["version"];
+}
+
+async fn rollback(
+    State(options): State<Arc<Options>>,
+    author: RequestAuthor,
+    once: WriteContext,
+    Body(body): Body<Rollback>,
+) -> Result<Json<types::PolicyOfVersion>, ApiError> {
+    refuse_in_file_mode(&options)?;
+    let version = number(&body.version)?;
+    let action = format!("rolling back to policy version {version}");
+    let view = options.cluster.linearizable().await?;
+    let examined = examine_for_write(view.clone(), find(&view, version)?.text.clone()).await?;
+    let decide = |view: &Arc<View>| {
+        let old = find(view, version)?;
+        if view.policy().is_some_and(|current| current.text == old.text && current.restores != Some(version)) {
+            return Err(ApiError::conflict(format!("policy version {version} is in force already")));
+        }
+        examined.as_ref().map_err(|error| refused(&action, error))?;
+        Ok(Command::PutPolicy {
+            text: old.text.clone(),
+            author: author.0.clone(),
+            expected_version: Some(view.policy_version()),
+            restores: Some(version),
+        })
+    };
+    match options.cluster.write_optimistic(&once.0, decide).await? {
+        Ok(Done::PolicyVersion(new)) => Ok(Json(with_text(find(&options.cluster.view(), new)?))),
+        Ok(other) => Err(unexpected(&action, &other)),
+        Err(error) => Err(ApiError::write(&action, error)),
+    }
+}
+
+fn number(text: &str) -> Result<u64, ApiError> {
+    id("policy versions are numbers", text)
+}
+
+fn find(view: &View, version: u64) -> Result<&Arc<PolicyText>, ApiError> {
+    view.policy_of_version(version).ok_or_else(|| {
+        let there = match (view.policy_versions().last(), view.policy()) {
+            (Some(oldest), Some(newest)) if oldest.version < newest.version => {
+                format!("there are versions {} to {}", oldest.version, newest.version)
+            }
+            (_, Some(newest)) => format!("there is only version {}", newest.version),
+            _ => "no policy was ever set".into(),
+        };
+        ApiError::not_found(format!("policy version {version} is not kept: {there}"))
+    })
+}
+
+fn with_text(policy: &Arc<PolicyText>) -> types::PolicyOfVersion {
+    types::PolicyOfVersion {
+        version: policy.version.to_string(),
+        updated_at: policy.updated.to_string(),
+        author: policy.author.clone(),
+        policy: policy.text.clone(),
+    }
+}
+
+/// What it changed, in a few words.
+fn summary(policy: &PolicyText, before: Option<&Arc<PolicyText>>) -> String {
+    let restores = policy.restores.map_or_else(String::new, |version| format!("restores version {version}, "));
+    let changed = match before {
+        Some(before) => {
+            let (added, removed) = changed_lines(&before.text, &policy.text);
+            format!("+{added} -{removed} lines")
+        }
+        None if policy.version == 1 => format!("{} lines, the first", policy.text.lines().count()),
+        None => format!("{} lines", policy.text.lines().count()),
+    };
+    restores + &changed
+}
+
+/// How many lines the new text has that the old one has not, and the other way round.
+fn changed_lines(old: &str, new: &str) -> (usize, usize) {
+    let mut lines: HashMap<&str, i64> = HashMap::new();
+    new.lines().for_each(|line| *lines.entry(line).or_default() += 1);
+    old.lines().for_each(|line| *lines.entry(line).or_default() -= 1);
+    let added: i64 = lines.values().filter(|n| **n > 0).sum();
+    let removed: i64 = lines.values().filter(|n| **n < 0).map(|n| -n).sum();
+    (added.unsigned_abs() as usize, removed.unsigned_abs() as usize)
+}
+
+/// Empty: they are the same.
+fn unified(old: &PolicyText, new: &PolicyText) -> String {
+    let diff = similar::TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(&*old.text, &*new.text);
+    let (from, to) = (format!("version {}", old.version), format!("version {}", new.version));
+    diff.unified_diff().header(&from, &to).to_string()
+}

@@ -1,0 +1,9 @@
+//! The building blocks of every operation: its declaration, request extractors, responses and errors.
+
+pub mod body;
+pub mod operation;
+pub mod problem;
+pub mod query;
+pub mod render;
+pub mod request;
+pub mod schema;

@@ -1,0 +1,266 @@
+//! Errors of the API, and the one place that maps refusals to HTTP statuses.
+
+use crate::types::{Problem, ProblemDetail};
+use axum::extract::Request;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use quorumscale_cluster::{MembershipError, Unavailable, WriteError};
+use quorumscale_state::{NodeId, Refused, tagged_devices};
+use std::fmt::Display;
+
+/// When a client should ask again after a 503: an election takes about this long.
+const RETRY_AFTER_SECONDS: u64 = 2;
+
+/// An error that knows how it looks on the wire.
+#[derive(Debug)]
+pub struct ApiError {
+    status: StatusCode,
+    /// What was tried, or the whole story where there is no cause.
+    detail: String,
+    causes: Vec<ProblemDetail>,
+    /// The value of the `Retry-After` header, in seconds.
+    retry_after: Option<u64>,
+}
+
+impl ApiError {
+    /// An error without a cause.
+    pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
+        let retry_after = (status == StatusCode::SERVICE_UNAVAILABLE).then_some(RETRY_AFTER_SECONDS);
+        Self { status, detail: detail.into(), causes: Vec::new(), retry_after }
+    }
+
+    /// 400.
+    pub fn bad_request(detail: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, detail)
+    }
+
+    /// 403.
+    pub fn forbidden(detail: impl Into<String>) -> Self {
+        Self::new(StatusCode::FORBIDDEN, detail)
+    }
+
+    /// 404.
+    pub fn not_found(detail: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, detail)
+    }
+
+    /// 409: a good request, and something is in the way.
+    pub fn conflict(detail: impl Into<String>) -> Self {
+        Self::new(StatusCode::CONFLICT, detail)
+    }
+
+    /// 429: the request exceeds a limit, and can be retried after `wait`.
+    pub fn too_many_requests(limit: &str, wait: std::time::Duration) -> Self {
+        let seconds = wait.as_secs() + 1;
+        let error = Self::new(StatusCode::TOO_MANY_REQUESTS, format!("{limit}: try again in {seconds} seconds"));
+        Self { retry_after: Some(seconds), ..error }
+    }
+
+    /// Adds the cause: what Headscale puts into `errors`.
+    pub fn because(mut self, cause: impl Display) -> Self {
+        self.causes.push(ProblemDetail { message: cause.to_string(), ..ProblemDetail::default() });
+        self
+    }
+
+    /// Adds a fault in a named place of the request.
+    pub fn at(mut self, location: impl Into<String>, message: impl Into<String>, value: serde_json::Value) -> Self {
+        self.causes.push(ProblemDetail { message: message.into(), location: location.into(), value });
+        self
+    }
+
+    /// A refusal while `action` was tried; the status by Headscale's map.
+    pub fn refused(action: &str, refused: &Refused) -> Self {
+        match refused {
+            // Headscale says these without what was tried.
+            Refused::UserExists | Refused::NoTags => Self::new(status_of(refused), refused.to_string()),
+            // The stored key ends with the principal, which the caller did not send.
+            Refused::IdempotencyKeyReused(stored) => {
+                let key = stored.split(' ').next().unwrap_or_default();
+                Self::conflict(action).because(Refused::IdempotencyKeyReused(key.into()))
+            }
+            _ => Self::new(status_of(refused), action).because(refused),
+        }
+    }
+
+    /// What failed while `action` was tried.
+    pub fn write(action: &str, error: WriteError) -> Self {
+        match error {
+            WriteError::Refused(refused) => Self::refused(action, &refused),
+            WriteError::Unavailable(unavailable) => unavailable.into(),
+        }
+    }
+
+    /// As [`ApiError::write`], with Headscale's words for a node that is not there.
+    pub fn write_node(action: &str, id: NodeId, error: WriteError) -> Self {
+        match error {
+            WriteError::Refused(Refused::NodeNotFound) => {
+                Self::not_found(action).because(format!("node no longer exists in NodeStore: {id}"))
+            }
+            other => Self::write(action, other),
+        }
+    }
+
+    /// The status that it is answered with.
+    pub fn status(&self) -> StatusCode {
+        self.status
+    }
+
+    /// The error as clients read it.
+    fn problem(&self) -> Problem {
+        let message = self.to_string();
+        Problem {
+            title: self.status.canonical_reason().unwrap_or("Error").into(),
+            status: self.status.as_u16(),
+            detail: self.detail.clone(),
+            errors: self.causes.clone(),
+            code: grpc_code(self.status),
+            message,
+        }
+    }
+}
+
+/// What was tried and why it failed, in one sentence.
+impl Display for ApiError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.detail)?;
+        let mut causes = self.causes.iter().filter(|cause| cause.message != self.detail);
+        causes.try_for_each(|cause| write!(f, ": {}", cause.message))
+    }
+}
+
+/// Middleware: errors as their reader can show them.
+///
+/// - As `application/json` for who asks for that and nothing else. Clients that were generated for Headscale up to
+///   0.29 do, and cannot read any other type.
+/// - Refused tags as 400 for Headplane, which shows the reason only with that (its `machine-actions.ts`).
+pub async fn as_readable(request: Request, next: Next) -> Response {
+    let agent = request.headers().get(header::USER_AGENT);
+    let needs_400 = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Headplane/"))
+        && request.uri().path().ends_with("/tags");
+    let accepted = request.headers().get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    let kinds: Vec<&str> = accepted.flat_map(|value| value.split(',')).map(media_type).collect();
+    let only_json = kinds.contains(&JSON) && !kinds.iter().any(|kind| [PROBLEM, "application/*", "*/*"].contains(kind));
+    let mut response = next.run(request).await;
+    if needs_400 && response.status() == StatusCode::CONFLICT {
+        *response.status_mut() = StatusCode::BAD_REQUEST;
+    }
+    let kind = response.headers_mut().get_mut(header::CONTENT_TYPE);
+    if let Some(kind) = kind.filter(|kind| only_json && *kind == PROBLEM) {
+        *kind = HeaderValue::from_static(JSON);
+    }
+    response
+}
+
+const JSON: &str = "application/json";
+const PROBLEM: &str = "application/problem+json";
+
+/// Without parameters.
+fn media_type(text: &str) -> &str {
+    text.split(';').next().unwrap_or_default().trim()
+}
+
+impl From<Unavailable> for ApiError {
+    fn from(error: Unavailable) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, error.to_string())
+    }
+}
+
+impl From<MembershipError> for ApiError {
+    fn from(error: MembershipError) -> Self {
+        match error {
+            MembershipError::Unavailable(unavailable) => unavailable.into(),
+            MembershipError::Refused(reason) => Self::conflict(reason),
+        }
+    }
+}
+
+impl IntoResponse for ApiError {
+    fn into_response(self) -> Response {
+        let mut response = (self.status, axum::Json(self.problem())).into_response();
+        let headers = response.headers_mut();
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM));
+        if let Some(seconds) = self.retry_after {
+            headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
+        }
+        if self.status == StatusCode::UNAUTHORIZED {
+            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"quorumscale\""));
+        }
+        response
+    }
+}
+
+/// Headscale's error map (its `errors.go`), and what only a cluster can say.
+fn status_of(refused: &Refused) -> StatusCode {
+    match refused {
+        // A good name, but it is taken for good.
+        Refused::InvalidUserName { name, .. } if *name == tagged_devices().name => StatusCode::CONFLICT,
+        Refused::UserNotFound
+        | Refused::AuthKeyNotFound
+        | Refused::ApiKeyNotFound
+        | Refused::OauthClientNotFound
+        | Refused::ConsoleSessionNotFound
+        | Refused::NodeNotFound
+        | Refused::NodeKeyUnknown
+        | Refused::LoginNotFound
+        | Refused::SshCheckNotFound
+        | Refused::Missing(_)
+        | Refused::InvitationNotFound => StatusCode::NOT_FOUND,
+        Refused::SignInLinkInvalid | Refused::CredentialRevoked => StatusCode::UNAUTHORIZED,
+        Refused::InvalidUserName { .. }
+        | Refused::InvalidName(_)
+        | Refused::NoTags
+        | Refused::AuthKeyInvalid
+        | Refused::AuthKeyExpired
+        | Refused::AuthKeyRevoked
+        | Refused::AuthKeyUsed
+        | Refused::ExtendingKey
+        | Refused::MachineMismatch => StatusCode::BAD_REQUEST,
+        // Headscale has 400 for the first three.
+        Refused::UserNotEmpty
+        | Refused::NameTaken(_)
+        | Refused::TagsNotPermitted(_)
+        | Refused::UserExists
+        | Refused::NodeKeyInUse
+        | Refused::NodeKeyOfOtherOwner
+        | Refused::KeyPrefixTaken
+        | Refused::IdempotencyKeyReused(_)
+        | Refused::AmbiguousOwnership
+        | Refused::LoginDecided
+        | Refused::SshCheckDecided
+        | Refused::Stale
+        | Refused::Bootstrapped
+        | Refused::Conflict(_)
+        | Refused::ImportInvalid(_)
+        | Refused::ImportNeedsEmpty { .. }
+        | Refused::ImportedBefore { .. }
+        | Refused::InvitationExpired(_)
+        | Refused::InvitationSpent { .. }
+        | Refused::TooManyInvitations(_) => StatusCode::CONFLICT,
+        Refused::TooManyLogins(_) | Refused::TooManySshChecks(_) => StatusCode::TOO_MANY_REQUESTS,
+        refused if refused.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    }
+}
+
+/// The gRPC code that Headscale 0.29 would have sent (`google.rpc.Code`).
+fn grpc_code(status: StatusCode) -> u16 {
+    match status.as_u16() {
+        401 => 16,
+        403 => 7,
+        404 => 5,
+        409 => 6,
+        413 | 429 => 8,
+        400..=499 => 3,
+        501 => 12,
+        503 => 14,
+        _ => 13,
+    }
+}
+
+/// An outcome that the command cannot have: state and the API disagree.
+pub fn unexpected(action: &str, done: &quorumscale_state::Done) -> ApiError {
+    tracing::error!(action, ?done, "a command had an outcome of another kind");
+    ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, action)
+        .because("the cluster answered something unexpected; its log has more")
+}

@@ -1,0 +1,179 @@
+//! What operations take from a request beside its body.
+
+use super::problem::ApiError;
+use super::schema::MAX_ID_DIGITS;
+use crate::Options;
+use axum::extract::{ConnectInfo, FromRequestParts};
+use axum::http::request::Parts;
+use axum::http::{Extensions, StatusCode};
+use quorumscale_cluster::RequestContext;
+use quorumscale_state::{Origin, State};
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::str::FromStr;
+use std::sync::Arc;
+
+/// The caller's name in the audit log.
+#[derive(Clone, Debug)]
+pub struct RequestAuthor(pub String);
+
+/// The operating system's user at the other end of the socket: an extension of each request there.
+#[derive(Clone, Copy, Debug)]
+pub struct SocketUser(pub u32);
+
+/// The address that a request came from, as far as it is known.
+pub fn peer_address(extensions: &Extensions) -> String {
+    let peer = extensions.get::<ConnectInfo<SocketAddr>>();
+    peer.map_or_else(|| "unknown".into(), |peer| peer.0.ip().to_canonical().to_string())
+}
+
+impl SocketUser {
+    /// As `/etc/passwd` has it, else the number.
+    pub(crate) fn name(self) -> String {
+        let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+        let found = passwd.lines().find_map(|line| {
+            let mut fields = line.split(':');
+            let name = fields.next()?;
+            (fields.nth(1)?.parse() == Ok(self.0)).then(|| name.to_owned())
+        });
+        found.unwrap_or_else(|| format!("uid {}", self.0))
+    }
+}
+
+/// The longest `Idempotency-Key` that is taken: state remembers it for a day.
+pub const MAX_IDEMPOTENCY_KEY: usize = 128;
+
+/// The header that asks for a stale read, as `?stale=true` does.
+const STALE_HEADER: &str = "x-quorumscale-stale";
+
+/// What a write is to carry: the request's `Idempotency-Key`, if it has one, and who asks.
+#[derive(Clone, Debug, Default)]
+pub struct WriteContext(pub RequestContext);
+
+impl<S: Send + Sync> FromRequestParts<S> for WriteContext {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
+        let mut values = parts.headers.get_all("idempotency-key").iter();
+        let origin = parts.extensions.get::<Origin>().cloned();
+        let Some(value) = values.next() else { return Ok(Self(RequestContext { idempotency_key: None, origin })) };
+        let bytes = value.as_bytes();
+        let good = values.next().is_none()
+            && (1..=MAX_IDEMPOTENCY_KEY).contains(&bytes.len())
+            && bytes.iter().all(u8::is_ascii_graphic);
+        if !good {
+            return Err(ApiError::bad_request(format!(
+                "the header Idempotency-Key must be given once and have 1 to {MAX_IDEMPOTENCY_KEY} visible ASCII \
+                 characters"
+            )));
+        }
+        let text = value.to_str().unwrap_or_default();
+        // Each principal has its own keys, so that nobody can replay or block another's request.
+        let key = match origin.as_ref().and_then(|origin| origin.actor.as_ref()) {
+            Some(actor) => format!("{text} of {actor}"),
+            None => text.to_owned(),
+        };
+        Ok(Self(RequestContext { idempotency_key: Some(key), origin }))
+    }
+}
+
+/// Whether the request says `stale`. The middleware adds it as an extension for an outage session without a quorum.
+#[derive(Clone, Copy)]
+pub struct AllowStale(pub bool);
+
+impl<S: Send + Sync> FromRequestParts<S> for AllowStale {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
+        let by_header = parts.headers.get(STALE_HEADER).is_some_and(|value| value == "true");
+        let by_session = parts.extensions.get::<Self>().is_some_and(|stale| stale.0);
+        Ok(Self(by_header || by_session || Params::of(parts)?.flag("stale")?))
+    }
+}
+
+/// The state that a read answers from: everything acknowledged before the
+/// request, or what this replica has where the request says `stale`.
+pub struct ReadState(pub Arc<State>);
+
+impl FromRequestParts<Arc<Options>> for ReadState {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, options: &Arc<Options>) -> Result<Self, ApiError> {
+        let AllowStale(stale) = AllowStale::from_request_parts(parts, options).await?;
+        let view = if stale { options.cluster.view() } else { options.cluster.linearizable().await? };
+        Ok(Self(view))
+    }
+}
+
+/// The query's parameters; of a repeated one the last.
+#[derive(Debug, Default)]
+pub struct Params(HashMap<String, String>);
+
+impl Params {
+    /// Those of this request.
+    pub fn of(parts: &Parts) -> Result<Self, ApiError> {
+        let pairs = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(&parts.uri)
+            .map_err(|error| ApiError::bad_request("reading the query").because(error))?;
+        Ok(Self(pairs.0.into_iter().map(|(name, value)| (camel_case(&name), value)).collect()))
+    }
+
+    /// The parameter's text.
+    pub fn text(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
+    }
+
+    /// A boolean parameter, as Go's `ParseBool` takes them; absent is false.
+    pub fn flag(&self, name: &str) -> Result<bool, ApiError> {
+        match self.text(name) {
+            None | Some("false" | "False" | "FALSE" | "f" | "F" | "0") => Ok(false),
+            Some("true" | "True" | "TRUE" | "t" | "T" | "1") => Ok(true),
+            Some(other) => Err(wrong(name, "true or false", other)),
+        }
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for RequestAuthor {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Infallible> {
+        Ok(parts.extensions.get::<RequestAuthor>().cloned().unwrap_or(RequestAuthor("unknown".into())))
+    }
+}
+
+/// A parameter's or property's name as the API has it (`aclTags`), also from protobuf's form of it
+/// (`acl_tags`): Headscale up to 0.29 takes both.
+pub fn camel_case(name: &str) -> String {
+    let mut camel = String::with_capacity(name.len());
+    let mut begins = false;
+    for letter in name.chars() {
+        match letter {
+            '_' if !camel.is_empty() => begins = true,
+            _ if std::mem::take(&mut begins) => camel.push(letter.to_ascii_uppercase()),
+            _ => camel.push(letter),
+        }
+    }
+    camel
+}
+
+/// A parameter that is not what it should be.
+pub fn wrong(name: &str, expected: &str, got: &str) -> ApiError {
+    ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "validation failed").at(
+        format!("query.{name}"),
+        format!("{name}: expected {expected}, got {got:?}"),
+        got.into(),
+    )
+}
+
+/// An id in a path, a query or a body; `what` is what Headscale says when it is none.
+pub fn id<T: FromStr>(what: &str, text: &str) -> Result<T, ApiError> {
+    read_id(text).map_err(|reason| ApiError::bad_request(what).because(reason))
+}
+
+/// A text of digits as an id, or Go's words for one that is no `uint64`: scripts compare them.
+pub fn read_id<T: FromStr>(text: &str) -> Result<T, String> {
+    let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let read = if is_number && text.len() <= MAX_ID_DIGITS { text.parse().ok() } else { None };
+    let reason = if is_number { "value out of range" } else { "invalid syntax" };
+    read.ok_or_else(|| format!("strconv.ParseUint: parsing {text:?}: {reason}"))
+}

@@ -1,0 +1,263 @@
+//! DNS records, name servers and the base domain.
+
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType};
+use crate::types::LocalSettings;
+use crate::{Options, types};
+use axum::extract::State;
+use axum::{Extension, Json};
+use quorumscale_dns::{Certificates, DnsSettings, doh_fault, is_nameserver};
+use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, RecordData, State as View};
+use serde::Deserialize;
+use std::sync::Arc;
+
+/// The longest URL of a name server.
+const MAX_ADDRESS: usize = 255;
+
+/// The operations on DNS settings.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/dns", "getDns", "Lists DNS records and name servers", show),
+        Operation::post("/dns/records", "addDnsRecord", "Adds a DNS record", add_record),
+        Operation::delete("/dns/records", "removeDnsRecords", "Removes DNS records of a name", remove_records),
+        Operation::post("/dns/nameservers", "addNameserver", "Adds a name server for clients", add_nameserver),
+        Operation::delete("/dns/nameservers", "removeNameservers", "Removes name servers", remove_nameservers),
+        Operation::put("/dns/domain", "setBaseDomain", "Changes the domain of all nodes", set_domain)
+            .more("Records in the old domain move to the new one."),
+    ]
+}
+
+const NAME: Property = ("name", PropertyType::Text, "A full name, or one label in the tailnet's domain.");
+const TYPE: Property = ("type", PropertyType::Text, "A, AAAA, CNAME or TXT.");
+const VALUE: Property = ("value", PropertyType::Text, "An address, a name or a text.");
+const ADDRESS: Property = ("address", PropertyType::Text, "IP, IP:PORT, or the URL of a DoH server.");
+const DOMAIN: Property = ("domain", PropertyType::Text, "The domain that it is used for; all domains unless given.");
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct NewRecord {
+    #[serde(flatten)]
+    record: RecordFields,
+    public: bool,
+    any_domain: bool,
+}
+
+impl ObjectSchema for NewRecord {
+    const PROPERTIES: &'static [Property] = &[
+        NAME,
+        TYPE,
+        VALUE,
+        (
+            "public",
+            PropertyType::Flag,
+            "Whether the replicas' name servers answer it to everybody. TXT records are always public.",
+        ),
+        ("anyDomain", PropertyType::Flag, "Permits a name outside of the tailnet's domain."),
+    ];
+    const REQUIRED: &'static [&'static str] = &["name", "value"];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RecordFields {
+    name: String,
+    #[serde(rename = "type")]
+    kind: String,
+    value: String,
+}
+
+impl ObjectSchema for RecordFields {
+    const PROPERTIES: &'static [Property] = &[NAME, TYPE, VALUE];
+    const NEEDED: &'static [&'static str] = &["name"];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct NewNameserver {
+    #[serde(flatten)]
+    server: NameserverFields,
+    use_with_exit_node: bool,
+}
+
+impl ObjectSchema for NewNameserver {
+    const PROPERTIES: &'static [Property] =
+        &[ADDRESS, DOMAIN, ("useWithExitNode", PropertyType::Flag, "Whether clients keep using it with an exit node.")];
+    const REQUIRED: &'static [&'static str] = &["address"];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct NameserverFields {
+    address: String,
+    domain: String,
+}
+
+impl ObjectSchema for NameserverFields {
+    const PROPERTIES: &'static [Property] = &[ADDRESS, DOMAIN];
+}
+
+#[derive(Deserialize)]
+struct NewDomain {
+    domain: String,
+}
+
+impl ObjectSchema for NewDomain {
+    const PROPERTIES: &'static [Property] = &[("domain", PropertyType::Text, "The new base domain.")];
+    const REQUIRED: &'static [&'static str] = &["domain"];
+}
+
+type Local = Option<Extension<LocalSettings>>;
+type Changed = Result<Json<types::Empty>, ApiError>;
+
+fn configured(local: Local) -> Arc<DnsSettings> {
+    local.map(|local| local.dns.borrow().clone()).unwrap_or_default()
+}
+
+async fn show(ReadState(view): ReadState, local: Local) -> Json<types::Dns> {
+    let file = configured(local);
+    let all = file.with_managed(&view);
+    let source = |key| if view.stored_setting(key).is_some() { "settings" } else { "file" };
+    let in_file = file.extra_records.iter().map(|record| types::DnsRecord {
+        name: record.name.clone(),
+        source: source("dns.extra_records").into(),
+        kind: if record.value.contains(':') { "AAAA" } else { "A" }.into(),
+        value: record.value.clone(),
+        ..Default::default()
+    });
+    let records = view.dns().records.iter().map(|record| shown(&view, &all, record)).chain(in_file).collect();
+    let server = |source: &str, domain: Option<&str>, address: &str| types::Nameserver {
+        address: address.into(),
+        domain: domain.unwrap_or_default().into(),
+        source: source.into(),
+        use_with_exit_node: file.is_used_with_exit_node(&view, domain, address),
+    };
+    let mut nameservers: Vec<_> =
+        file.nameservers.iter().map(|address| server(source("dns.nameservers.global"), None, address)).collect();
+    for (domain, addresses) in &file.split {
+        nameservers
+            .extend(addresses.iter().map(|address| server(source("dns.nameservers.split"), Some(domain), address)));
+    }
+    let managed = view.dns().nameservers.iter();
+    nameservers.extend(managed.map(|one| server("cluster", one.domain.as_ref().map(DnsName::as_str), &one.address)));
+    Json(types::Dns { base_domain: view.base_domain().into(), nameservers, records })
+}
+
+fn shown(view: &View, settings: &DnsSettings, record: &DnsRecord) -> types::DnsRecord {
+    let warning = if record.public && settings.certificates != Certificates::NameServer {
+        "this replica is no name server, so the public does not find the record: set dns.authoritative.listen_addr"
+    } else if record.data.target().is_some() && view.is_configured_dns_name(&record.name) {
+        "dns.extra_records also has this name, so clients get the addresses of both records: remove one of them"
+    } else if record.data.target().is_some() && settings.addresses_of(view, record).is_empty() {
+        "clients do not find the record until its target is a node with access or has an A or AAAA record here"
+    } else if !settings.is_asked(record.name.as_str()) {
+        "clients with split DNS do not ask for this name: add its domain to dns.search_domains"
+    } else {
+        ""
+    };
+    types::DnsRecord {
+        name: record.name.to_string(),
+        public: record.public,
+        source: "cluster".into(),
+        kind: record.data.kind().into(),
+        value: record.data.to_string(),
+        warning: warning.into(),
+    }
+}
+
+async fn add_record(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    local: Local,
+    Body(body): Body<NewRecord>,
+) -> Result<Json<types::DnsRecord>, ApiError> {
+    let view = options.cluster.linearizable().await?;
+    let (name, zone) = (record_name(&view, &body.record.name)?, view.base_domain());
+    let data = RecordData::parse(&body.record.kind, &body.record.value).and_then(|data| data.qualified(zone));
+    let data = data.map_err(ApiError::conflict)?;
+    // Clients cannot answer with texts, so only the name servers can.
+    let public = body.public || matches!(data, RecordData::Txt(_));
+    if name.within(zone).is_none() && !body.any_domain && !public {
+        return Err(ApiError::conflict(format!(
+            "{name} is outside of the zone {zone:?}: choose a name in the zone, or override it for clients with --any-domain"
+        )));
+    }
+    let record = DnsRecord { name, data, public };
+    let _ = write(&options, once, "adding the record", DnsEdit::AddRecord(record.clone())).await?;
+    Ok(Json(shown(&view, &configured(local).with_managed(&view), &record)))
+}
+
+async fn remove_records(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Query(which): Query<RecordFields>,
+) -> Changed {
+    let name = record_name(&*options.cluster.linearizable().await?, &which.name)?;
+    let edit = DnsEdit::RemoveRecords { name, kind: given(which.kind), value: given(which.value) };
+    write(&options, once, "removing records", edit).await
+}
+
+async fn add_nameserver(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Body(body): Body<NewNameserver>,
+) -> Changed {
+    let NameserverFields { address, domain } = body.server;
+    if address.len() > MAX_ADDRESS || !is_nameserver(&address) {
+        return Err(ApiError::conflict(format!("{address:?} is no name server: write IP, IP:PORT or an https:// URL")));
+    }
+    if let Some(fault) = doh_fault(&address) {
+        return Err(ApiError::conflict(format!("{address:?}: {fault}")));
+    }
+    let server = Nameserver { domain: split_domain(domain)?, address, use_with_exit_node: body.use_with_exit_node };
+    write(&options, once, "adding the name server", DnsEdit::AddNameserver(server)).await
+}
+
+async fn remove_nameservers(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Query(which): Query<NameserverFields>,
+) -> Changed {
+    let (domain, address) = (split_domain(which.domain)?, given(which.address));
+    if domain.is_none() && address.is_none() {
+        return Err(ApiError::conflict(
+            "name the address of the name server, or the domain whose name servers are to be removed",
+        ));
+    }
+    write(&options, once, "removing name servers", DnsEdit::RemoveNameservers { domain, address }).await
+}
+
+async fn set_domain(State(options): State<Arc<Options>>, once: WriteContext, Body(body): Body<NewDomain>) -> Changed {
+    let domain: DnsName = body.domain.parse().map_err(ApiError::conflict)?;
+    let host = options.server_url.get().parse::<http::Uri>().ok().and_then(|url| url.host()?.parse::<DnsName>().ok());
+    if let Some(host) = host.filter(|host| host.within(domain.as_str()).is_some()) {
+        return Err(ApiError::conflict(format!(
+            "{domain} contains the server's name {host}, which clients would no longer find: choose one such as net.{domain}"
+        )));
+    }
+    write(&options, once, "changing the domain", DnsEdit::SetDomain(domain)).await
+}
+
+async fn write(options: &Options, once: WriteContext, action: &str, edit: DnsEdit) -> Changed {
+    options
+        .cluster
+        .write_once(once.0, Command::EditDns { edit })
+        .await
+        .map_err(|error| ApiError::write(action, error))?;
+    Ok(Json(types::Empty {}))
+}
+
+fn record_name(view: &View, text: &str) -> Result<DnsName, ApiError> {
+    text.parse::<DnsName>().and_then(|name| name.qualified(view.base_domain())).map_err(ApiError::conflict)
+}
+
+fn split_domain(text: String) -> Result<Option<DnsName>, ApiError> {
+    given(text).map(|text| text.parse()).transpose().map_err(ApiError::conflict)
+}
+
+fn given(text: String) -> Option<String> {
+    (!text.is_empty()).then_some(text)
+}

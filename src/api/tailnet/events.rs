@@ -1,0 +1,233 @@
+//! What changed, as it changes: for programs that show the cluster and should not ask again and again.
+
+use crate::Options;
+use crate::auth::Principal;
+use crate::rest::problem::ApiError;
+use crate::types::ChangeEvent;
+use axum::body::{Body, Bytes};
+use axum::extract::{Extension, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use quorumscale_state::{Actor, Batch, Change, NodeId, Origin, Owner, State as View, UserId};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+use tokio::sync::{broadcast, mpsc};
+use tokio::time::{Instant, sleep_until, timeout};
+
+/// Changes of this time are one event: a person cannot read faster.
+const COLLECT: Duration = Duration::from_millis(250);
+
+/// So often there is an event without changes, so that a reader notices a replica that is gone.
+const KEEP_ALIVE: Duration = Duration::from_secs(10);
+
+/// With more changed nodes, the event says only that there are many.
+const MAX_NODES: usize = 100;
+
+/// Open event streams of one replica. Each costs a task and a place in the queue of changes.
+const MAX_STREAMS: usize = 256;
+
+/// Where it is, below `/api/v1`. Its answer has no end, so it is none of the operations that the API's description lists.
+pub const PATH: &str = "/events";
+
+/// Open event streams of one principal on one replica, so that it cannot use up those of the others.
+const MAX_STREAMS_PER_ACTOR: usize = 32;
+
+/// The open event streams of each principal.
+#[derive(Clone, Default)]
+pub struct Streams(Arc<Mutex<Vec<OpenStream>>>);
+
+/// The principal of a stream, which is open while its permit exists.
+type OpenStream = (Option<Actor>, Weak<()>);
+
+impl Streams {
+    /// Returns a permit for one more stream. Members are counted apart, so that they cannot lock out admins.
+    fn acquire(&self, actor: Option<Actor>) -> Result<Arc<()>, ApiError> {
+        let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        open.retain(|(_, permit)| permit.strong_count() > 0);
+        if open.iter().filter(|(other, _)| *other == actor).count() >= MAX_STREAMS_PER_ACTOR {
+            let limit = format!("you have {MAX_STREAMS_PER_ACTOR} event streams open on this replica");
+            return Err(ApiError::too_many_requests(&limit, KEEP_ALIVE));
+        }
+        let is_member = |actor: &Option<Actor>| matches!(actor, Some(Actor::Member(_)));
+        if open.iter().filter(|(other, _)| is_member(other) == is_member(&actor)).count() >= MAX_STREAMS {
+            return Err(ApiError::new(
+                axum::http::StatusCode::SERVICE_UNAVAILABLE,
+                format!("{MAX_STREAMS} event streams are open on this replica: try another one, or again later"),
+            ));
+        }
+        let permit = Arc::new(());
+        open.push((actor, Arc::downgrade(&permit)));
+        Ok(permit)
+    }
+}
+
+/// Sends server-sent events ([`ChangeEvent`]) until the connection closes or the credential is revoked.
+pub async fn watch(
+    State(options): State<Arc<Options>>,
+    Extension(streams): Extension<Streams>,
+    Extension(origin): Extension<Origin>,
+    principal: Principal,
+) -> Result<Response, ApiError> {
+    let permit = streams.acquire(origin.actor)?;
+    let changes = options.cluster.subscribe();
+    let reader = Reader::new(&options.cluster.view(), principal.member());
+    let (send, events) = mpsc::channel::<Result<Bytes, std::convert::Infallible>>(1);
+    let leaving = options.cluster.leaving();
+    tokio::spawn(async move {
+        let _permit = permit;
+        tokio::select! {
+            () = leaving.cancelled() => {}
+            () = send.closed() => {}
+            () = send_events(reader, changes, send.clone()) => {}
+        }
+    });
+    let body = Body::from_stream(tokio_stream::wrappers::ReceiverStream::new(events));
+    let headers = [
+        (header::CONTENT_TYPE, "text/event-stream"),
+        (header::CACHE_CONTROL, "no-store"),
+        // Proxies such as nginx would collect events.
+        (header::HeaderName::from_static("x-accel-buffering"), "no"),
+    ];
+    Ok((headers, body).into_response())
+}
+
+/// Until the reader is gone.
+async fn send_events(
+    mut reader: Reader,
+    mut changes: broadcast::Receiver<Arc<Batch>>,
+    events: mpsc::Sender<Result<Bytes, std::convert::Infallible>>,
+) {
+    let mut event = Event::default();
+    loop {
+        let text = format!("data: {}\n\n", serde_json::to_string(&event.shown()).unwrap_or_default());
+        if events.send(Ok(text.into())).await.is_err() {
+            return;
+        }
+        event = Event::default();
+        match timeout(KEEP_ALIVE, changes.recv()).await {
+            Err(_) => continue,
+            Ok(Err(broadcast::error::RecvError::Closed)) => return,
+            Ok(Err(broadcast::error::RecvError::Lagged(_))) => event.add_all(),
+            Ok(Ok(batch)) => event.add(&batch, &mut reader),
+        }
+        let end = Instant::now() + COLLECT;
+        loop {
+            tokio::select! {
+                () = sleep_until(end) => break,
+                more = changes.recv() => match more {
+                    Ok(batch) => event.add(&batch, &mut reader),
+                    Err(broadcast::error::RecvError::Lagged(_)) => event.add_all(),
+                    Err(broadcast::error::RecvError::Closed) => return,
+                },
+            }
+        }
+    }
+}
+
+/// Who reads the events.
+enum Reader {
+    /// Somebody who may see all changes.
+    Everything,
+    /// A member, who sees those of their own machines, which these were last.
+    Member(UserId, BTreeSet<NodeId>),
+}
+
+impl Reader {
+    fn new(view: &View, member: Option<UserId>) -> Self {
+        member.map_or(Self::Everything, |user| Self::Member(user, nodes_of(view, user)))
+    }
+
+    fn sees(&self, view: &View, change: &Change) -> bool {
+        let Self::Member(user, nodes) = self else { return true };
+        match change {
+            Change::NodeAdded(node) | Change::NodeRemoved(node) | Change::NodeChanged { node, .. } => {
+                nodes.contains(node) || view.node(*node).is_some_and(|node| node.owner == Owner::User(*user))
+            }
+            Change::UserChanged(changed) => changed == user,
+            _ => false,
+        }
+    }
+
+    /// Goes on from this state.
+    fn follow(&mut self, view: &View) {
+        if let Self::Member(user, nodes) = self {
+            *nodes = nodes_of(view, *user);
+        }
+    }
+}
+
+fn nodes_of(view: &View, user: UserId) -> BTreeSet<NodeId> {
+    view.nodes_of_user(user).map(|node| node.id).collect()
+}
+
+/// What is collected for one event.
+#[derive(Default)]
+struct Event {
+    index: u64,
+    kinds: BTreeSet<&'static str>,
+    nodes: BTreeSet<u64>,
+    many: bool,
+}
+
+impl Event {
+    fn add(&mut self, batch: &Batch, reader: &mut Reader) {
+        self.index = batch.index;
+        for change in batch.changes.iter().filter(|change| reader.sees(&batch.view, change)) {
+            let kind = match change {
+                Change::NodeAdded(node) | Change::NodeRemoved(node) | Change::NodeChanged { node, .. } => {
+                    self.nodes.insert(node.0);
+                    "node"
+                }
+                Change::UserChanged(_) => "user",
+                Change::PolicyChanged => "policy",
+                Change::SettingsChanged | Change::StoredSettingsChanged | Change::DnsChanged => "settings",
+                Change::ReplicasChanged(_) => "cluster",
+                Change::LoginDecided(_) => "login",
+                Change::SessionClosed(_) => continue,
+            };
+            self.kinds.insert(kind);
+        }
+        reader.follow(&batch.view);
+        if self.nodes.len() > MAX_NODES {
+            self.many = true;
+            self.nodes.clear();
+        }
+    }
+
+    /// Changes were missed.
+    fn add_all(&mut self) {
+        self.kinds.extend(["cluster", "login", "node", "policy", "settings", "user"]);
+        self.many = true;
+        self.nodes.clear();
+    }
+
+    fn shown(&self) -> ChangeEvent {
+        ChangeEvent {
+            index: self.index.to_string(),
+            kinds: self.kinds.iter().map(ToString::to_string).collect(),
+            nodes: if self.many { None } else { Some(self.nodes.iter().map(ToString::to_string).collect()) },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorumscale_state::NodeId;
+
+    fn batch(nodes: std::ops::Range<u64>) -> Batch {
+        Batch { index: 7, view: Arc::default(), changes: nodes.map(|id| Change::NodeAdded(NodeId(id))).collect() }
+    }
+
+    #[test]
+    fn an_event_names_changed_nodes_as_long_as_they_are_few() {
+        let mut event = Event::default();
+        event.add(&batch(1..3), &mut Reader::Everything);
+        let shown = event.shown();
+        assert_eq!((shown.kinds, shown.nodes), (vec!["node".to_owned()], Some(vec!["1".to_owned(), "2".into()])));
+        event.add(&batch(0..200), &mut Reader::Everything);
+        event.add(&batch(1..2), &mut Reader::Everything);
+        assert_eq!(event.shown().nodes, None, "who reads it has to ask for all");
+    }
+}

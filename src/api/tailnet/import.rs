@@ -1,0 +1,179 @@
+//! What another server held is brought in as a whole.
+
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::{ApiError, unexpected};
+use crate::rest::request::{RequestAuthor, WriteContext};
+use crate::rest::schema::{ObjectSchema, PRIVATE_KEY, Property, PropertyType};
+use crate::types::{ImportAnswer, ImportRequest};
+use crate::{Options, PolicyMode};
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
+use quorumscale_policy::Policy;
+use quorumscale_state::{Command, Done, Import, Proposal, RequestId, Settings, State as View, Time};
+use quorumscale_tailcfg::MachineKey;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The largest import, in bytes as it is sent, packed: some 20,000 nodes, each with a key. It is
+/// one entry of the log, whose limit is a little above.
+pub const MAX_IMPORT: usize = 30 << 20;
+
+/// How long it is tried while nobody knows whether it is done.
+pub const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// What a note begins with that says why the policy is left out.
+pub const POLICY_STAYS: &str = "the policy is not imported";
+
+const ACTION: &str = "importing";
+
+/// `POST /import`: an [`ImportRequest`] into a cluster that has no nodes, users and
+/// pre-authenticated keys. The same again changes nothing.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::post("/import", "import", "Brings in what another server held", import).more(
+            "For `quorumscale import` of the same release, which makes the content: what is in it is no promise.",
+        ),
+    ]
+}
+
+impl ObjectSchema for ImportRequest {
+    const PROPERTIES: &'static [Property] = &[
+        ("dryRun", PropertyType::Flag, "Whether to look, and change nothing."),
+        ("noisePrivateKey", PropertyType::Formed(&PRIVATE_KEY), "The other server's, by which machines know it."),
+        ("content", PropertyType::Text, "All records as JSON, packed with zstd, in base64."),
+    ];
+    const REQUIRED: &'static [&'static str] = &["noisePrivateKey", "content"];
+    const MAX_BYTES: usize = MAX_IMPORT;
+}
+
+async fn import(
+    State(options): State<Arc<Options>>,
+    author: RequestAuthor,
+    once: WriteContext,
+    Body(request): Body<ImportRequest>,
+) -> Result<Json<ImportAnswer>, ApiError> {
+    let content = request.content.open().map_err(|error| ApiError::conflict(ACTION).because(error))?;
+    let view = options.cluster.linearizable().await?;
+    let command = command(&options, &request, &content, author)?;
+    let after = dry_run_result(&view, &command)?;
+    let mut answer = ImportAnswer { applied: false, repeated: view.imported().is_some(), notes: Vec::new() };
+    if !answer.repeated {
+        answer.notes = settings(&view, &content.settings);
+        check_policy(&options, &content, &after, &mut answer.notes)?;
+    }
+    if request.dry_run || answer.repeated {
+        return Ok(Json(answer));
+    }
+    answer.notes.extend(write(&options.cluster, once, command).await?);
+    answer.applied = true;
+    Ok(Json(answer))
+}
+
+/// Until it is known that it is done. A large import takes its time to reach every disk, and the
+/// same again changes nothing.
+async fn write(cluster: &Cluster, once: WriteContext, command: Command) -> Result<Vec<String>, ApiError> {
+    let begun = Instant::now();
+    loop {
+        match cluster.write_once(once.0.clone(), command.clone()).await {
+            Ok(Done::Changes(changes)) => return Ok(changes),
+            Ok(Done::Nothing) => return Ok(Vec::new()),
+            Ok(other) => return Err(unexpected(ACTION, &other)),
+            Err(WriteError::Unavailable(Unavailable::Timeout(_))) if begun.elapsed() < TIMEOUT => {}
+            Err(error) => return Err(ApiError::write(ACTION, error)),
+        }
+    }
+}
+
+fn command(
+    options: &Options,
+    request: &ImportRequest,
+    content: &Import,
+    author: RequestAuthor,
+) -> Result<Command, ApiError> {
+    let noise = &request.noise_private_key.0;
+    if MachineKey(noise.public()) != content.noise_public {
+        return Err(ApiError::conflict(ACTION).because("noisePrivateKey is not the private half of noise_public"));
+    }
+    let sealed = seal(&options.cluster, request)?;
+    Ok(Command::Import {
+        content: request.content.clone(),
+        sealed,
+        with_policy: options.policy_mode == PolicyMode::Database,
+        author: author.0,
+    })
+}
+
+fn seal(cluster: &Cluster, request: &ImportRequest) -> Result<String, ApiError> {
+    cluster.seal_noise_key(&request.noise_private_key.0).ok_or_else(|| {
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "this cluster is not set up yet: try again in a moment")
+    })
+}
+
+/// What the state would be, which is told without changing anything.
+fn dry_run_result(view: &View, command: &Command) -> Result<View, ApiError> {
+    let mut after = view.clone();
+    let time = Time::now().max(view.clock());
+    let proposal = Proposal {
+        format: command.format(),
+        // Of nobody: no replica's process has this number.
+        request: RequestId { incarnation: 0, sequence: 1, acknowledged: 0 },
+        deadline: time + Duration::from_secs(1),
+        time,
+        idempotency_key: None,
+        origin: None,
+        command: command.clone(),
+    };
+    let outcome = after.apply(view.index() + 1, &proposal).outcome;
+    outcome.map_err(|refused| ApiError::refused(ACTION, &refused))?;
+    Ok(after)
+}
+
+/// A policy that would not act as it says would shut people out.
+fn check_policy(options: &Options, content: &Import, after: &View, notes: &mut Vec<String>) -> Result<(), ApiError> {
+    let Some(text) = &content.policy else { return Ok(()) };
+    if options.policy_mode == PolicyMode::File {
+        if after.policy().is_none() {
+            return Err(ApiError::conflict(ACTION).because(
+                "policy.mode is file on this replica, and no file is in force yet, so that everybody would reach \
+                 everybody: name the policy's file in policy.path (\"cluster status\" says what is wrong with it), or \
+                 import without a policy (--without-policy)",
+            ));
+        }
+        notes.push(format!("{POLICY_STAYS}: policy.mode is file on this replica, and its file is in force"));
+        return Ok(());
+    }
+    let checked = Policy::check(text, after).map(drop);
+    checked.map_err(|error| ApiError::conflict("the policy would not be in force as it is").because(error))
+}
+
+/// What the cluster does otherwise from then on.
+fn settings(view: &View, new: &Settings) -> Vec<String> {
+    fn show(value: &impl Debug) -> String {
+        format!("{value:?}").trim_start_matches("Some(").trim_end_matches(')').to_owned()
+    }
+    /// As files have it: `4320h`, `0s`.
+    fn show_duration(value: Duration) -> String {
+        jiff::SignedDuration::try_from(value).map_or_else(|_| show(&value), |value| format!("{value:#}"))
+    }
+    let Some(old) = view.settings() else { return Vec::new() };
+    let pairs = [
+        ("prefixes.v4", show(&old.prefix_v4), show(&new.prefix_v4)),
+        ("prefixes.v6", show(&old.prefix_v6), show(&new.prefix_v6)),
+        ("prefixes.allocation", show(&old.allocation), show(&new.allocation)),
+        ("dns.base_domain", show(&old.base_domain), show(&new.base_domain)),
+        ("node.expiry", show_duration(old.node_expiry), show_duration(new.node_expiry)),
+        (
+            "node.ephemeral.inactivity_timeout",
+            show_duration(old.ephemeral_timeout),
+            show_duration(new.ephemeral_timeout),
+        ),
+    ];
+    let changed = pairs.into_iter().filter(|(_, old, new)| old != new);
+    changed
+        .map(|(key, old, new)| format!("{key} is {old} in this cluster, and becomes {new}: remove the key from its files, or give it that value"))
+        .collect()
+}

@@ -1,0 +1,6 @@
+//! Operations on the tailnet as a whole: settings, DNS, imports and the stream of changes.
+
+pub mod dns;
+pub mod events;
+pub mod import;
+pub mod settings;

@@ -1,0 +1,199 @@
+//! Tailnet-wide settings.
+
+use crate::Options;
+use crate::auth::{Permission, Principal};
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType};
+use axum::Json;
+use axum::extract::State;
+use quorumscale_config::settings::{Access, DefaultValue, Kind, SECTIONS, Setting, ValueSource};
+use quorumscale_settings::{ChangeError, Changes, CurrentValue};
+use quorumscale_state::State as View;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use std::sync::Arc;
+
+/// All settings, as the replica that answers applies them.
+#[derive(Clone, Debug, JsonSchema, Serialize, Deserialize)]
+pub struct SettingList {
+    /// Increases with every change.
+    pub version: u64,
+    pub settings: Vec<SettingEntry>,
+    /// In a list, the settings that differ between replicas. After a change, remarks on the new values.
+    pub warnings: Vec<String>,
+}
+
+/// A setting and its current value.
+#[derive(Clone, Debug, JsonSchema, Serialize, Deserialize)]
+pub struct SettingEntry {
+    pub key: String,
+    pub section: String,
+    /// `boolean`, `number`, `duration`, `choice`, `text`, `list` or `yaml`.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// The valid values of a `choice`.
+    pub choices: Vec<String>,
+    pub description: String,
+    /// The default, for people.
+    pub default: String,
+    /// `null` for a secret, and for a setting that is unset, is derived from others or is read from a file.
+    pub value: Value,
+    /// The value on one line, for people.
+    pub display: String,
+    pub source: ValueSource,
+    /// The value in this replica's file, if the cluster overrides it with a different one.
+    pub overridden: Option<String>,
+    pub secret: bool,
+    /// Whether the caller may change the setting.
+    pub editable: bool,
+}
+
+/// The result of an import.
+#[derive(Clone, Debug, JsonSchema, Serialize, Deserialize)]
+pub struct SettingsImport {
+    /// The replica whose file was read.
+    pub replica: u64,
+    /// The settings that were stored, or would be in a dry run.
+    pub imported: Vec<String>,
+    /// The keys that can be deleted from the file.
+    pub redundant: Vec<String>,
+    pub warnings: Vec<String>,
+}
+
+pub(crate) fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/settings", "listSettings", "Lists the tailnet-wide settings and their sources", list),
+        Operation::patch("/settings", "changeSettings", "Sets or unsets tailnet-wide settings", change)
+            .more("All values are changed or none. Each setting needs the permission of its section.")
+            .needs(Permission::ManageSettings)
+            .or(Permission::ManageNetwork),
+        Operation::post(
+            "/settings/import",
+            "importSettings",
+            "Stores the tailnet-wide values of this replica's file",
+            import,
+        )
+        .more("Values that the cluster already has are kept."),
+    ]
+}
+
+#[derive(Deserialize)]
+struct NewValues {
+    values: Map<String, Value>,
+}
+
+impl ObjectSchema for NewValues {
+    const PROPERTIES: &'static [Property] = &[("values", PropertyType::Map, "The new values by key. null unsets one.")];
+    const REQUIRED: &'static [&'static str] = &["values"];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ImportOptions {
+    dry_run: bool,
+}
+
+impl ObjectSchema for ImportOptions {
+    const PROPERTIES: &'static [Property] =
+        &[("dryRun", PropertyType::Flag, "Reports the result without storing anything.")];
+    const MAY_BE_ABSENT: bool = true;
+}
+
+async fn list(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ReadState(view): ReadState,
+) -> Json<SettingList> {
+    Json(describe_all(&options, &principal, &view, view.settings_warnings()))
+}
+
+async fn change(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    context: WriteContext,
+    Body(body): Body<NewValues>,
+) -> Result<Json<SettingList>, ApiError> {
+    let changes = Changes::parse(body.values).map_err(refusal)?;
+    changes.settings().try_for_each(|setting| principal.require(&[permission(setting)]))?;
+    let warnings = options.settings.change(&context.0, &changes).await.map_err(refusal)?;
+    Ok(Json(describe_all(&options, &principal, &options.cluster.view(), warnings)))
+}
+
+async fn import(
+    State(options): State<Arc<Options>>,
+    context: WriteContext,
+    Body(body): Body<ImportOptions>,
+) -> Result<Json<SettingsImport>, ApiError> {
+    let imported = options.settings.import(&context.0, body.dry_run).await.map_err(refusal)?;
+    let owned = |keys: Vec<&str>| keys.into_iter().map(str::to_owned).collect();
+    Ok(Json(SettingsImport {
+        replica: options.cluster.id().0,
+        imported: owned(imported.keys),
+        redundant: owned(imported.redundant),
+        warnings: imported.notes,
+    }))
+}
+
+fn permission(setting: &Setting) -> Permission {
+    match setting.access() {
+        Access::Features => Permission::ManageSettings,
+        Access::Network => Permission::ManageNetwork,
+        Access::Admin => Permission::Administer,
+    }
+}
+
+fn refusal(error: ChangeError) -> ApiError {
+    match error {
+        ChangeError::Write(error) => ApiError::write("changing settings", error),
+        ChangeError::Invalid(_) | ChangeError::File(_) => ApiError::conflict(error.to_string()),
+    }
+}
+
+fn describe_all(options: &Options, principal: &Principal, view: &View, warnings: Vec<String>) -> SettingList {
+    let titles = SECTIONS.iter().flat_map(|section| section.settings.iter().map(|_| section.title));
+    let entries = options.settings.list(view).into_iter().zip(titles);
+    let settings = entries.map(|((setting, current), title)| describe(setting, title, current, principal)).collect();
+    SettingList { version: view.settings_version(), settings, warnings }
+}
+
+fn describe(setting: &Setting, section: &str, current: CurrentValue, principal: &Principal) -> SettingEntry {
+    let (kind, choices): (_, &[&str]) = match setting.kind {
+        Kind::Boolean => ("boolean", &[]),
+        Kind::Number => ("number", &[]),
+        Kind::Duration | Kind::Expiry => ("duration", &[]),
+        Kind::Choice(choices) => ("choice", choices),
+        Kind::Text | Kind::Secret | Kind::Directory => ("text", &[]),
+        Kind::List => ("list", &[]),
+        Kind::Structure | Kind::Providers | Kind::RelayMap => ("yaml", &[]),
+    };
+    let default = match setting.default {
+        DefaultValue::Derived(text) => text.to_owned(),
+        _ => setting.default_value().map(|value| setting.display(&value)).unwrap_or_default(),
+    };
+    let files: Vec<_> = current.files.iter().map(|path| path.display().to_string()).collect();
+    let display = match &current.value {
+        Some(value) => setting.display(value),
+        None if !files.is_empty() => format!("(read from {})", files.join(", ")),
+        None if !default.is_empty() => format!("({default})"),
+        None => String::new(),
+    };
+    let secret = setting.kind == Kind::Secret;
+    SettingEntry {
+        key: setting.key.into(),
+        section: section.into(),
+        kind: kind.into(),
+        choices: choices.iter().map(ToString::to_string).collect(),
+        description: setting.description.into(),
+        default,
+        value: current.value.filter(|_| !secret).map(|value| setting.redact(&value)).unwrap_or_default(),
+        display,
+        source: current.source,
+        overridden: current.overridden.map(|value| setting.display(&value)),
+        secret,
+        editable: principal.has(permission(setting)),
+    }
+}

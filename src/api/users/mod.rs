@@ -1,0 +1,175 @@
+//! Users.
+
+pub mod roles;
+
+use crate::auth::Principal;
+use crate::keys::apikeys::revoked_everywhere;
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::render;
+use crate::rest::request::{ReadState, WriteContext, id};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType, USER_NAME};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_state::{Command, Done, UserId};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The operations on users.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/user", "listUsers", "Lists users", list)
+            .more("Of several filters one is used: name, else e-mail address, else id."),
+        Operation::post("/user", "createUser", "Creates a user", create),
+        Operation::post("/user/{oldId}/rename/{newName}", "renameUser", "Gives a user another name", rename),
+        Operation::post("/user/{id}/disable", "disableUser", "Disables a user until an admin enables them", disable).more(
+            "Their personal nodes, auth keys, console sessions and the API keys that they created in the console lose access.",
+        ),
+        Operation::post("/user/{id}/enable", "enableUser", "Enables a user", enable)
+            .more("This also applies to a user whom the identity provider refused."),
+        Operation::delete("/user/{id}", "deleteUser", "Deletes a user that has no nodes, with its keys", destroy),
+    ]
+}
+
+#[derive(JsonSchema, Serialize)]
+struct UserAnswer {
+    user: types::User,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct UsersAnswer {
+    users: Vec<types::User>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct CreateUser {
+    name: String,
+    display_name: String,
+    email: String,
+    picture_url: String,
+}
+
+impl ObjectSchema for CreateUser {
+    const PROPERTIES: &'static [Property] = &[
+        ("name", PropertyType::Formed(&USER_NAME), "How commands and policies call the user."),
+        ("displayName", PropertyType::Text, "How people see the user."),
+        ("email", PropertyType::Text, "The user's e-mail address."),
+        ("pictureUrl", PropertyType::Text, "Where a picture of the user is."),
+    ];
+    const NEEDED: &'static [&'static str] = &["name"];
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Filter {
+    id: String,
+    name: String,
+    email: String,
+}
+
+impl ObjectSchema for Filter {
+    const PROPERTIES: &'static [Property] = &[
+        ("id", PropertyType::Number, "The user with this id."),
+        ("name", PropertyType::Text, "The user with this name."),
+        ("email", PropertyType::Text, "The users with this e-mail address."),
+    ];
+}
+
+async fn create(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Body(body): Body<CreateUser>,
+) -> Result<Json<UserAnswer>, ApiError> {
+    let command = Command::CreateUser {
+        name: body.name,
+        display_name: body.display_name,
+        email: body.email,
+        profile_pic_url: body.picture_url,
+    };
+    write(&options, once, "creating user", command).await
+}
+
+async fn rename(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path((user, name)): Path<(String, String)>,
+) -> Result<Json<UserAnswer>, ApiError> {
+    let user: UserId = id("invalid user id", &user)?;
+    write(&options, once, "renaming user", Command::RenameUser { id: user, name }).await
+}
+
+async fn disable(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ctx: WriteContext,
+    Path(user): Path<String>,
+) -> Result<Json<UserAnswer>, ApiError> {
+    let user: UserId = id("invalid user id", &user)?;
+    if principal.operator()?.user == Some(user) {
+        return Err(ApiError::conflict("you cannot disable yourself: ask another admin"));
+    }
+    let answer = write(&options, ctx, "disabling user", Command::SetUserDisabled { user, disabled: true }).await?;
+    revoked_everywhere(&options).await;
+    Ok(answer)
+}
+
+async fn enable(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(user): Path<String>,
+) -> Result<Json<UserAnswer>, ApiError> {
+    let user: UserId = id("invalid user id", &user)?;
+    write(&options, ctx, "enabling user", Command::SetUserDisabled { user, disabled: false }).await
+}
+
+async fn write(
+    options: &Options,
+    once: WriteContext,
+    action: &str,
+    command: Command,
+) -> Result<Json<UserAnswer>, ApiError> {
+    match options.cluster.write_once(once.0, command).await {
+        Ok(Done::User(user)) => Ok(Json(UserAnswer { user: render::user(&user) })),
+        Ok(other) => Err(crate::rest::problem::unexpected(action, &other)),
+        Err(error) => Err(ApiError::write(action, error)),
+    }
+}
+
+async fn destroy(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(user): Path<String>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let user: UserId = id("invalid user id", &user)?;
+    let written = options.cluster.write_once(once.0, Command::DeleteUser { id: user }).await;
+    written.map_err(|error| ApiError::write("deleting user", error))?;
+    revoked_everywhere(&options).await;
+    Ok(Json(types::Empty {}))
+}
+
+/// Of several filters one is used: name, else e-mail, else id (Headscale's order).
+async fn list(
+    principal: Principal,
+    Query(filter): Query<Filter>,
+    ReadState(view): ReadState,
+) -> Result<Json<UsersAnswer>, ApiError> {
+    let (name, email) = (filter.name.as_str(), filter.email.as_str());
+    let by_id = match filter.id.as_str() {
+        "" => None,
+        text => Some(id::<UserId>("invalid id", text)?).filter(|id| id.0 != 0),
+    };
+    let wanted = |user: &quorumscale_state::User| match (name, email, by_id) {
+        ("", "", None) => true,
+        ("", "", Some(id)) => user.id == id,
+        ("", email, _) => user.email.eq_ignore_ascii_case(email),
+        (name, ..) => user.name == name,
+    };
+    let is_shown = |user: &quorumscale_state::User| principal.member().is_none_or(|member| user.id == member);
+    let users = view.users().filter(|user| is_shown(user) && wanted(user)).map(|user| render::user(user)).collect();
+    Ok(Json(UsersAnswer { users }))
+}

@@ -1,0 +1,70 @@
+//! The roles and groups of users.
+
+use crate::rest::body::Body;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{self, ReadState, WriteContext};
+use crate::rest::schema::{ObjectSchema, Property, PropertyType};
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_state::{Command, Refused, RoleError, UserAccess};
+use serde::Deserialize;
+use std::sync::Arc;
+
+/// The operations on roles.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/roles", "listUserRoles", "Lists the roles and groups of all users", list),
+        Operation::put("/roles/{id}", "setUserRole", "Sets the role of a local user", set)
+            .more("Users of an identity provider have the role that `oidc.roles` gives them."),
+    ]
+}
+
+async fn list(ReadState(view): ReadState) -> Json<types::UserRoles> {
+    let users = view.users().map(|user| types::UserRole {
+        disabled: user.is_disabled(),
+        disabled_by_admin: user.suspended,
+        groups: user.access.groups.iter().cloned().collect(),
+        id: user.id.to_string(),
+        login_deadline: view.login_deadline(user.id).map(|deadline| deadline.to_string()),
+        name: user.name.clone(),
+        refreshed_at: view.refresh_token(user.id).map(|token| token.refreshed.to_string()),
+        role: user.access.role.name().into(),
+    });
+    Json(types::UserRoles { users: users.collect() })
+}
+
+#[derive(Deserialize)]
+struct NewRole {
+    role: String,
+}
+
+impl ObjectSchema for NewRole {
+    const PROPERTIES: &'static [Property] = &[("role", PropertyType::Text, "admin, network-admin, auditor or member.")];
+    const REQUIRED: &'static [&'static str] = &["role"];
+}
+
+async fn set(
+    State(options): State<Arc<Options>>,
+    once: WriteContext,
+    Path(id): Path<String>,
+    Body(body): Body<NewRole>,
+) -> Result<Json<types::Empty>, ApiError> {
+    const ACTION: &str = "setting the role";
+    let view = options.cluster.linearizable().await?;
+    let user = view
+        .user(request::id("invalid user id", &id)?)
+        .ok_or_else(|| ApiError::refused(ACTION, &Refused::UserNotFound))?;
+    if !user.provider_id.is_empty() {
+        return Err(ApiError::conflict(format!(
+            "{} comes from an identity provider: list their address or a group in oidc.roles",
+            user.name
+        )));
+    }
+    let role = body.role.parse().map_err(|error: RoleError| ApiError::conflict(error.to_string()))?;
+    let access = UserAccess { role, ..user.access.clone() };
+    let command = Command::SetUserAccess { user: user.id, access, token: None, used_token: None };
+    options.cluster.write_once(once.0, command).await.map_err(|error| ApiError::write(ACTION, error))?;
+    Ok(Json(types::Empty {}))
+}
