@@ -2,6 +2,7 @@
 //! 64-bit numbers as strings, times in RFC 3339, keys in alphabetical order.
 //! The server renders them; the command line reads and prints the same types.
 
+use crate::rest::formats;
 use quorumscale_dns::DnsSettings;
 use quorumscale_state::Time;
 use quorumscale_tailcfg::DerpMap;
@@ -567,14 +568,17 @@ impl VersionInfo {
 }
 
 /// `POST /import`. The content is as state has it, which is no promise to other programs.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ImportRequest {
-    /// Look, and change nothing.
+    /// Validates the import without applying it.
     #[serde(default)]
     pub dry_run: bool,
     /// The server's Noise key, as `privkey:` and hex digits.
+    #[schemars(with = "formats::PrivateKey")]
     pub noise_private_key: PrivateKeyText,
+    /// All records as JSON, compressed with zstd and encoded in base64.
+    #[schemars(with = "String")]
     pub content: quorumscale_state::PackedImport,
 }
 

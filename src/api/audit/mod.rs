@@ -2,14 +2,15 @@
 
 pub mod admin_actions;
 
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
-use crate::rest::request::{ReadState, id, wrong};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType, TextFormat};
+use crate::rest::request::{RFC_3339, ReadState, id, wrong};
 use crate::types;
 use axum::Json;
 use quorumscale_state::{AdminAction, AuditRecord, Time, shown_part};
+use schemars::JsonSchema;
 use serde::Deserialize;
 
 /// How many records an answer has unless told otherwise.
@@ -25,34 +26,30 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct AuditQuery {
+    /// A text that is in who did it; upper and lower case are the same.
     by: String,
+    /// A text that is in where it was done from.
     from: String,
+    /// A text that is in what was done, as `user.create`.
     action: String,
+    /// A text that is in what it was done to.
     subject: String,
+    /// Not before this time.
+    #[schemars(with = "formats::Time")]
     since: String,
+    /// Before this time.
+    #[schemars(with = "formats::Time")]
     until: String,
+    /// Records with a smaller id.
+    #[schemars(with = "formats::IdOrEmpty")]
     before: String,
+    /// How many records at most, 1 to 1000; 100 unless given.
+    #[schemars(with = "formats::Limit")]
     limit: String,
 }
-
-impl ObjectSchema for AuditQuery {
-    const PROPERTIES: &'static [Property] = &[
-        ("by", PropertyType::Text, "A text that is in who did it; upper and lower case are the same."),
-        ("from", PropertyType::Text, "A text that is in where it was done from."),
-        ("action", PropertyType::Text, "A text that is in what was done, as `user.create`."),
-        ("subject", PropertyType::Text, "A text that is in what it was done to."),
-        ("since", PropertyType::Time, "Not before this time."),
-        ("until", PropertyType::Time, "Before this time."),
-        ("before", PropertyType::Number, "Records with a smaller id."),
-        ("limit", PropertyType::Formed(&LIMIT), "How many records at most, 1 to 1000; 100 unless given."),
-    ];
-}
-
-static LIMIT: TextFormat =
-    TextFormat { pattern: "^([1-9][0-9]{0,2}|1000)$", longest: None, format: None, example: "100" };
 
 async fn list(ReadState(view): ReadState, Query(asked): Query<AuditQuery>) -> Result<Json<types::AuditList>, ApiError> {
     let filter = Filter::of(&asked)?;
@@ -109,7 +106,7 @@ fn time(name: &str, text: &str) -> Result<Option<Time>, ApiError> {
         "" => Ok(None),
         text => match text.parse() {
             Ok(time) => Ok(Some(Time::from_jiff(time))),
-            Err(_) => Err(wrong(name, "a time as in RFC 3339 (2027-01-02T03:04:05Z)", text)),
+            Err(_) => Err(wrong(name, RFC_3339, text)),
         },
     }
 }

@@ -4,9 +4,9 @@ use crate::Options;
 use crate::audit::admin_action;
 use crate::audit::admin_actions::AdminActions;
 use crate::rest::body::Body;
+use crate::rest::formats;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::schema::{ObjectSchema, PASSPHRASE, Property, PropertyType};
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -14,6 +14,7 @@ use bytes::Bytes;
 use quorumscale_cluster::Unavailable;
 use quorumscale_cluster::backup::{BackupWriter, EncryptionKey};
 use quorumscale_util::sensitive::Sensitive;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -30,15 +31,11 @@ const SHORTEST: usize = 8;
 /// Bytes of one part of the answer.
 const PART: usize = 64 << 10;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 pub(super) struct NewBackup {
+    /// What the file opens with: at least 8 characters.
+    #[schemars(with = "formats::Passphrase")]
     passphrase: String,
-}
-
-impl ObjectSchema for NewBackup {
-    const PROPERTIES: &'static [Property] =
-        &[("passphrase", PropertyType::Formed(&PASSPHRASE), "What the file opens with: at least 8 characters.")];
-    const REQUIRED: &'static [&'static str] = &["passphrase"];
 }
 
 pub(super) async fn take(

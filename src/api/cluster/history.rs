@@ -1,16 +1,17 @@
 //! Lists the events of the cluster.
 
 use crate::Options;
+use crate::rest::formats;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::wrong;
-use crate::rest::schema::{ObjectSchema, Property, PropertyType, TextFormat};
 use crate::types::{ClusterEvent as Listed, ClusterEventList};
 use axum::Json;
 use axum::extract::State;
 use quorumscale_config::duration::display_prometheus;
 use quorumscale_state::ClusterEventKind::*;
 use quorumscale_state::{ClusterEvent, ClusterHistory, MAX_CLUSTER_EVENTS};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,19 +22,13 @@ const DEFAULT_LIMIT: usize = 100;
 /// How long a request waits for a quorum to confirm that the history is complete.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(3);
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct EventQuery {
+    /// The number of events, from 1 to 1000. The default is 100.
+    #[schemars(with = "formats::Limit")]
     limit: String,
 }
-
-impl ObjectSchema for EventQuery {
-    const PROPERTIES: &'static [Property] =
-        &[("limit", PropertyType::Formed(&LIMIT), "The number of events, from 1 to 1000. The default is 100.")];
-}
-
-static LIMIT: TextFormat =
-    TextFormat { pattern: "^([1-9][0-9]{0,2}|1000)$", longest: None, format: None, example: "100" };
 
 pub(super) async fn list(
     State(options): State<Arc<Options>>,

@@ -1,15 +1,16 @@
 //! Invitations for machines that are to become replicas.
 
-use crate::rest::body::Body;
+use crate::rest::body::OptionalBody;
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext, id};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_cluster::invite::InvitationRequest;
 use quorumscale_state::{Command, Invitation, InvitationStep};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -26,30 +27,21 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct CreateInvitation {
+    /// The dead replica whose place the new one takes. If it is not said: a voter that does not answer, if there is
+    /// one.
+    #[schemars(with = "formats::IdOrEmpty")]
     replaces: Option<String>,
+    /// Whether dead replicas keep their places.
     one_more: bool,
-}
-
-impl ObjectSchema for CreateInvitation {
-    const PROPERTIES: &'static [Property] = &[
-        (
-            "replaces",
-            PropertyType::Number,
-            "The dead replica whose place the new one takes. If it is not said: a voter that does not answer, if there is \
-             one.",
-        ),
-        ("oneMore", PropertyType::Flag, "Whether dead replicas keep their places."),
-    ];
-    const MAY_BE_ABSENT: bool = true;
 }
 
 async fn create(
     State(options): State<Arc<Options>>,
     once: WriteContext,
-    Body(body): Body<CreateInvitation>,
+    OptionalBody(body): OptionalBody<CreateInvitation>,
 ) -> Result<Json<types::NewInvitation>, ApiError> {
     let replaces = body.replaces.as_deref().filter(|text| !text.is_empty());
     let replaces = replaces.map(|text| id("invalid replica id", text)).transpose()?;

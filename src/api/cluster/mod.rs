@@ -9,11 +9,11 @@ mod network;
 use crate::audit::admin_action;
 use crate::audit::admin_actions::AdminActions;
 use crate::auth::Permission;
-use crate::rest::body::Body;
+use crate::rest::body::{Body, OptionalBody};
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{AllowStale, ReadState, WriteContext, id};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType};
 use crate::{Options, types};
 use axum::body::Body as Bytes;
 use axum::extract::{Path, State};
@@ -60,29 +60,21 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct AddMember {
+    /// Its `cluster.id`.
+    #[schemars(with = "formats::Id")]
     id: String,
+    /// Where its peers reach it, as a host and a port.
     address: String,
 }
 
-impl ObjectSchema for AddMember {
-    const PROPERTIES: &'static [Property] = &[
-        ("id", PropertyType::Number, "Its `cluster.id`."),
-        ("address", PropertyType::Text, "Where its peers reach it, as a host and a port."),
-    ];
-    const REQUIRED: &'static [&'static str] = &["id", "address"];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct TransferLeader {
+    /// The replica that is to lead.
+    #[schemars(with = "formats::IdOrEmpty")]
     id: Option<String>,
-}
-
-impl ObjectSchema for TransferLeader {
-    const PROPERTIES: &'static [Property] = &[("id", PropertyType::Number, "The replica that is to lead.")];
-    const MAY_BE_ABSENT: bool = true;
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -202,7 +194,7 @@ async fn remove(
 async fn lead(
     State(options): State<Arc<Options>>,
     once: WriteContext,
-    Body(body): Body<TransferLeader>,
+    OptionalBody(body): OptionalBody<TransferLeader>,
 ) -> Result<Json<LeaderAnswer>, ApiError> {
     let to = body.id.as_deref().filter(|id| !id.is_empty()).map(replica).transpose()?;
     let leader = options.cluster.transfer_leader(to).await?;

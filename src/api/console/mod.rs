@@ -12,11 +12,11 @@ use crate::auth::{
 use crate::keys::apikeys::{checked_owner, checked_role, revoked_everywhere};
 use crate::keys::secret::NewKey;
 use crate::openapi::{Describe, Draft};
-use crate::rest::body::{Body, read_up_to};
+use crate::rest::body::{OptionalBody, read_up_to};
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext, peer_address};
-use crate::rest::schema::{KEY_OWNER, ObjectSchema, Property, PropertyType, ROLE};
 use crate::{Options, types};
 use axum::extract::{Extension, Path, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
@@ -29,6 +29,7 @@ use quorumscale_state::{
     State as View, Time, UserId, key_parts,
 };
 use quorumscale_util::sensitive::Sensitive;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -145,23 +146,15 @@ async fn end_session(options: &Options, context: WriteContext, id: String) -> Re
     Ok(Json(types::Empty {}))
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct NewLink {
+    /// `admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.
+    #[schemars(with = "formats::Role")]
     role: String,
+    /// Who signs in, for the audit log; whoever asks unless given.
+    #[schemars(with = "formats::KeyOwner")]
     owner: String,
-}
-
-impl ObjectSchema for NewLink {
-    const PROPERTIES: &'static [Property] = &[
-        (
-            "role",
-            PropertyType::Formed(&ROLE),
-            "`admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.",
-        ),
-        ("owner", PropertyType::Formed(&KEY_OWNER), "Who signs in, for the audit log; whoever asks unless given."),
-    ];
-    const MAY_BE_ABSENT: bool = true;
 }
 
 async fn link(
@@ -169,7 +162,7 @@ async fn link(
     principal: Principal,
     author: RequestAuthor,
     ctx: WriteContext,
-    Body(body): Body<NewLink>,
+    OptionalBody(body): OptionalBody<NewLink>,
 ) -> Result<Json<types::ConsoleLink>, ApiError> {
     const ACTION: &str = "creating a sign-in link";
     let (creator, role) = (principal.operator()?, checked_role(&body.role)?);

@@ -3,20 +3,18 @@
 use super::secret::NewKey;
 use crate::auth::{Principal, REVOKED_EVERYWHERE};
 use crate::rest::body::Body;
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext, id};
-use crate::rest::schema::{KEY_OWNER, ObjectSchema, Property, PropertyType, ROLE};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
 use quorumscale_state::{ApiKeyId, Command, Done, Refused, Role, STRICT_ACCESS_FORMAT, shown_part};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -53,11 +51,17 @@ struct ApiKeysAnswer {
     api_keys: Vec<types::ApiKey>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct CreateKey {
+    /// Until when it is good; 90 days from now unless given.
+    #[schemars(with = "formats::Time")]
     expiration: Option<jiff::Timestamp>,
+    /// `admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.
+    #[schemars(with = "formats::Role")]
     role: String,
+    /// Whose key it is, for the record of changes.
+    #[schemars(with = "formats::KeyOwner")]
     owner: String,
 }
 
@@ -85,60 +89,31 @@ pub fn checked_owner(owner: &str) -> Result<String, ApiError> {
 }
 
 fn wrong(name: &str, why: impl std::fmt::Display, got: &str) -> ApiError {
-    ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "validation failed").at(
-        format!("body.{name}"),
-        format!("{name}: {why}"),
-        got.into(),
-    )
+    ApiError::invalid().at(format!("body.{name}"), format!("{name}: {why}"), got.into())
 }
 
-impl ObjectSchema for CreateKey {
-    const PROPERTIES: &'static [Property] = &[
-        ("expiration", PropertyType::Time, "Until when it is good; 90 days from now unless given."),
-        (
-            "role",
-            PropertyType::Formed(&ROLE),
-            "`admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.",
-        ),
-        ("owner", PropertyType::Formed(&KEY_OWNER), "Whose key it is, for the record of changes."),
-    ];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
+// Exactly one of the two must be set.
+#[schemars(extend(
+    "if" = {"required": ["prefix"], "properties": {"prefix": {"type": "string", "minLength": 1}}},
+    "then" = {"properties": {"id": {"type": ["string", "integer", "null"], "pattern": "^0*$", "maximum": 0}}},
+    "else" = {"required": ["id"], "properties": {"id": formats::nonzero_id()}},
+))]
 struct WhichKey {
+    /// The key's prefix, also as it is listed, or the whole key.
     prefix: String,
+    /// Instead of the prefix: the key's id.
+    #[schemars(with = "formats::IdOrEmpty")]
     id: String,
 }
 
-impl ObjectSchema for WhichKey {
-    const PROPERTIES: &'static [Property] = &[
-        ("prefix", PropertyType::Text, "The key's prefix, also as it is listed, or the whole key."),
-        ("id", PropertyType::Number, "Instead of the prefix: the key's id."),
-    ];
-
-    /// One of them, and not both.
-    fn condition() -> Value {
-        let has_prefix = json!({"required": ["prefix"], "properties": {"prefix": {"type": "string", "minLength": 1}}});
-        let no_id = json!({"type": ["string", "integer", "null"], "pattern": "^0*$", "maximum": 0});
-        let an_id = json!({"type": ["string", "integer"], "pattern": "[1-9]", "minimum": 1});
-        json!({
-            "if": has_prefix,
-            "then": {"properties": {"id": no_id}},
-            "else": {"required": ["id"], "properties": {"id": an_id}},
-        })
-    }
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct KeyId {
+    /// The key's id.
+    #[schemars(with = "formats::Id", length(min = 1))]
     id: String,
-}
-
-impl ObjectSchema for KeyId {
-    const PROPERTIES: &'static [Property] = &[("id", PropertyType::Number, "The key's id.")];
-    const NEEDED: &'static [&'static str] = &["id"];
 }
 
 async fn create(

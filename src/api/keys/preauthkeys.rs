@@ -3,12 +3,12 @@
 use super::secret::NewKey;
 use crate::auth::{self, Permission, Principal, members};
 use crate::rest::body::Body;
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::query::{Query, UserParam};
 use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext, id};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType, TAG};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
@@ -18,7 +18,6 @@ use quorumscale_state::{
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,62 +54,50 @@ struct PreAuthKeysAnswer {
     pre_auth_keys: Vec<types::PreAuthKey>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
+// The key's nodes need an owner: either tags or a user.
+#[schemars(extend(
+    "if" = {"required": ["aclTags"], "properties": {"aclTags": {"type": "array", "minItems": 1}}},
+    "else" = {"required": ["user"], "properties": {"user": formats::nonzero_id()}},
+))]
 struct CreateKey {
+    /// The id of the user to whom its nodes will belong; beside tags, of who makes the key.
+    #[schemars(with = "formats::IdOrEmpty")]
     user: String,
+    /// Whether more than one machine may join with it.
     reusable: bool,
+    /// Whether its nodes are deleted some time after they went offline.
     ephemeral: bool,
+    /// Whether its nodes need no approval where `devices.approval` is set.
     preapproved: bool,
+    /// Until when machines may join with it; an hour from now unless given.
+    #[schemars(with = "formats::Time")]
     expiration: Option<jiff::Timestamp>,
+    /// The tags that its nodes will have.
+    #[schemars(with = "Vec<formats::Tag>")]
     acl_tags: Vec<String>,
 }
 
-impl ObjectSchema for CreateKey {
-    const PROPERTIES: &'static [Property] = &[
-        (
-            "user",
-            PropertyType::Number,
-            "The id of the user to whom its nodes will belong; beside tags, of who makes the key.",
-        ),
-        ("reusable", PropertyType::Flag, "Whether more than one machine may join with it."),
-        ("ephemeral", PropertyType::Flag, "Whether its nodes are deleted some time after they went offline."),
-        ("preapproved", PropertyType::Flag, "Whether its nodes need no approval where `devices.approval` is set."),
-        ("expiration", PropertyType::Time, "Until when machines may join with it; an hour from now unless given."),
-        ("aclTags", PropertyType::AllFormed(&TAG), "The tags that its nodes will have."),
-    ];
-
-    /// Somebody has to own its nodes.
-    fn condition() -> Value {
-        let has_tags = json!({"required": ["aclTags"], "properties": {"aclTags": {"type": "array", "minItems": 1}}});
-        let a_user = json!({"type": ["string", "integer"], "pattern": "[1-9]", "minimum": 1});
-        json!({"if": has_tags, "else": {"required": ["user"], "properties": {"user": a_user}}})
-    }
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct WhichKey {
+    /// The key's id.
+    #[schemars(with = "formats::IdOrEmpty")]
     id: String,
+    /// Instead of the id, for older programs: the key, in full or as it is listed.
     key: String,
+    /// Not looked at; older programs name the key's user.
+    #[serde(rename = "user")]
+    _user: String,
 }
 
-impl ObjectSchema for WhichKey {
-    const PROPERTIES: &'static [Property] = &[
-        ("id", PropertyType::Number, "The key's id."),
-        ("key", PropertyType::Text, "Instead of the id, for older programs: the key, in full or as it is listed."),
-        ("user", PropertyType::Text, "Not looked at; older programs name the key's user."),
-    ];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct KeyId {
+    /// The key's id.
+    #[schemars(with = "formats::IdOrEmpty")]
     id: String,
-}
-
-impl ObjectSchema for KeyId {
-    const PROPERTIES: &'static [Property] = &[("id", PropertyType::Number, "The key's id.")];
 }
 
 async fn create(

@@ -6,12 +6,12 @@ use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use ipnet::IpNet;
 use quorumscale_state::Command;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -29,43 +29,30 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Addresses {
+    /// The new IPv4 address; unchanged unless given.
     ipv4: String,
+    /// The new IPv6 address; unchanged unless given.
     ipv6: String,
 }
 
-impl ObjectSchema for Addresses {
-    const PROPERTIES: &'static [Property] = &[
-        ("ipv4", PropertyType::Text, "The new IPv4 address; unchanged unless given."),
-        ("ipv6", PropertyType::Text, "The new IPv6 address; unchanged unless given."),
-    ];
-}
-
-const PREFIX: Property = ("prefix", PropertyType::Text, "A prefix, or one address.");
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Deserialize, JsonSchema)]
 struct NewReservation {
+    /// A prefix, or one address.
     prefix: String,
+    /// What it is for.
+    #[serde(default)]
     comment: String,
 }
 
-impl ObjectSchema for NewReservation {
-    const PROPERTIES: &'static [Property] = &[PREFIX, ("comment", PropertyType::Text, "What it is for.")];
-    const REQUIRED: &'static [&'static str] = &["prefix"];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct WhichReservation {
+    /// A prefix, or one address.
+    #[schemars(length(min = 1))]
     prefix: String,
-}
-
-impl ObjectSchema for WhichReservation {
-    const PROPERTIES: &'static [Property] = &[PREFIX];
-    const NEEDED: &'static [&'static str] = &["prefix"];
 }
 
 async fn assign(

@@ -4,12 +4,12 @@ use super::NodeAnswer;
 use super::routes;
 use crate::auth::{Permission, Principal, members};
 use crate::rest::body::Body;
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::{RequestAuthor, WriteContext};
-use crate::rest::schema::{AUTH_ID, ObjectSchema, PREFIX, Property, PropertyType};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
@@ -20,6 +20,7 @@ use quorumscale_state::{
     UserId,
 };
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -43,48 +44,35 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-const AUTH_ID_IS: &str = "The last part of the address that the machine shows.";
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Register {
+    /// The name of the user who answers for it.
+    #[schemars(length(min = 1))]
     user: String,
+    /// The last part of the address that the machine shows.
+    #[schemars(with = "formats::AuthId", length(min = 1))]
     auth_id: String,
-}
-
-impl ObjectSchema for Register {
-    const PROPERTIES: &'static [Property] = &[
-        ("user", PropertyType::Text, "The name of the user who answers for it."),
-        ("authId", PropertyType::Formed(&AUTH_ID), AUTH_ID_IS),
-    ];
-    const NEEDED: &'static [&'static str] = &["user", "authId"];
 }
 
 /// The older form.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct RegisterByKey {
+    /// The name of the user who answers for it.
+    #[schemars(length(min = 1))]
     user: String,
+    /// The last part of the address that the machine shows.
+    #[schemars(with = "formats::AuthId", length(min = 1))]
     key: String,
 }
 
-impl ObjectSchema for RegisterByKey {
-    const PROPERTIES: &'static [Property] = &[
-        ("user", PropertyType::Text, "The name of the user who answers for it."),
-        ("key", PropertyType::Formed(&AUTH_ID), AUTH_ID_IS),
-    ];
-    const NEEDED: &'static [&'static str] = &["user", "key"];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Decide {
+    /// The last part of the address that the machine shows.
+    #[schemars(with = "formats::AuthId", length(min = 1))]
     auth_id: String,
-}
-
-impl ObjectSchema for Decide {
-    const PROPERTIES: &'static [Property] = &[("authId", PropertyType::Formed(&AUTH_ID), AUTH_ID_IS)];
-    const NEEDED: &'static [&'static str] = &["authId"];
 }
 
 async fn auth_register(
@@ -207,23 +195,20 @@ async fn decide(
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct DebugCreate {
+    /// The name of a user.
+    #[schemars(length(min = 1))]
     user: String,
+    /// The id that the login will have.
+    #[schemars(with = "formats::AuthId", length(min = 1))]
     key: String,
+    /// The machine's name.
     name: String,
+    /// The routes that it offers.
+    #[schemars(with = "Vec<formats::Prefix>")]
     routes: Vec<String>,
-}
-
-impl ObjectSchema for DebugCreate {
-    const PROPERTIES: &'static [Property] = &[
-        ("user", PropertyType::Text, "The name of a user."),
-        ("key", PropertyType::Formed(&AUTH_ID), "The id that the login will have."),
-        ("name", PropertyType::Text, "The machine's name."),
-        ("routes", PropertyType::AllFormed(&PREFIX), "The routes that it offers."),
-    ];
-    const NEEDED: &'static [&'static str] = &["user", "key"];
 }
 
 /// A login as if a machine had asked, for trying things out: it has keys that

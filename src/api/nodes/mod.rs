@@ -9,13 +9,13 @@ mod routes;
 pub mod wireguard;
 
 use crate::auth::{self, Permission, Principal, members};
-use crate::rest::body::Body;
+use crate::rest::body::{Body, OptionalBody};
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::query::{LegacyParams, Query, UserParam};
 use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::schema::{ObjectSchema, PREFIX, Property, PropertyType, TAG};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -23,7 +23,6 @@ use quorumscale_cluster::WriteError;
 use quorumscale_state::{Command, Done, Expiry, NodeId, Owner, Refused, State as View, Tag, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -110,58 +109,42 @@ struct BackfillAnswer {
     changes: Vec<String>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
+#[schemars(extend(
+    "if" = {"properties": {"disableExpiry": {"const": true}}, "required": ["disableExpiry"]},
+    "then" = {"properties": {"expiry": {"type": "null"}}},
+))]
 struct ExpireNode {
+    /// Until when.
+    #[schemars(with = "formats::Time")]
     expiry: Option<jiff::Timestamp>,
+    /// For good; `expiry` cannot be given then.
     disable_expiry: bool,
 }
 
-impl ObjectSchema for ExpireNode {
-    const PROPERTIES: &'static [Property] = &[
-        ("expiry", PropertyType::Time, "Until when."),
-        ("disableExpiry", PropertyType::Flag, "For good; `expiry` cannot be given then."),
-    ];
-    const MAY_BE_ABSENT: bool = true;
-
-    fn condition() -> Value {
-        let is_disabled = json!({"properties": {"disableExpiry": {"const": true}}, "required": ["disableExpiry"]});
-        json!({"if": is_disabled, "then": {"properties": {"expiry": {"type": "null"}}}})
-    }
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct SetTags {
+    /// All tags that it has from now on.
+    #[schemars(with = "Vec<formats::Tag>", length(min = 1))]
     pub tags: Vec<String>,
 }
 
-impl ObjectSchema for SetTags {
-    const PROPERTIES: &'static [Property] =
-        &[("tags", PropertyType::AllFormed(&TAG), "All tags that it has from now on.")];
-    const NEEDED: &'static [&'static str] = &["tags"];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct SetRoutes {
+    /// All routes of the node that others may use from now on.
+    #[schemars(with = "Vec<formats::Prefix>")]
     routes: Vec<String>,
 }
 
-impl ObjectSchema for SetRoutes {
-    const PROPERTIES: &'static [Property] =
-        &[("routes", PropertyType::AllFormed(&PREFIX), "All routes of the node that others may use from now on.")];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Confirmation {
+    /// Has to be true.
+    #[schemars(extend("const" = true))]
     confirmed: bool,
-}
-
-impl ObjectSchema for Confirmation {
-    const PROPERTIES: &'static [Property] = &[("confirmed", PropertyType::Flag, "Has to be true.")];
-    const NEEDED: &'static [&'static str] = &["confirmed"];
 }
 
 /// All nodes, or a user's own; `tagged-devices` names the tagged ones.
@@ -220,7 +203,7 @@ async fn expire(
     once: WriteContext,
     Path(node): Path<String>,
     LegacyParams(Query(query)): LegacyParams<Query<ExpireNode>>,
-    Body(body): Body<ExpireNode>,
+    OptionalBody(body): OptionalBody<ExpireNode>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
     // A member's request depends on the node's current expiry.
@@ -242,23 +225,18 @@ async fn expire(
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Approval {
+    /// Takes the access away until the next approval.
     revoke: bool,
-}
-
-impl ObjectSchema for Approval {
-    const PROPERTIES: &'static [Property] =
-        &[("revoke", PropertyType::Flag, "Takes the access away until the next approval.")];
-    const MAY_BE_ABSENT: bool = true;
 }
 
 async fn approve(
     State(options): State<Arc<Options>>,
     once: WriteContext,
     Path(node): Path<String>,
-    Body(body): Body<Approval>,
+    OptionalBody(body): OptionalBody<Approval>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
     let _ = NodeAnswer::of(&*options.cluster.view_for_write(|view| view.node(id).is_some()).await?, id)?;

@@ -1,14 +1,15 @@
 //! What waits for an administrator's decision.
 
 use crate::auth::{Permission, Principal};
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::ReadState;
-use crate::rest::schema::{AUTH_ID, ObjectSchema, Property, PropertyType};
 use crate::types;
 use axum::Json;
 use quorumscale_state::{AuthId, LoginDecision, NodeId, SshVerdict, State as View, Time};
+use schemars::JsonSchema;
 use serde::Deserialize;
 
 /// The operation. An id is enough to ask for a login's page, so it is for those who may decide.
@@ -20,15 +21,12 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Filter {
+    /// Only this one: the last part of the address that it shows.
+    #[schemars(with = "formats::AuthId")]
     auth_id: Option<String>,
-}
-
-impl ObjectSchema for Filter {
-    const PROPERTIES: &'static [Property] =
-        &[("authId", PropertyType::Formed(&AUTH_ID), "Only this one: the last part of the address that it shows.")];
 }
 
 async fn list(

@@ -3,16 +3,16 @@
 use crate::Options;
 use crate::auth::CurrentSession;
 use crate::auth::Principal;
-use crate::rest::body::Body;
+use crate::rest::body::{Body, OptionalBody};
 use crate::rest::problem::ApiError;
 use crate::rest::query::{LegacyParams, Query};
 use crate::rest::request::{AllowStale, MAX_IDEMPOTENCY_KEY, ReadState, RequestAuthor, WriteContext};
-use crate::rest::schema::{MAX_ID_DIGITS, ObjectSchema, Property, PropertyType, TextFormat};
+use crate::rest::schema;
 use axum::Json;
 use axum::extract::{Extension, Path, Request, State};
 use axum::response::Response;
 use schemars::{JsonSchema, SchemaGenerator};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -100,27 +100,32 @@ impl Describe for ReadState {
     }
 }
 
-impl<T: ObjectSchema> Describe for Query<T> {
+impl<T: JsonSchema> Describe for Query<T> {
     fn describe(draft: &mut Draft) {
         draft.errors.extend([400, 404, 422]);
-        for (name, kind, description) in T::PROPERTIES {
-            let is_required = T::NEEDED.contains(name) || T::REQUIRED.contains(name);
-            draft.parameters.push(json!({
+        draft.parameters.extend(schema::parameters::<T>().into_iter().map(|(name, schema)| {
+            json!({
                 "name": name,
                 "in": "query",
-                "description": description,
-                "required": is_required,
-                "schema": if is_required { needed(in_text(*kind, true)) } else { in_text(*kind, false) },
-            }));
-        }
+                "description": schema["description"],
+                "required": rejects_empty(&schema),
+                "schema": in_url(&schema),
+            })
+        }));
     }
 }
 
-impl<T: ObjectSchema> Describe for Body<T> {
+impl<T: JsonSchema, const LIMIT: usize> Describe for Body<T, LIMIT> {
+    fn describe(draft: &mut Draft) {
+        OptionalBody::<T>::describe(draft);
+        draft.body_is_required = true;
+    }
+}
+
+impl<T: JsonSchema> Describe for OptionalBody<T> {
     fn describe(draft: &mut Draft) {
         draft.errors.extend([400, 409, 413, 422]);
-        draft.body = Some(object::<T>());
-        draft.body_is_required = !T::MAY_BE_ABSENT;
+        draft.body = Some(in_body(&schema::of::<T>()));
     }
 }
 
@@ -143,100 +148,46 @@ impl<T: Describe> Describe for Result<T, ApiError> {
     }
 }
 
-/// An id in a path or a query.
-pub fn id_in_text(is_required: bool) -> Value {
-    let fewest = u8::from(is_required);
-    json!({"type": "string", "format": "uint64", "pattern": format!("^[0-9]{{{fewest},{MAX_ID_DIGITS}}}$")})
+/// Returns the schema of a path or query parameter, which is never null or a JSON number.
+pub fn in_url(schema: &Value) -> Value {
+    let mut parameter = without(schema, &["default", "description", "minimum", "maximum"]);
+    parameter["type"] = schema::type_of(schema).into();
+    parameter
 }
 
-/// A text of this form.
-pub fn formed(form: &TextFormat) -> Value {
-    let mut schema = json!({"type": "string", "examples": [form.example]});
-    if !form.pattern.is_empty() {
-        schema["pattern"] = form.pattern.into();
-    }
-    if let Some(longest) = form.longest {
-        schema["maxLength"] = longest.into();
-    }
-    if let Some(format) = form.format {
-        schema["format"] = format.into();
-    }
-    schema
-}
-
-/// A value that is written as text anyway.
-fn in_text(kind: PropertyType, is_required: bool) -> Value {
-    match kind {
-        PropertyType::Number => id_in_text(is_required),
-        other => value(other, is_required),
-    }
-}
-
-fn value(kind: PropertyType, is_required: bool) -> Value {
-    match kind {
-        PropertyType::Text => json!({"type": "string"}),
-        PropertyType::Number => {
-            let mut schema = id_in_text(is_required);
-            schema["type"] = json!(["string", "integer"]);
-            schema["minimum"] = 0.into();
-            schema["maximum"] = (10_u64.pow(MAX_ID_DIGITS as u32) - 1).into();
-            schema
+/// Adds the rules of [`Body`] to the schema of an object: it rejects unknown properties, and treats null as absent.
+fn in_body(schema: &Value) -> Value {
+    let mut object = without(schema, &["description"]);
+    let mut required: Vec<&str> = schema::required(schema).collect();
+    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        let mut property = without(field, &["default"]);
+        if rejects_empty(field) && !required.contains(&name.as_str()) {
+            required.push(name);
         }
-        PropertyType::Map => json!({"type": "object"}),
-        PropertyType::Flag => json!({"type": "boolean"}),
-        PropertyType::Time => json!({"type": "string", "format": "date-time"}),
-        PropertyType::Formed(form) => formed(form),
-        PropertyType::AllFormed(form) => json!({"type": "array", "items": formed(form)}),
-        PropertyType::Objects(properties) => {
-            let nullable = |&(name, kind, about): &Property| {
-                (name, json!({"anyOf": [value(kind, false), {"type": "null"}], "description": about}))
-            };
-            let properties: Value = properties.iter().map(nullable).collect();
-            json!({"type": "array", "items": {"type": "object", "properties": properties, "additionalProperties": false}})
+        let mut types = field["type"].as_array().cloned().unwrap_or_else(|| vec![field["type"].clone()]);
+        if !required.contains(&name.as_str()) && !types.contains(&"null".into()) {
+            types.push("null".into());
+            property["type"] = types.into();
         }
-    }
-}
-
-fn object<T: ObjectSchema>() -> Value {
-    let required: Vec<&str> = T::REQUIRED.iter().chain(T::NEEDED).copied().collect();
-    let mut properties = Map::new();
-    for (name, kind, description) in T::PROPERTIES {
-        let mut schema = value(*kind, required.contains(name));
-        schema["description"] = (*description).into();
-        if T::NEEDED.contains(name) {
-            schema = needed(schema);
-        } else if !T::REQUIRED.contains(name) {
-            schema["type"] = or_null(&schema["type"]);
+        if schema::type_of(&field["items"]) == "object" {
+            property["items"] = in_body(&field["items"]);
         }
-        properties.insert((*name).into(), schema);
+        object["properties"][name] = property;
     }
-    let mut schema = json!({"type": "object", "properties": properties, "additionalProperties": false});
+    object["additionalProperties"] = false.into();
     if !required.is_empty() {
-        schema["required"] = required.into();
+        object["required"] = required.into();
     }
-    if let (Some(schema), Value::Object(condition)) = (schema.as_object_mut(), T::condition()) {
-        schema.extend(condition);
-    }
-    schema
+    object
 }
 
-/// An operation that cannot do without a value takes neither an empty one nor `false`.
-fn needed(mut schema: Value) -> Value {
-    let (keyword, least) = match schema["type"].as_str() {
-        Some("array") => ("minItems", 1.into()),
-        Some("boolean") => ("const", true.into()),
-        _ => ("minLength", 1.into()),
-    };
-    schema[keyword] = least;
-    schema
+/// Returns true if a field's default value is invalid. Such a field is documented as required, but its handler
+/// reports its absence, with the error that Headscale returns.
+fn rejects_empty(schema: &Value) -> bool {
+    ["minLength", "minItems", "const"].iter().any(|keyword| schema.get(keyword).is_some())
 }
 
-/// The type, or null, which is the same as absent.
-fn or_null(kind: &Value) -> Value {
-    let mut kinds = match kind {
-        Value::Array(kinds) => kinds.clone(),
-        one => vec![one.clone()],
-    };
-    kinds.push("null".into());
-    kinds.into()
+fn without(schema: &Value, keywords: &[&str]) -> Value {
+    let kept = schema.as_object().into_iter().flatten().filter(|(keyword, _)| !keywords.contains(&keyword.as_str()));
+    kept.map(|(keyword, value)| (keyword.clone(), value.clone())).collect()
 }

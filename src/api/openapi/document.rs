@@ -1,9 +1,9 @@
 //! The whole description.
 
-use super::describe::{Draft, formed, id_in_text};
+use super::describe::{Draft, in_url};
 use crate::ROOT;
 use crate::rest::operation::Operation;
-use crate::rest::schema::{NODE_NAME, USER_NAME};
+use crate::rest::{formats, schema};
 use crate::types::Problem;
 use axum::http::StatusCode;
 use quorumscale_state::Role;
@@ -120,12 +120,12 @@ fn tag(path: &str) -> &'static str {
 fn path_parameters(path: &str) -> Vec<Value> {
     let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
     let schema = |name: &str| match name {
-        "newName" if path.starts_with("/node") => formed(&NODE_NAME),
-        "newName" => formed(&USER_NAME),
+        "newName" if path.starts_with("/node") => schema::of::<formats::NodeName>(),
+        "newName" => schema::of::<formats::UserName>(),
         "prefix" => json!({"type": "string", "minLength": 1}),
-        _ => id_in_text(true),
+        _ => schema::of::<formats::Id>(),
     };
-    names.map(|name| json!({"name": name, "in": "path", "required": true, "schema": schema(name)})).collect()
+    names.map(|name| json!({"name": name, "in": "path", "required": true, "schema": in_url(&schema(name))})).collect()
 }
 
 /// Says what the names of properties say: `createdAt` is a time, `id` a number of 64 bits.

@@ -1,5 +1,5 @@
 //! The API's description, OpenAPI 3.1, made from the operations themselves: their paths,
-//! their functions' signatures, the tables that check requests, and the types of answers.
+//! their functions' signatures, and the schemas derived from their request and response types.
 //!
 //! | Path | What |
 //! |---|---|

@@ -4,16 +4,17 @@
 
 use super::workers::READS;
 use super::{examine, refused};
-use crate::rest::body::Body;
+use crate::rest::body::{Body, OptionalBody};
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::ReadState;
-use crate::rest::schema::{ObjectSchema, POLICY as POLICY_TEXT, Property, PropertyType, TAG};
 use crate::types;
 use axum::Json;
 use quorumscale_policy::comparison::{self, AccessChange};
 use quorumscale_policy::explain::{ExplainError, Explanation, Question, Trials, explain_within, trials_within};
 use quorumscale_state::State as View;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -36,34 +37,23 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-const POLICY: Property =
-    ("policy", PropertyType::Formed(&POLICY_TEXT), "A text to ask instead of the policy in force.");
-const SOURCE: Property = ("source", PropertyType::Text, "Who, as in a policy: a user, a tag, a node, an address.");
-
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct Test {
+    /// A text to ask instead of the policy in force.
+    #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
 }
 
-impl ObjectSchema for Test {
-    const PROPERTIES: &'static [Property] = &[POLICY];
-    const MAY_BE_ABSENT: bool = true;
-}
-
-async fn test(ReadState(view): ReadState, Body(body): Body<Test>) -> Result<Json<Trials>, ApiError> {
+async fn test(ReadState(view): ReadState, OptionalBody(body): OptionalBody<Test>) -> Result<Json<Trials>, ApiError> {
     let trials = READS.run(view, |view, budget| trials_within(&text(view, body.policy), view, budget)).await?;
     Ok(Json(trials.map_err(|error| refused("testing policy", &error))?))
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct Proposed {
+    /// The text that would be put in force.
+    #[schemars(with = "formats::Policy")]
     policy: String,
-}
-
-impl ObjectSchema for Proposed {
-    const PROPERTIES: &'static [Property] =
-        &[("policy", PropertyType::Formed(&POLICY_TEXT), "The text that would be put in force.")];
-    const REQUIRED: &'static [&'static str] = &["policy"];
 }
 
 async fn compare(
@@ -93,23 +83,18 @@ async fn compare(
     }))
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct Access {
+    /// Who, as in a policy: a user, a tag, a node, an address.
     source: String,
+    /// To whom and to which port: `server:443`.
     destination: String,
+    /// `tcp` unless given.
     #[serde(default)]
     protocol: String,
+    /// A text to ask instead of the policy in force.
+    #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
-}
-
-impl ObjectSchema for Access {
-    const PROPERTIES: &'static [Property] = &[
-        SOURCE,
-        ("destination", PropertyType::Text, "To whom and to which port: `server:443`."),
-        ("protocol", PropertyType::Text, "`tcp` unless given."),
-        POLICY,
-    ];
-    const REQUIRED: &'static [&'static str] = &["source", "destination"];
 }
 
 async fn access(ReadState(view): ReadState, Body(body): Body<Access>) -> Result<Json<Explanation>, ApiError> {
@@ -117,17 +102,15 @@ async fn access(ReadState(view): ReadState, Body(body): Body<Access>) -> Result<
     answer(view, policy, Question::Access { source, destination, protocol }).await
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct Ssh {
+    /// Who, as in a policy: a user, a tag, a node, an address.
     source: String,
+    /// As whom and where: `root@server`.
     destination: String,
+    /// A text to ask instead of the policy in force.
+    #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
-}
-
-impl ObjectSchema for Ssh {
-    const PROPERTIES: &'static [Property] =
-        &[SOURCE, ("destination", PropertyType::Text, "As whom and where: `root@server`."), POLICY];
-    const REQUIRED: &'static [&'static str] = &["source", "destination"];
 }
 
 async fn ssh(ReadState(view): ReadState, Body(body): Body<Ssh>) -> Result<Json<Explanation>, ApiError> {
@@ -135,20 +118,15 @@ async fn ssh(ReadState(view): ReadState, Body(body): Body<Ssh>) -> Result<Json<E
     answer(view, policy, Question::Ssh { source, destination }).await
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct Route {
+    /// The route: `10.0.0.0/8`.
     prefix: String,
+    /// The node that offers it, by name or id.
     node: String,
+    /// A text to ask instead of the policy in force.
+    #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
-}
-
-impl ObjectSchema for Route {
-    const PROPERTIES: &'static [Property] = &[
-        ("prefix", PropertyType::Text, "The route: `10.0.0.0/8`."),
-        ("node", PropertyType::Text, "The node that offers it, by name or id."),
-        POLICY,
-    ];
-    const REQUIRED: &'static [&'static str] = &["prefix", "node"];
 }
 
 async fn route(ReadState(view): ReadState, Body(body): Body<Route>) -> Result<Json<Explanation>, ApiError> {
@@ -156,20 +134,16 @@ async fn route(ReadState(view): ReadState, Body(body): Body<Route>) -> Result<Js
     answer(view, policy, Question::Route { prefix, node }).await
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct Tag {
+    /// The tag.
+    #[schemars(with = "formats::Tag")]
     tag: String,
+    /// By name, e-mail address or id.
     user: String,
+    /// A text to ask instead of the policy in force.
+    #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
-}
-
-impl ObjectSchema for Tag {
-    const PROPERTIES: &'static [Property] = &[
-        ("tag", PropertyType::Formed(&TAG), "The tag."),
-        ("user", PropertyType::Text, "By name, e-mail address or id."),
-        POLICY,
-    ];
-    const REQUIRED: &'static [&'static str] = &["tag", "user"];
 }
 
 async fn tag(ReadState(view): ReadState, Body(body): Body<Tag>) -> Result<Json<Explanation>, ApiError> {

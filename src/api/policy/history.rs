@@ -3,15 +3,16 @@
 use super::workers::READS;
 use super::{examine_for_write, refuse_in_file_mode, refused};
 use crate::rest::body::Body;
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext, id};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_state::{Command, Done, PolicyText, State as View};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,18 +32,15 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Versions {
+    /// The older version; the one before `to` unless given.
+    #[schemars(with = "formats::IdOrEmpty")]
     from: String,
+    /// The newer version; the one in force unless given.
+    #[schemars(with = "formats::IdOrEmpty")]
     to: String,
-}
-
-impl ObjectSchema for Versions {
-    const PROPERTIES: &'static [Property] = &[
-        ("from", PropertyType::Number, "The older version; the one before `to` unless given."),
-        ("to", PropertyType::Number, "The newer version; the one in force unless given."),
-    ];
 }
 
 async fn history(ReadState(view): ReadState) -> Result<Json<types::PolicyHistory>, ApiError> {
@@ -84,14 +82,11 @@ async fn diff(
     Ok(Json(types::PolicyDiff { from: from.to_string(), to: to.to_string(), diff }))
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct Rollback {
+    /// Which one.
+    #[schemars(with = "formats::Id")]
     version: String,
-}
-
-impl ObjectSchema for Rollback {
-    const PROPERTIES: &'static [Property] = &[("version", PropertyType::Number, "Which one.")];
-    const REQUIRED: &'static [&'static str] = &["version"];
 }
 
 async fn rollback(

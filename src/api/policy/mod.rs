@@ -6,10 +6,10 @@ mod workers;
 
 use crate::auth::Permission;
 use crate::rest::body::Body;
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
-use crate::rest::schema::{ObjectSchema, POLICY, Property, PropertyType};
 use crate::{Options, PolicyMode, types};
 use axum::Json;
 use axum::extract::State;
@@ -48,14 +48,12 @@ impl PolicyAnswer {
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct PolicyBody {
+    /// The text, as HuJSON.
+    #[schemars(with = "formats::Policy")]
     policy: String,
-}
-
-impl ObjectSchema for PolicyBody {
-    const PROPERTIES: &'static [Property] = &[("policy", PropertyType::Formed(&POLICY), "The text, as HuJSON.")];
 }
 
 /// The policy in force, also where it came from a file.

@@ -1,16 +1,17 @@
-//! Reads JSON bodies, and says precisely what is wrong with them.
+//! Reads JSON request bodies.
 //!
-//! An operation's body is an object with known properties ([`ObjectSchema`]). A body
-//! that is no JSON is 400, one that is too large 413, and one with an unknown
-//! property or a value of the wrong type 422 with every fault named, as
-//! Headscale's API does it.
+//! As in Headscale's API, invalid JSON is 400, an oversized body is 413, and an unknown property or a value of the
+//! wrong type is 422. Serde stops at the first error, so a body is first checked against the schema derived from its
+//! type, which reports every invalid field with its value. That pass also drops nulls and accepts `snake_case` names.
 
 use super::problem::ApiError;
-use super::request::camel_case;
-use super::schema::{ObjectSchema, Property, PropertyType};
+use super::request::{RFC_3339, camel_case};
+use super::schema;
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use std::time::Duration;
 
@@ -24,15 +25,29 @@ const MAX_DISCARD: usize = 64 << 20;
 /// How long that may take.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A checked body.
-pub struct Body<T>(pub T);
+/// Extracts a JSON object of at most `LIMIT` bytes.
+pub struct Body<T, const LIMIT: usize = MAX_BODY>(pub T);
 
-impl<T: ObjectSchema, S: Send + Sync> FromRequest<S> for Body<T> {
+impl<T: DeserializeOwned + JsonSchema, const LIMIT: usize, S: Send + Sync> FromRequest<S> for Body<T, LIMIT> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
-        let bytes = read_up_to(T::MAX_BYTES, request).await?;
-        parse(&bytes).map(Self)
+        match &*read_up_to(LIMIT, request).await? {
+            [] => Err(ApiError::bad_request("request body is required")),
+            bytes => parse(bytes).map(Self),
+        }
+    }
+}
+
+/// Extracts a [`Body`], treating a missing one as `{}`.
+pub struct OptionalBody<T>(pub T);
+
+impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for OptionalBody<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
+        let bytes = read_up_to(MAX_BODY, request).await?;
+        parse(if bytes.is_empty() { b"{}" } else { &bytes[..] }).map(Self)
     }
 }
 
@@ -61,105 +76,78 @@ async fn discard(mut body: axum::body::Body) {
     }
 }
 
-fn parse<T: ObjectSchema>(bytes: &[u8]) -> Result<T, ApiError> {
-    if bytes.is_empty() && !T::MAY_BE_ABSENT {
-        return Err(ApiError::bad_request("request body is required"));
-    }
-    let value: Value = if bytes.is_empty() {
-        Value::Object(Map::new())
-    } else {
-        // Programs on Windows send files with it.
-        let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-        serde_json::from_slice(text)
-            .map_err(|error| ApiError::bad_request("request body is not valid JSON").because(error))?
-    };
-    let object = check::<T>(value)?;
-    // `check` has looked at everything that could be wrong here.
-    serde_json::from_value(Value::Object(object)).map_err(|error| invalid().because(error))
-}
-
-fn invalid() -> ApiError {
-    ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "validation failed")
-}
-
-/// The object with its known properties in the form that `T` reads, or all its faults.
-fn check<T: ObjectSchema>(value: Value) -> Result<Map<String, Value>, ApiError> {
+fn parse<T: DeserializeOwned + JsonSchema>(bytes: &[u8]) -> Result<T, ApiError> {
+    // Windows programs write a byte order mark.
+    let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    let value = serde_json::from_slice(text)
+        .map_err(|error| ApiError::bad_request("request body is not valid JSON").because(error))?;
     let Value::Object(object) = value else {
-        return Err(invalid().at("body", format!("body: expected an object, got {}", shown(&value)), value));
+        return Err(ApiError::invalid().at("body", format!("body: expected an object, got {}", shown(&value)), value));
     };
-    let mut faults = Vec::new();
-    let good = check_properties(T::PROPERTIES, "", object, &mut faults);
-    for name in T::REQUIRED {
-        if !good.contains_key(*name) && !faults.iter().any(|(at, ..)| at == &format!("body.{name}")) {
+    let (schema, mut faults) = (schema::of::<T>(), Vec::new());
+    let valid = normalize(&schema, "", object, &mut faults);
+    for name in schema::required(&schema) {
+        if !valid.contains_key(name) && !faults.iter().any(|(at, ..)| at == &format!("body.{name}")) {
             faults.push(("body".into(), format!("expected required property {name} to be present"), Value::Null));
         }
     }
     if faults.is_empty() {
-        return Ok(good);
+        return serde_json::from_value(valid.into()).map_err(|error| ApiError::invalid().because(error));
     }
-    Err(faults.into_iter().fold(invalid(), |error, (at, message, value)| error.at(at, message, value)))
+    Err(faults.into_iter().fold(ApiError::invalid(), |error, (at, message, value)| error.at(at, message, value)))
 }
 
-/// Returns the valid properties of an object at `path`, and adds the place, message and value of the others to `faults`.
-fn check_properties(
-    properties: &[Property],
+/// Returns the valid properties of the object at `path` in the form that serde reads, and adds the location, message
+/// and value of the others to `faults`.
+fn normalize(
+    schema: &Value,
     path: &str,
     object: Map<String, Value>,
     faults: &mut Vec<(String, String, Value)>,
 ) -> Map<String, Value> {
-    let mut good = Map::new();
-    for (name, value) in object {
-        let (known, name) = (camel_case(&name), format!("{path}{name}"));
-        let Some((_, kind, _)) = properties.iter().find(|(name, ..)| *name == known) else {
+    let mut valid = Map::new();
+    for (name, mut value) in object {
+        let (field, name) = (camel_case(&name), format!("{path}{name}"));
+        let Some(schema) = schema["properties"].get(&field) else {
             faults.push((format!("body.{name}"), format!("{name}: unexpected property"), value));
             continue;
         };
-        match (convert(*kind, &value), kind) {
-            (Ok(Some(Value::Array(items))), PropertyType::Objects(inner)) => {
-                let items = items.iter().filter_map(Value::as_object).cloned().enumerate();
-                good.insert(
-                    known,
-                    items.map(|(n, item)| check_properties(inner, &format!("{name}[{n}]."), item, faults)).collect(),
-                );
-            }
-            (Ok(value), _) => good.extend(value.map(|value| (known, value))),
-            (Err(expected), _) => {
-                faults.push((
-                    format!("body.{name}"),
-                    format!("{name}: expected {expected}, got {}", shown(&value)),
-                    value,
-                ));
-            }
+        if value.is_null() {
+            continue;
         }
+        if let Some(expected) = mismatch(schema, &value) {
+            faults.push((format!("body.{name}"), format!("{name}: expected {expected}, got {}", shown(&value)), value));
+            continue;
+        }
+        if let Some(digits) = value.as_number().filter(|_| schema::type_of(schema) == "string").and_then(whole) {
+            value = digits.into();
+        }
+        for (n, item) in value.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut).enumerate() {
+            *item = normalize(&schema["items"], &format!("{name}[{n}]."), std::mem::take(item), faults);
+        }
+        valid.insert(field, value);
     }
-    good
+    valid
 }
 
-/// The value as `kind`; `None` for null; else what was expected.
-fn convert(kind: PropertyType, value: &Value) -> Result<Option<Value>, &'static str> {
-    match (kind, value) {
-        (_, Value::Null) => Ok(None),
-        (PropertyType::Text | PropertyType::Formed(_) | PropertyType::Number, Value::String(_))
-        | (PropertyType::Flag, Value::Bool(_)) => Ok(Some(value.clone())),
-        (PropertyType::Number, Value::Number(number)) if whole(number).is_some() => {
-            Ok(whole(number).map(Value::String))
+/// Returns a description of the expected type if `value` has another. Serde checks the types that are not listed.
+fn mismatch(schema: &Value, value: &Value) -> Option<&'static str> {
+    let is_list_of = |is_item: fn(&Value) -> bool| value.as_array().is_some_and(|items| items.iter().all(is_item));
+    let (is_valid, expected) = match (schema::type_of(schema), schema::type_of(&schema["items"])) {
+        ("string", _) if schema["format"] == "uint64" => {
+            (value.is_string() || value.as_number().and_then(whole).is_some(), "a number as a string")
         }
-        (PropertyType::Time, Value::String(text)) if text.parse::<jiff::Timestamp>().is_ok() => Ok(Some(value.clone())),
-        (PropertyType::AllFormed(_), Value::Array(items)) if items.iter().all(Value::is_string) => {
-            Ok(Some(value.clone()))
+        ("string", _) if schema["format"] == "date-time" => {
+            (value.as_str().is_some_and(|text| text.parse::<jiff::Timestamp>().is_ok()), RFC_3339)
         }
-        (PropertyType::Text | PropertyType::Formed(_), _) => Err("a string"),
-        (PropertyType::Number, _) => Err("a number as a string"),
-        (PropertyType::Flag, _) => Err("true or false"),
-        (PropertyType::Time, _) => Err("a time as in RFC 3339 (2027-01-02T03:04:05Z)"),
-        (PropertyType::AllFormed(_), _) => Err("a list of strings"),
-        (PropertyType::Objects(_), Value::Array(items)) if items.iter().all(Value::is_object) => {
-            Ok(Some(value.clone()))
-        }
-        (PropertyType::Objects(_), _) => Err("a list of objects"),
-        (PropertyType::Map, Value::Object(_)) => Ok(Some(value.clone())),
-        (PropertyType::Map, _) => Err("an object"),
-    }
+        ("string", _) => (value.is_string(), "a string"),
+        ("boolean", _) => (value.is_boolean(), "true or false"),
+        ("object", _) => (value.is_object(), "an object"),
+        ("array", "string") => (is_list_of(Value::is_string), "a list of strings"),
+        ("array", "object") => (is_list_of(Value::is_object), "a list of objects"),
+        _ => return None,
+    };
+    (!is_valid).then_some(expected)
 }
 
 /// A number of 64 bits as text; `7.0` is the same as `7`, as in JSON Schema.

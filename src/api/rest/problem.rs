@@ -50,6 +50,11 @@ impl ApiError {
         Self::new(StatusCode::CONFLICT, detail)
     }
 
+    /// 422: the request has invalid fields, which the causes name.
+    pub fn invalid() -> Self {
+        Self::new(StatusCode::UNPROCESSABLE_ENTITY, "validation failed")
+    }
+
     /// 429: the request exceeds a limit, and can be retried after `wait`.
     pub fn too_many_requests(limit: &str, wait: std::time::Duration) -> Self {
         let seconds = wait.as_secs() + 1;

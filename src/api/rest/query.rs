@@ -1,27 +1,26 @@
 //! Reads the parameters of a query.
 
 use super::problem::ApiError;
-use super::request::{Params, wrong};
-use super::schema::{ObjectSchema, Property, PropertyType};
+use super::request::{Params, RFC_3339, wrong};
+use super::schema;
 use axum::extract::FromRequestParts;
-use axum::http::StatusCode;
 use axum::http::request::Parts;
+use schemars::JsonSchema;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-/// The parameters that an operation knows; others are passed over, as Headscale does.
-/// Texts and ids may be empty, which is the same as absent; of a repeated one the last counts.
+/// Extracts the query parameters that `T` declares and ignores others, as Headscale does.
+///
+/// An empty string or ID is the same as an absent one. If a parameter is repeated, the last value applies.
 pub struct Query<T>(pub T);
 
 /// Lists of what users own can be of one user alone.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct UserParam {
+    /// Only what belongs to this user.
     pub user: String,
-}
-
-impl ObjectSchema for UserParam {
-    const PROPERTIES: &'static [Property] = &[("user", PropertyType::Text, "Only what belongs to this user.")];
 }
 
 /// What older programs send, and the API's description leaves out.
@@ -35,27 +34,22 @@ impl<T: FromRequestParts<S>, S: Send + Sync> FromRequestParts<S> for LegacyParam
     }
 }
 
-impl<T: ObjectSchema, S: Send + Sync> FromRequestParts<S> for Query<T> {
+impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequestParts<S> for Query<T> {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
         let params = Params::of(parts)?;
         let mut known = Map::new();
-        for (name, kind, _) in T::PROPERTIES {
-            let value = match (kind, params.text(name)) {
-                (_, None) => continue,
-                (PropertyType::Flag, _) => Value::Bool(params.flag(name)?),
-                (PropertyType::Time, Some("")) => {
-                    return Err(wrong(name, "a time as in RFC 3339 (2027-01-02T03:04:05Z)", ""));
-                }
-                (PropertyType::Formed(form), Some("")) => {
-                    return Err(wrong(name, &format!("a text such as {}", form.example), ""));
-                }
-                (_, Some(text)) => text.into(),
+        for (name, schema) in schema::parameters::<T>() {
+            let value = match (params.text(&name), schema["examples"][0].as_str()) {
+                (None, _) => continue,
+                _ if schema::type_of(&schema) == "boolean" => params.flag(&name)?.into(),
+                (Some(""), _) if schema["format"] == "date-time" => return Err(wrong(&name, RFC_3339, "")),
+                (Some(""), Some(example)) => return Err(wrong(&name, &format!("a text such as {example}"), "")),
+                (Some(text), _) => text.into(),
             };
-            known.insert((*name).into(), value);
+            known.insert(name, value);
         }
-        let invalid = |error| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "validation failed").because(error);
-        serde_json::from_value(Value::Object(known)).map(Self).map_err(invalid)
+        serde_json::from_value(Value::Object(known)).map(Self).map_err(|error| ApiError::invalid().because(error))
     }
 }

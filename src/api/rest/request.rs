@@ -1,11 +1,11 @@
 //! What operations take from a request beside its body.
 
+use super::formats::MAX_ID_DIGITS;
 use super::problem::ApiError;
-use super::schema::MAX_ID_DIGITS;
 use crate::Options;
 use axum::extract::{ConnectInfo, FromRequestParts};
+use axum::http::Extensions;
 use axum::http::request::Parts;
-use axum::http::{Extensions, StatusCode};
 use quorumscale_cluster::RequestContext;
 use quorumscale_state::{Origin, State};
 use std::collections::HashMap;
@@ -43,6 +43,9 @@ impl SocketUser {
 
 /// The longest `Idempotency-Key` that is taken: state remembers it for a day.
 pub const MAX_IDEMPOTENCY_KEY: usize = 128;
+
+/// The expected format of a time, for error messages.
+pub const RFC_3339: &str = "a time as in RFC 3339 (2027-01-02T03:04:05Z)";
 
 /// The header that asks for a stale read, as `?stale=true` does.
 const STALE_HEADER: &str = "x-quorumscale-stale";
@@ -158,11 +161,7 @@ pub fn camel_case(name: &str) -> String {
 
 /// A parameter that is not what it should be.
 pub fn wrong(name: &str, expected: &str, got: &str) -> ApiError {
-    ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "validation failed").at(
-        format!("query.{name}"),
-        format!("{name}: expected {expected}, got {got:?}"),
-        got.into(),
-    )
+    ApiError::invalid().at(format!("query.{name}"), format!("{name}: expected {expected}, got {got:?}"), got.into())
 }
 
 /// An id in a path, a query or a body; `what` is what Headscale says when it is none.

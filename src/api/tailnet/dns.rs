@@ -5,13 +5,13 @@ use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType};
 use crate::types::LocalSettings;
 use crate::{Options, types};
 use axum::extract::State;
 use axum::{Extension, Json};
 use quorumscale_dns::{Certificates, DnsSettings, doh_fault, is_nameserver};
 use quorumscale_state::{Command, DnsEdit, DnsName, DnsRecord, Nameserver, RecordData, State as View};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -31,83 +31,63 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-const NAME: Property = ("name", PropertyType::Text, "A full name, or one label in the tailnet's domain.");
-const TYPE: Property = ("type", PropertyType::Text, "A, AAAA, CNAME or TXT.");
-const VALUE: Property = ("value", PropertyType::Text, "An address, a name or a text.");
-const ADDRESS: Property = ("address", PropertyType::Text, "IP, IP:PORT, or the URL of a DoH server.");
-const DOMAIN: Property = ("domain", PropertyType::Text, "The domain that it is used for; all domains unless given.");
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 struct NewRecord {
-    #[serde(flatten)]
-    record: RecordFields,
+    /// A full name, or one label in the tailnet's domain.
+    name: String,
+    /// A, AAAA, CNAME or TXT.
+    #[serde(default, rename = "type")]
+    kind: String,
+    /// An address, a name or a text.
+    value: String,
+    /// Whether the replicas' name servers answer it to everybody. TXT records are always public.
+    #[serde(default)]
     public: bool,
+    /// Permits a name outside of the tailnet's domain.
+    #[serde(default)]
     any_domain: bool,
 }
 
-impl ObjectSchema for NewRecord {
-    const PROPERTIES: &'static [Property] = &[
-        NAME,
-        TYPE,
-        VALUE,
-        (
-            "public",
-            PropertyType::Flag,
-            "Whether the replicas' name servers answer it to everybody. TXT records are always public.",
-        ),
-        ("anyDomain", PropertyType::Flag, "Permits a name outside of the tailnet's domain."),
-    ];
-    const REQUIRED: &'static [&'static str] = &["name", "value"];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct RecordFields {
+    /// A full name, or one label in the tailnet's domain.
+    #[schemars(length(min = 1))]
     name: String,
+    /// A, AAAA, CNAME or TXT.
     #[serde(rename = "type")]
     kind: String,
+    /// An address, a name or a text.
     value: String,
 }
 
-impl ObjectSchema for RecordFields {
-    const PROPERTIES: &'static [Property] = &[NAME, TYPE, VALUE];
-    const NEEDED: &'static [&'static str] = &["name"];
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 struct NewNameserver {
-    #[serde(flatten)]
-    server: NameserverFields,
+    /// IP, IP:PORT, or the URL of a DoH server.
+    address: String,
+    /// The domain that it is used for; all domains unless given.
+    #[serde(default)]
+    domain: String,
+    /// Whether clients keep using it with an exit node.
+    #[serde(default)]
     use_with_exit_node: bool,
 }
 
-impl ObjectSchema for NewNameserver {
-    const PROPERTIES: &'static [Property] =
-        &[ADDRESS, DOMAIN, ("useWithExitNode", PropertyType::Flag, "Whether clients keep using it with an exit node.")];
-    const REQUIRED: &'static [&'static str] = &["address"];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct NameserverFields {
+    /// IP, IP:PORT, or the URL of a DoH server.
     address: String,
+    /// The domain that it is used for; all domains unless given.
     domain: String,
 }
 
-impl ObjectSchema for NameserverFields {
-    const PROPERTIES: &'static [Property] = &[ADDRESS, DOMAIN];
-}
-
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct NewDomain {
+    /// The new base domain.
     domain: String,
-}
-
-impl ObjectSchema for NewDomain {
-    const PROPERTIES: &'static [Property] = &[("domain", PropertyType::Text, "The new base domain.")];
-    const REQUIRED: &'static [&'static str] = &["domain"];
 }
 
 type Local = Option<Extension<LocalSettings>>;
@@ -175,8 +155,8 @@ async fn add_record(
     Body(body): Body<NewRecord>,
 ) -> Result<Json<types::DnsRecord>, ApiError> {
     let view = options.cluster.linearizable().await?;
-    let (name, zone) = (record_name(&view, &body.record.name)?, view.base_domain());
-    let data = RecordData::parse(&body.record.kind, &body.record.value).and_then(|data| data.qualified(zone));
+    let (name, zone) = (record_name(&view, &body.name)?, view.base_domain());
+    let data = RecordData::parse(&body.kind, &body.value).and_then(|data| data.qualified(zone));
     let data = data.map_err(ApiError::conflict)?;
     // Clients cannot answer with texts, so only the name servers can.
     let public = body.public || matches!(data, RecordData::Txt(_));
@@ -205,14 +185,14 @@ async fn add_nameserver(
     once: WriteContext,
     Body(body): Body<NewNameserver>,
 ) -> Changed {
-    let NameserverFields { address, domain } = body.server;
+    let NewNameserver { address, domain, use_with_exit_node } = body;
     if address.len() > MAX_ADDRESS || !is_nameserver(&address) {
         return Err(ApiError::conflict(format!("{address:?} is no name server: write IP, IP:PORT or an https:// URL")));
     }
     if let Some(fault) = doh_fault(&address) {
         return Err(ApiError::conflict(format!("{address:?}: {fault}")));
     }
-    let server = Nameserver { domain: split_domain(domain)?, address, use_with_exit_node: body.use_with_exit_node };
+    let server = Nameserver { domain: split_domain(domain)?, address, use_with_exit_node };
     write(&options, once, "adding the name server", DnsEdit::AddNameserver(server)).await
 }
 

@@ -4,7 +4,6 @@ use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::request::{RequestAuthor, WriteContext};
-use crate::rest::schema::{ObjectSchema, PRIVATE_KEY, Property, PropertyType};
 use crate::types::{ImportAnswer, ImportRequest};
 use crate::{Options, PolicyMode};
 use axum::Json;
@@ -40,21 +39,11 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-impl ObjectSchema for ImportRequest {
-    const PROPERTIES: &'static [Property] = &[
-        ("dryRun", PropertyType::Flag, "Whether to look, and change nothing."),
-        ("noisePrivateKey", PropertyType::Formed(&PRIVATE_KEY), "The other server's, by which machines know it."),
-        ("content", PropertyType::Text, "All records as JSON, packed with zstd, in base64."),
-    ];
-    const REQUIRED: &'static [&'static str] = &["noisePrivateKey", "content"];
-    const MAX_BYTES: usize = MAX_IMPORT;
-}
-
 async fn import(
     State(options): State<Arc<Options>>,
     author: RequestAuthor,
     once: WriteContext,
-    Body(request): Body<ImportRequest>,
+    Body(request): Body<ImportRequest, MAX_IMPORT>,
 ) -> Result<Json<ImportAnswer>, ApiError> {
     let content = request.content.open().map_err(|error| ApiError::conflict(ACTION).because(error))?;
     let view = options.cluster.linearizable().await?;

@@ -2,11 +2,10 @@
 
 use crate::Options;
 use crate::auth::{Permission, Principal};
-use crate::rest::body::Body;
+use crate::rest::body::{Body, OptionalBody};
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType};
 use axum::Json;
 use axum::extract::State;
 use quorumscale_config::settings::{Access, DefaultValue, Kind, SECTIONS, Setting, ValueSource};
@@ -81,26 +80,17 @@ pub(crate) fn operations() -> Vec<Operation> {
     ]
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct NewValues {
+    /// The new values by key. null unsets one.
     values: Map<String, Value>,
 }
 
-impl ObjectSchema for NewValues {
-    const PROPERTIES: &'static [Property] = &[("values", PropertyType::Map, "The new values by key. null unsets one.")];
-    const REQUIRED: &'static [&'static str] = &["values"];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct ImportOptions {
+    /// Reports the result without storing anything.
     dry_run: bool,
-}
-
-impl ObjectSchema for ImportOptions {
-    const PROPERTIES: &'static [Property] =
-        &[("dryRun", PropertyType::Flag, "Reports the result without storing anything.")];
-    const MAY_BE_ABSENT: bool = true;
 }
 
 async fn list(
@@ -126,7 +116,7 @@ async fn change(
 async fn import(
     State(options): State<Arc<Options>>,
     context: WriteContext,
-    Body(body): Body<ImportOptions>,
+    OptionalBody(body): OptionalBody<ImportOptions>,
 ) -> Result<Json<SettingsImport>, ApiError> {
     let imported = options.settings.import(&context.0, body.dry_run).await.map_err(refusal)?;
     let owned = |keys: Vec<&str>| keys.into_iter().map(str::to_owned).collect();

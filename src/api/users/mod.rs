@@ -5,12 +5,12 @@ pub mod roles;
 use crate::auth::Principal;
 use crate::keys::apikeys::revoked_everywhere;
 use crate::rest::body::Body;
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext, id};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType, USER_NAME};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -45,39 +45,30 @@ struct UsersAnswer {
     users: Vec<types::User>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct CreateUser {
+    /// How commands and policies call the user.
+    #[schemars(with = "formats::UserName", length(min = 1))]
     name: String,
+    /// How people see the user.
     display_name: String,
+    /// The user's e-mail address.
     email: String,
+    /// Where a picture of the user is.
     picture_url: String,
 }
 
-impl ObjectSchema for CreateUser {
-    const PROPERTIES: &'static [Property] = &[
-        ("name", PropertyType::Formed(&USER_NAME), "How commands and policies call the user."),
-        ("displayName", PropertyType::Text, "How people see the user."),
-        ("email", PropertyType::Text, "The user's e-mail address."),
-        ("pictureUrl", PropertyType::Text, "Where a picture of the user is."),
-    ];
-    const NEEDED: &'static [&'static str] = &["name"];
-}
-
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Filter {
+    /// The user with this id.
+    #[schemars(with = "formats::IdOrEmpty")]
     id: String,
+    /// The user with this name.
     name: String,
+    /// The users with this e-mail address.
     email: String,
-}
-
-impl ObjectSchema for Filter {
-    const PROPERTIES: &'static [Property] = &[
-        ("id", PropertyType::Number, "The user with this id."),
-        ("name", PropertyType::Text, "The user with this name."),
-        ("email", PropertyType::Text, "The users with this e-mail address."),
-    ];
 }
 
 async fn create(

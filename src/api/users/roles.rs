@@ -4,11 +4,11 @@ use crate::rest::body::Body;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{self, ReadState, WriteContext};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
 use quorumscale_state::{Command, Refused, RoleError, UserAccess};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -35,14 +35,10 @@ async fn list(ReadState(view): ReadState) -> Json<types::UserRoles> {
     Json(types::UserRoles { users: users.collect() })
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct NewRole {
+    /// admin, network-admin, auditor or member.
     role: String,
-}
-
-impl ObjectSchema for NewRole {
-    const PROPERTIES: &'static [Property] = &[("role", PropertyType::Text, "admin, network-admin, auditor or member.")];
-    const REQUIRED: &'static [&'static str] = &["role"];
 }
 
 async fn set(

@@ -4,12 +4,12 @@ use super::{device, only_ours, tags};
 use crate::auth::{Permission, Principal};
 use crate::nodes::{self, SetRoutes, SetTags};
 use crate::rest::body::Body;
+use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::schema::{NODE_NAME, ObjectSchema, Property, PropertyType, TAG};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -112,14 +112,11 @@ impl Device {
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Fields {
+    /// `all`: with routes.
     fields: String,
-}
-
-impl ObjectSchema for Fields {
-    const PROPERTIES: &'static [Property] = &[("fields", PropertyType::Text, "`all`: with routes.")];
 }
 
 async fn list(
@@ -149,15 +146,10 @@ async fn destroy(
     nodes::destroy(State(options), once, Path(id)).await
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Deserialize, JsonSchema)]
 struct Authorized {
+    /// Whether it has access.
     authorized: bool,
-}
-
-impl ObjectSchema for Authorized {
-    const PROPERTIES: &'static [Property] = &[("authorized", PropertyType::Flag, "Whether it has access.")];
-    const REQUIRED: &'static [&'static str] = &["authorized"];
 }
 
 async fn authorize(
@@ -176,15 +168,12 @@ async fn authorize(
     Ok(Json(types::Empty {}))
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Name {
+    /// The new name.
+    #[schemars(with = "formats::NodeName", length(min = 1))]
     name: String,
-}
-
-impl ObjectSchema for Name {
-    const PROPERTIES: &'static [Property] = &[("name", PropertyType::Formed(&NODE_NAME), "The new name.")];
-    const NEEDED: &'static [&'static str] = &["name"];
 }
 
 async fn set_name(
@@ -197,14 +186,12 @@ async fn set_name(
     nodes::rename(State(options), once, Path((id, body.name))).await.map(|_| Json(types::Empty {}))
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Tags {
+    /// None: they stay as they are.
+    #[schemars(with = "Vec<formats::Tag>")]
     tags: Vec<String>,
-}
-
-impl ObjectSchema for Tags {
-    const PROPERTIES: &'static [Property] = &[("tags", PropertyType::AllFormed(&TAG), "None: they stay as they are.")];
 }
 
 /// A node cannot lose its last tag, and Terraform asks for that when it ends.
@@ -225,15 +212,11 @@ async fn set_tags(
     nodes::set_tags(State(options), once, Path(id), Body(tags)).await.map(|_| Json(types::Empty {}))
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Key {
+    /// False: it stays as it is, since nobody says until when.
     key_expiry_disabled: bool,
-}
-
-impl ObjectSchema for Key {
-    const PROPERTIES: &'static [Property] =
-        &[("keyExpiryDisabled", PropertyType::Flag, "False: it stays as it is, since nobody says until when.")];
 }
 
 async fn set_key(

@@ -5,7 +5,6 @@ use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
 use crate::rest::request::{ReadState, read_id};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType};
 use crate::types::ZERO_TIME;
 use axum::Json;
 use axum::extract::Path;
@@ -68,16 +67,13 @@ struct Accounts {
     users: Vec<Account>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Filter {
+    /// All are `member`.
     r#type: String,
+    /// All are `member`.
     role: String,
-}
-
-impl ObjectSchema for Filter {
-    const PROPERTIES: &'static [Property] =
-        &[("type", PropertyType::Text, "All are `member`."), ("role", PropertyType::Text, "All are `member`.")];
 }
 
 async fn list(

@@ -1,11 +1,11 @@
 //! Checks an administrator's description of a WireGuard peer.
 
 use crate::nodes::routes;
-use crate::rest::schema::{ANY_TEXT, ObjectSchema, Property, PropertyType};
 use base64::Engine;
 use quorumscale_policy::PolicyView;
 use quorumscale_state::{Owner, State, Tag, Wireguard, WireguardPeer};
 use quorumscale_tailcfg::{Hostinfo, NodeKey};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
@@ -15,40 +15,33 @@ const MAX_ADDRESSES: usize = 16;
 /// Of the name of a country or city, in bytes.
 const MAX_PLACE: usize = 64;
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct PeerDescription {
+    /// The node's name.
     name: String,
+    /// In base64, as `wg pubkey` prints it.
     public_key: String,
+    /// Where it listens, as IP:PORT.
     endpoints: Vec<String>,
+    /// The name or id of its owner, unless it has tags.
     user: String,
+    /// Its tags, unless it has a user.
     tags: Vec<String>,
+    /// The prefixes behind it. 0.0.0.0/0 makes it an exit node.
     routes: Vec<String>,
+    /// The source addresses of clients: IP for all, NODE=IP for one.
     masquerade_addresses: Vec<String>,
+    /// The resolvers that clients use while it is their exit node.
     dns: Vec<String>,
+    /// Whether clients refuse connections from it.
     jailed: bool,
+    /// As clients show it.
     country: String,
+    /// Two letters, by ISO 3166-1.
     country_code: String,
+    /// As clients show it.
     city: String,
-}
-
-const TEXTS: PropertyType = PropertyType::AllFormed(&ANY_TEXT);
-
-impl ObjectSchema for PeerDescription {
-    const PROPERTIES: &'static [Property] = &[
-        ("name", PropertyType::Text, "The node's name."),
-        ("publicKey", PropertyType::Text, "In base64, as `wg pubkey` prints it."),
-        ("endpoints", TEXTS, "Where it listens, as IP:PORT."),
-        ("user", PropertyType::Text, "The name or id of its owner, unless it has tags."),
-        ("tags", TEXTS, "Its tags, unless it has a user."),
-        ("routes", TEXTS, "The prefixes behind it. 0.0.0.0/0 makes it an exit node."),
-        ("masqueradeAddresses", TEXTS, "The source addresses of clients: IP for all, NODE=IP for one."),
-        ("dns", TEXTS, "The resolvers that clients use while it is their exit node."),
-        ("jailed", PropertyType::Flag, "Whether clients refuse connections from it."),
-        ("country", PropertyType::Text, "As clients show it."),
-        ("countryCode", PropertyType::Text, "Two letters, by ISO 3166-1."),
-        ("city", PropertyType::Text, "As clients show it."),
-    ];
 }
 
 impl PeerDescription {

@@ -9,7 +9,6 @@ use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::render;
 use crate::rest::request::{ReadState, WriteContext};
-use crate::rest::schema::{ObjectSchema, Property, PropertyType};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -18,6 +17,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use description::PeerDescription;
 use ipnet::IpNet;
 use quorumscale_state::{Command, Masquerade, State as View};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -40,19 +40,13 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Deserialize, JsonSchema)]
 struct NewPeers {
+    /// 1 to 1,000 peers.
     peers: Vec<PeerDescription>,
+    /// Changes WireGuard peers that have the same names.
+    #[serde(default)]
     replace: bool,
-}
-
-impl ObjectSchema for NewPeers {
-    const PROPERTIES: &'static [Property] = &[
-        ("peers", PropertyType::Objects(PeerDescription::PROPERTIES), "1 to 1,000 peers."),
-        ("replace", PropertyType::Flag, "Changes WireGuard peers that have the same names."),
-    ];
-    const REQUIRED: &'static [&'static str] = &["peers"];
 }
 
 async fn add(
