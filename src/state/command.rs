@@ -1,5 +1,7 @@
 //! The only way to change state: what edges may ask for.
 
+mod format;
+
 use super::record::*;
 use super::{
     AcmeDigest, AdminAction, AdoptedKey, ApiKeyId, AuthId, AuthKeyId, CertificateId, CertificateStep, ClientAccessEdit,
@@ -55,7 +57,7 @@ pub struct RequestId {
 }
 
 /// Each variant is one change, applied whole or refused whole.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum Command {
     /// The first command of a cluster; refused when there are keys already.
     Bootstrap {
@@ -478,131 +480,9 @@ impl Proposal {
 }
 
 impl Command {
-    /// The command's name, for logs: never its content, which may be secret.
+    /// Returns the name of the variant. Logs use it instead of the content, which may be secret.
     pub fn name(&self) -> &'static str {
-        match self {
-            Command::Bootstrap { .. } => "Bootstrap",
-            Command::WrapDataKey { .. } => "WrapDataKey",
-            Command::ReplicaUp(_) => "ReplicaUp",
-            Command::ReplicaRemoved(_) => "ReplicaRemoved",
-            Command::CreateUser { .. } => "CreateUser",
-            Command::RenameUser { .. } => "RenameUser",
-            Command::DeleteUser { .. } => "DeleteUser",
-            Command::PutProviderUser(_) => "PutProviderUser",
-            Command::SetUserAccess { .. } => "SetUserAccess",
-            Command::SetUserDisabled { .. } => "SetUserDisabled",
-            Command::CreatePreAuthKey { .. } => "CreatePreAuthKey",
-            Command::ExpirePreAuthKey { .. } => "ExpirePreAuthKey",
-            Command::RevokePreAuthKey { .. } => "RevokePreAuthKey",
-            Command::DeletePreAuthKey { .. } => "DeletePreAuthKey",
-            Command::CreateApiKey { .. } => "CreateApiKey",
-            Command::ExpireApiKey { .. } => "ExpireApiKey",
-            Command::DeleteApiKey { .. } => "DeleteApiKey",
-            Command::CreateOauthClient { .. } => "CreateOauthClient",
-            Command::DeleteOauthClient { .. } => "DeleteOauthClient",
-            Command::StartConsoleSession { .. } => "StartConsoleSession",
-            Command::EndConsoleSession { .. } => "EndConsoleSession",
-            Command::UseApiKeys(_) => "UseApiKeys",
-            Command::Note(_) => "Note",
-            Command::RegisterWithKey { .. } => "RegisterWithKey",
-            Command::StartLogin(_) => "StartLogin",
-            Command::StartBoundedLogin { .. } => "StartBoundedLogin",
-            Command::ApproveLogin { .. } => "ApproveLogin",
-            Command::DecideLogin { .. } => "DecideLogin",
-            Command::Logout { .. } => "Logout",
-            Command::ShortenExpiry { .. } => "ShortenExpiry",
-            Command::SetNodeExpiry { .. } => "SetNodeExpiry",
-            Command::SetNodeApproval { .. } => "SetNodeApproval",
-            Command::RenameNode { .. } => "RenameNode",
-            Command::SetTags { .. } => "SetTags",
-            Command::SetApprovedRoutes { .. } => "SetApprovedRoutes",
-            Command::ApproveRoutes { .. } => "ApproveRoutes",
-            Command::PutWireguardPeers { .. } => "PutWireguardPeers",
-            Command::DeleteNode { .. } => "DeleteNode",
-            Command::SetNodeAddresses { .. } => "SetNodeAddresses",
-            Command::ReserveAddresses { .. } => "ReserveAddresses",
-            Command::ReleaseAddresses { .. } => "ReleaseAddresses",
-            Command::BackfillIps { .. } => "BackfillIps",
-            Command::SetPolicy { .. } => "SetPolicy",
-            Command::PutPolicy { .. } => "PutPolicy",
-            Command::StartSshCheck(_) => "StartSshCheck",
-            Command::DecideSshCheck { .. } => "DecideSshCheck",
-            Command::Report(_) => "Report",
-            Command::CloseSessionsOf { .. } => "CloseSessionsOf",
-            Command::SetStanding { .. } => "SetStanding",
-            Command::Probed(_) => "Probed",
-            Command::Import { .. } => "Import",
-            Command::AdoptKey { .. } => "AdoptKey",
-            Command::AdvanceCertificate { .. } => "AdvanceCertificate",
-            Command::AdvanceInvitation { .. } => "AdvanceInvitation",
-            Command::PutAcmeChallenge { .. } => "PutAcmeChallenge",
-            Command::EditDns { .. } => "EditDns",
-            Command::EditSettings { .. } => "EditSettings",
-            Command::ReportFileSettings { .. } => "ReportFileSettings",
-            Command::EditClientAccess { .. } => "EditClientAccess",
-            Command::RecordEvents { .. } => "RecordEvents",
-            Command::Tick => "Tick",
-        }
-    }
-
-    /// The format that a replica must know to apply this command. A leader writes it
-    /// only when all members know that. A new kind gets a new format here; so does a
-    /// command with a new field that says something, because a release that does not
-    /// know the field would skip it, and the replicas would differ; and so does whatever
-    /// gives a record a field that older releases do not know, or an outcome that they
-    /// would not give.
-    pub fn format(&self) -> u32 {
-        match self {
-            Command::SetUserDisabled { .. } | Command::EditClientAccess { .. } | Command::RecordEvents { .. } => 10,
-            Command::EditSettings { .. } | Command::ReportFileSettings { .. } => 10,
-            Command::CreateApiKey { role, user, .. } if user.is_some() || !role.is_known_to_old_keys() => 10,
-            Command::StartConsoleSession { session, .. } => session.format(),
-            Command::SetUserAccess { access, token, .. } => {
-                access.format().max(token.as_ref().map_or(1, RefreshToken::format))
-            }
-            Command::EditDns { edit } => edit.format(),
-            Command::PutWireguardPeers { .. } => 9,
-            Command::SetNodeAddresses { .. } | Command::ReserveAddresses { .. } | Command::ReleaseAddresses { .. } => 9,
-            Command::SetNodeApproval { .. } | Command::CreatePreAuthKey { preapproved: true, .. } => 9,
-            Command::ReplicaUp(replica) if replica.device_approval => 9,
-            Command::AdvanceInvitation { .. } | Command::PutAcmeChallenge { .. } => 8,
-            Command::RegisterWithKey { registration, .. } if registration.applies_key => 8,
-            Command::EndConsoleSession { .. } => 8,
-            Command::CreatePreAuthKey { owner, .. }
-            | Command::ApproveLogin { owner, .. }
-            | Command::ApproveRoutes { owner, .. }
-                if !owner.is_plain() =>
-            {
-                8
-            }
-            Command::SetTags { tags, .. } | Command::CreateOauthClient { tags, .. }
-                if !tags.iter().all(Tag::is_plain) =>
-            {
-                8
-            }
-            Command::Import { content, .. } => content.format(),
-            Command::PutProviderUser(user) => user.format(),
-            Command::CreateOauthClient { .. }
-            | Command::DeleteOauthClient { .. }
-            | Command::RevokePreAuthKey { .. } => 7,
-            Command::CreatePreAuthKey { note, .. } if !note.is_empty() => 7,
-            Command::RegisterWithKey { registration, .. } if registration.renews || registration.ephemeral => 7,
-            Command::StartLogin(login) | Command::StartBoundedLogin { login, .. } if login.ephemeral => 7,
-            Command::AdoptKey { key: AdoptedKey::OauthClient(_), .. } => 7,
-            Command::Probed(_) => 6,
-            Command::AdvanceCertificate { .. } => 5,
-            Command::StartBoundedLogin { .. } => 4,
-            Command::ApproveLogin { provider_expiry: Some(_), .. } => 4,
-            Command::UseApiKeys(_) | Command::Note(_) | Command::AdoptKey { .. } => 3,
-            Command::CreateApiKey { role, owner, .. } if !role.is_admin() || !owner.is_empty() => 3,
-            Command::SetStanding { .. }
-            | Command::PutPolicy { .. }
-            | Command::StartSshCheck(_)
-            | Command::DecideSshCheck { .. } => 2,
-            Command::ApproveLogin { v4_pools, .. } if !v4_pools.is_empty() => 2,
-            Command::RegisterWithKey { registration, .. } if !registration.v4_pools.is_empty() => 2,
-            _ => 1,
-        }
+        self.into()
     }
 }
 

@@ -59,9 +59,4 @@ impl ConsoleSession {
             ConsoleSessionKind::Link | ConsoleSessionKind::Browser => self.role,
         }
     }
-
-    /// Returns the oldest [command format](super::Command::format) that can store this session.
-    pub(super) fn format(&self) -> u32 {
-        if self.issuer.is_none() && self.role.is_known_to_old_keys() { 8 } else { 10 }
-    }
 }

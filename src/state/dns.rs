@@ -247,16 +247,6 @@ impl super::State {
     }
 }
 
-impl DnsEdit {
-    /// Returns the oldest [command format](super::Command::format) that has this edit.
-    pub(super) fn format(&self) -> u32 {
-        match self {
-            Self::UpdateConfiguredNames { .. } => 10,
-            _ => 9,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -53,11 +53,6 @@ impl Role {
     pub(super) fn serialize_wire_name<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.wire_name())
     }
-
-    /// Returns true if releases before 0.3.0 accept the role for an API key or a console session.
-    pub(super) fn is_known_to_old_keys(self) -> bool {
-        matches!(self, Self::Admin | Self::Auditor)
-    }
 }
 
 impl std::str::FromStr for Role {

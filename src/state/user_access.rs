@@ -21,8 +21,11 @@ impl UserAccess {
     }
 
     /// Returns the oldest [command format](super::Command::format) that can store this value.
+    #[deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
     pub(super) fn format(&self) -> u32 {
-        9
+        match self.role {
+            Role::Member | Role::Auditor | Role::NetworkAdmin | Role::Admin => 9,
+        }
     }
 }
 

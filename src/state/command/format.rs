@@ -1,0 +1,190 @@
+//! The format of each command, which keeps a command out of the log until every replica can apply it.
+//!
+//! No match in this file has a wildcard arm. A new variant of [`Command`], or of an enum listed here, does not compile
+//! until it is given a format.
+#![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
+
+use super::{ClientReport, Command, Expiry};
+use crate::{
+    AdoptedKey, CertificateStep, ClientAccessEdit, ClusterEventKind, ConsoleSession, ConsoleSessionKind, DnsEdit,
+    DnsRecord, InvitationStep, Issuer, RecordData, RefreshToken, RegisterMethod, Role, Standing, Tag,
+};
+
+impl Command {
+    /// Returns the format that a replica must support to apply this command. The leader writes the command only when
+    /// all members support that format.
+    ///
+    /// These changes need a new format, because replicas of an older release would stop or diverge:
+    ///
+    /// - a new command, or a new variant of an enum in a command;
+    /// - a new field, when it is set, because an older release would skip it;
+    /// - anything that gives a record a new field, or that has an outcome an older release would not return.
+    ///
+    /// The arms for one command are ordered from the newest format to the oldest.
+    pub fn format(&self) -> u32 {
+        match self {
+            // The cluster
+            Self::Bootstrap { .. } | Self::WrapDataKey { .. } | Self::ReplicaRemoved(_) | Self::Tick => 1,
+            Self::ReplicaUp(replica) if replica.device_approval => 9,
+            Self::ReplicaUp(_) => 1,
+            Self::SetStanding { standing: Standing::Serving | Standing::Leaving | Standing::Away, .. } => 2,
+            Self::AdvanceCertificate { step, .. } => step.format(),
+            Self::AdvanceInvitation { step, .. } => step.format(),
+            Self::EditClientAccess { edit } => edit.format(),
+            Self::RecordEvents { events } => events.iter().map(|event| event.kind.format()).fold(10, u32::max),
+            Self::EditSettings { .. } | Self::ReportFileSettings { .. } => 10,
+            Self::Import { content, .. } => content.format(),
+            Self::Note(_) => 3,
+
+            // Users
+            Self::CreateUser { .. } | Self::RenameUser { .. } | Self::DeleteUser { .. } => 1,
+            Self::PutProviderUser(user) => user.format(),
+            Self::SetUserAccess { access, token, .. } => {
+                access.format().max(token.as_ref().map_or(1, RefreshToken::format))
+            }
+            Self::SetUserDisabled { .. } => 10,
+
+            // Credentials
+            Self::CreatePreAuthKey { preapproved: true, .. } => 9,
+            Self::CreatePreAuthKey { owner, .. } if !owner.is_plain() => 8,
+            Self::CreatePreAuthKey { note, .. } if !note.is_empty() => 7,
+            Self::CreatePreAuthKey { .. } | Self::ExpirePreAuthKey { .. } | Self::DeletePreAuthKey { .. } => 1,
+            Self::RevokePreAuthKey { .. } => 7,
+            Self::CreateApiKey { role, user: Some(_), .. } => role.format_in_credential().max(10),
+            Self::CreateApiKey { role, owner, .. } if !owner.is_empty() => role.format_in_credential().max(3),
+            Self::CreateApiKey { role, .. } => role.format_in_credential(),
+            Self::ExpireApiKey { .. } | Self::DeleteApiKey { .. } => 1,
+            Self::UseApiKeys(_) => 3,
+            Self::StartConsoleSession { session, .. } => session.format(),
+            Self::EndConsoleSession { .. } => 8,
+            Self::CreateOauthClient { tags, .. } if !tags.iter().all(Tag::is_plain) => 8,
+            Self::CreateOauthClient { .. } | Self::DeleteOauthClient { .. } => 7,
+            Self::AdoptKey { key: AdoptedKey::OauthClient(_), .. } => 7,
+            Self::AdoptKey { key: AdoptedKey::PreAuth(_) | AdoptedKey::Api(_), .. } => 3,
+
+            // Logins
+            Self::RegisterWithKey { registration, .. } if registration.applies_key => 8,
+            Self::RegisterWithKey { registration, .. } if registration.renews || registration.ephemeral => 7,
+            Self::RegisterWithKey { registration, .. } if !registration.v4_pools.is_empty() => 2,
+            Self::RegisterWithKey { .. } => 1,
+            Self::StartLogin(login) | Self::StartBoundedLogin { login, .. } if login.ephemeral => 7,
+            Self::StartBoundedLogin { .. } => 4,
+            Self::StartLogin(_) => 1,
+            Self::ApproveLogin { owner, .. } if !owner.is_plain() => 8,
+            Self::ApproveLogin { provider_expiry: Some(_), .. } => 4,
+            Self::ApproveLogin { v4_pools, .. } if !v4_pools.is_empty() => 2,
+            Self::ApproveLogin {
+                method: RegisterMethod::AuthKey | RegisterMethod::Cli | RegisterMethod::Oidc, ..
+            } => 1,
+            Self::DecideLogin { .. } | Self::Logout { .. } | Self::ShortenExpiry { .. } => 1,
+
+            // Nodes
+            Self::SetNodeExpiry { expiry: Expiry::Never | Expiry::Now | Expiry::At(_), .. } => 1,
+            Self::RenameNode { .. } | Self::DeleteNode { .. } | Self::BackfillIps { .. } => 1,
+            Self::SetNodeApproval { .. } | Self::PutWireguardPeers { .. } => 9,
+            Self::SetNodeAddresses { .. } | Self::ReserveAddresses { .. } | Self::ReleaseAddresses { .. } => 9,
+            Self::SetTags { tags, .. } if !tags.iter().all(Tag::is_plain) => 8,
+            Self::SetTags { .. } => 1,
+            Self::ApproveRoutes { owner, .. } if !owner.is_plain() => 8,
+            Self::ApproveRoutes { .. } | Self::SetApprovedRoutes { .. } => 1,
+            Self::Report(reports) => reports.iter().map(ClientReport::format).fold(1, u32::max),
+            Self::CloseSessionsOf { .. } => 1,
+            Self::Probed(_) => 6,
+
+            // Policy and DNS
+            Self::SetPolicy { .. } => 1,
+            Self::PutPolicy { .. } | Self::StartSshCheck(_) | Self::DecideSshCheck { .. } => 2,
+            Self::PutAcmeChallenge { .. } => 8,
+            Self::EditDns { edit } => edit.format(),
+        }
+    }
+}
+
+impl CertificateStep {
+    fn format(&self) -> u32 {
+        match self {
+            Self::Account(_) | Self::Ordered(_) | Self::Issued(_) | Self::Failed { .. } | Self::TryNow => 5,
+        }
+    }
+}
+
+impl InvitationStep {
+    fn format(&self) -> u32 {
+        match self {
+            Self::Issue { .. } | Self::Accept { .. } | Self::Settle | Self::Revoke => 8,
+        }
+    }
+}
+
+impl ClientAccessEdit {
+    fn format(&self) -> u32 {
+        match self {
+            Self::Report { .. } | Self::Assign { .. } | Self::Acquire { .. } | Self::Release { .. } => 10,
+        }
+    }
+}
+
+impl ClusterEventKind {
+    fn format(&self) -> u32 {
+        match self {
+            Self::ReplicaDown(_)
+            | Self::ReplicaBack(_)
+            | Self::ReplicaStarted { .. }
+            | Self::LeaderElected { .. }
+            | Self::QuorumLost
+            | Self::QuorumRestored
+            | Self::Member { .. }
+            | Self::MemberRemoved(_)
+            | Self::BackupFailed { .. }
+            | Self::BackupRecovered(_) => 10,
+        }
+    }
+}
+
+impl Role {
+    /// Returns the oldest format in which an API key or a console session can have this role.
+    fn format_in_credential(self) -> u32 {
+        match self {
+            Self::Admin => 1,
+            Self::Auditor => 3,
+            Self::Member | Self::NetworkAdmin => 10,
+        }
+    }
+}
+
+impl ConsoleSession {
+    fn format(&self) -> u32 {
+        let kind = match self.kind {
+            ConsoleSessionKind::Link | ConsoleSessionKind::Browser | ConsoleSessionKind::Member(_) => 8,
+        };
+        let issuer = match self.issuer {
+            None => 8,
+            Some(Issuer::Socket | Issuer::ApiKey(_) | Issuer::Session(_)) => 10,
+        };
+        self.role.format_in_credential().max(kind).max(issuer)
+    }
+}
+
+impl ClientReport {
+    fn format(&self) -> u32 {
+        match self {
+            Self::Open { .. } | Self::Update(_) | Self::Close { .. } => 1,
+        }
+    }
+}
+
+impl DnsEdit {
+    fn format(&self) -> u32 {
+        match self {
+            Self::AddRecord(DnsRecord {
+                data: RecordData::A(_) | RecordData::Aaaa(_) | RecordData::Cname(_) | RecordData::Txt(_),
+                ..
+            })
+            | Self::RemoveRecords { .. }
+            | Self::AddNameserver(_)
+            | Self::RemoveNameservers { .. }
+            | Self::SetDomain(_) => 9,
+            Self::UpdateConfiguredNames { .. } => 10,
+        }
+    }
+}
