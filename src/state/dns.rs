@@ -1,12 +1,15 @@
 //! DNS records and name servers that administrators manage, in addition to those of the configuration file.
 
+mod error;
 mod index;
 mod profile;
 
+pub(super) use error::DnsValueError;
 pub(super) use index::{ClaimKind, DnsIndex};
 pub use profile::DnsProfile;
 
 use super::ReplicaId;
+use error::LabelError;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -104,21 +107,21 @@ impl RecordData {
 
     /// Parses a value of a type. Without a type, the value has to be an address.
     pub fn parse(kind: &str, value: &str) -> Result<Self, String> {
-        let wrong = |expected: &str| format!("the value {value:?} is not {expected}");
+        Self::new(kind, value).map_err(|error| error.to_string())
+    }
+
+    fn new(kind: &str, value: &str) -> Result<Self, DnsValueError> {
+        use DnsValueError::*;
         match kind.to_ascii_uppercase().as_str() {
-            "" => Self::parse("A", value)
-                .or_else(|_| Self::parse("AAAA", value))
-                .map_err(|_| wrong("an IP address: for other values, set the type to CNAME or TXT")),
-            "A" => value.parse().map(Self::A).map_err(|_| wrong("an IPv4 address, such as 192.0.2.1")),
-            "AAAA" => value.parse().map(Self::Aaaa).map_err(|_| wrong("an IPv6 address, such as 2001:db8::1")),
-            "CNAME" if value.parse::<std::net::IpAddr>().is_ok() => Err(wrong("a name: use the type A or AAAA")),
-            "CNAME" => value.parse().map(Self::Cname),
-            "TXT" if !(1..=Self::MAX_TEXT).contains(&value.len()) => {
-                Err(format!("the text has {} bytes: a TXT record has 1 to {}", value.len(), Self::MAX_TEXT))
-            }
-            "TXT" if value.contains(char::is_control) => Err(wrong("one line of text: remove the control characters")),
+            "" => Self::new("A", value).or_else(|_| Self::new("AAAA", value)).map_err(|_| NotAnAddress(value.into())),
+            "A" => value.parse().map(Self::A).map_err(|_| NotIpv4(value.into())),
+            "AAAA" => value.parse().map(Self::Aaaa).map_err(|_| NotIpv6(value.into())),
+            "CNAME" if value.parse::<std::net::IpAddr>().is_ok() => Err(AddressAsTarget(value.into())),
+            "CNAME" => DnsName::new(value).map(Self::Cname),
+            "TXT" if !(1..=Self::MAX_TEXT).contains(&value.len()) => Err(TextLength(value.len())),
+            "TXT" if value.contains(char::is_control) => Err(ControlCharacters(value.into())),
             "TXT" => Ok(Self::Txt(value.into())),
-            _ => Err(format!("the type {kind:?} is not supported: use A, AAAA, CNAME or TXT")),
+            _ => Err(UnsupportedType(kind.into())),
         }
     }
 
@@ -177,6 +180,26 @@ pub struct Nameserver {
 pub struct DnsName(String);
 
 impl DnsName {
+    /// Validates a name. `FromStr` does the same, but returns the error as text.
+    pub(super) fn new(text: &str) -> Result<Self, DnsValueError> {
+        let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
+        if name.len() > 253 {
+            return Err(DnsValueError::NameTooLong { name: text.into(), length: name.len() });
+        }
+        for label in name.split('.') {
+            let error = match label.chars().find(|c| !c.is_ascii_alphanumeric() && !matches!(c, '-' | '_')) {
+                Some('*') => LabelError::Wildcard,
+                Some(c) => LabelError::Character(c),
+                None if label.is_empty() => LabelError::Empty,
+                None if label.len() > 63 => LabelError::TooLong(label.len()),
+                None if label.starts_with('-') || label.ends_with('-') => LabelError::DashAtEdge,
+                None => continue,
+            };
+            return Err(DnsValueError::Label { name: text.into(), error });
+        }
+        Ok(Self(name))
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -199,28 +222,7 @@ impl std::str::FromStr for DnsName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
-        if name.len() > 253 {
-            return Err(format!(
-                "the name \"{:.40}…\" has {} bytes: shorten it to 253",
-                text.escape_debug().to_string(),
-                name.len()
-            ));
-        }
-        for label in name.split('.') {
-            let fault = match label.chars().find(|c| !c.is_ascii_alphanumeric() && !matches!(c, '-' | '_')) {
-                Some('*') => "a wildcard, which clients do not support: name each host".into(),
-                Some(c) => format!("the character {c:?}: use letters a to z, digits, \"-\" and \"_\""),
-                None if label.is_empty() => "an empty label: write it like wiki.example.com".into(),
-                None if label.len() > 63 => format!("a label of {} bytes: shorten it to 63", label.len()),
-                None if label.starts_with('-') || label.ends_with('-') => {
-                    "a dash at the edge of a label: remove it".into()
-                }
-                None => continue,
-            };
-            return Err(format!("the name {text:?} has {fault}"));
-        }
-        Ok(Self(name))
+        Self::new(text).map_err(|error| error.to_string())
     }
 }
 

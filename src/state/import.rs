@@ -107,29 +107,44 @@ impl PackedImport {
         Self::MARKS.iter().find(|(_, known)| *known == format).map_or("", |(mark, _)| mark)
     }
 
-    /// Unpacks it; the error says what is wrong.
+    /// Unpacks the import. The error describes why it cannot be read.
     pub fn open(&self) -> Result<Import, String> {
-        let packed = STANDARD
-            .decode(&self.0[Self::mark(self.format()).len()..])
-            .map_err(|error| format!("its content is not base64: {error}"))?;
-        let reader = zstd::Decoder::new(packed.as_slice()).map_err(|error| format!("its content: {error}"))?;
+        self.unpack().map_err(|error| error.to_string())
+    }
+
+    pub(super) fn unpack(&self) -> Result<Import, UnpackError> {
+        let packed = STANDARD.decode(&self.0[Self::mark(self.format()).len()..])?;
         let mut json = Vec::new();
-        reader.take(Self::MAX + 1).read_to_end(&mut json).map_err(|error| format!("its content: {error}"))?;
+        zstd::Decoder::new(packed.as_slice())?.take(Self::MAX + 1).read_to_end(&mut json)?;
         if json.len() as u64 > Self::MAX {
-            return Err(format!("its content has more than {} bytes when it is unpacked", Self::MAX));
+            return Err(UnpackError::TooLarge);
         }
-        let import: Import = serde_json::from_slice(&json).map_err(|error| format!("its content: {error}"))?;
-        // The command's format depends on it, and whoever sends an import writes it.
+        let import: Import = serde_json::from_slice(&json)?;
+        // The mark determines the command's format, and the sender could have written any mark.
         if import.format() != self.format() {
-            return Err(format!(
-                "its content begins with {:?} instead of {:?}, which does not fit what is in it: use \"quorumscale \
-                 import\" of this release",
-                Self::mark(self.format()),
-                Self::mark(import.format())
-            ));
+            let (found, expected) = (Self::mark(self.format()), Self::mark(import.format()));
+            return Err(UnpackError::WrongMark { found, expected });
         }
         Ok(import)
     }
+}
+
+/// A [`PackedImport`] cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum UnpackError {
+    #[error("its content is not base64: {0}")]
+    Base64(#[from] base64::DecodeError),
+    #[error("its content: {0}")]
+    Decompress(#[from] std::io::Error),
+    #[error("its content has more than {} bytes when it is unpacked", PackedImport::MAX)]
+    TooLarge,
+    #[error("its content: {0}")]
+    Json(#[from] serde_json::Error),
+    #[error(
+        "its content begins with {found:?} instead of {expected:?}, which does not fit what is in it: use \
+         \"quorumscale import\" of this release"
+    )]
+    WrongMark { found: &'static str, expected: &'static str },
 }
 
 impl fmt::Debug for PackedImport {
@@ -165,7 +180,7 @@ pub fn user_name_fault(name: &str) -> Option<String> {
 
 /// Why a node cannot have this name in MagicDNS; `None`: it can.
 pub fn given_name_fault(name: &str, base_domain: &str) -> Option<String> {
-    super::names::validate(name, base_domain).err()
+    super::names::validate(name, base_domain).err().map(|error| error.to_string())
 }
 
 /// The MagicDNS label that a host name gives, before it is made unique.

@@ -1,14 +1,19 @@
-//! What the cluster replicates, and how commands change it.
+//! The replicated state, and the commands that change it.
 //!
-//! Pure: no clock, no randomness, no I/O. [`State::apply`] is the only way to
-//! change a [`State`]; time and randomness come in the command. Two replicas
-//! that applied the same log are equal, which [`State::hash`] proves. The maps
-//! share structure, so a clone is a few pointer copies: that is what a view is.
+//! This crate is pure: it has no clock, randomness or I/O. [`State::apply`] is the only way to change a [`State`], and
+//! the command carries the time and any random values. Replicas that applied the same log are equal, which
+//! [`State::hash`] verifies. The maps share structure, so cloning a state for a reader copies only a few pointers.
 //!
-//! Where things are: `record` has what is kept, `table` how (one map for each
-//! kind, one stored row for each record), `index` what is derived from it;
-//! `apply/` has one file for each kind of thing that commands do; `view` has what
-//! everyone else reads.
+//! | Module | Contents |
+//! |---|---|
+//! | `command`, `outcome`, `change` | the commands, their results, and the changes that subscribers receive |
+//! | `command/format` | the format of each command, which makes rolling upgrades safe |
+//! | `apply/` | the effect of each command, with one file per topic |
+//! | `record` | nodes, keys and replicas; other records have their own modules, such as `user` and `dns` |
+//! | `table`, `index` | one map per kind of record with one stored row per record, and the derived indexes |
+//! | `view` | [`State`] and its queries |
+//! | `node_access` | whether a node has access, and where device approval and key expiry are enforced |
+//! | `role`, `user_access` | roles, and the groups from an identity provider |
 
 #![forbid(unsafe_code)]
 

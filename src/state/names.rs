@@ -46,26 +46,44 @@ pub(super) fn sanitize(hostname: &str) -> String {
     if label.is_empty() { NAMELESS.into() } else { label.into() }
 }
 
-/// Checks a name that an administrator chose; the error says what is wrong with it.
-pub(super) fn validate(name: &str, base_domain: &str) -> Result<(), String> {
-    let fault = if name.is_empty() {
-        return Err("it is empty".into());
+/// A text is not a valid node name.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum NameError {
+    #[error("it is empty")]
+    Empty,
+    #[error("{0:?} is too long, max length is {MAX_LABEL} bytes")]
+    TooLong(String),
+    #[error("{0:?} must be lowercase")]
+    Uppercase(String),
+    #[error("{0:?} must start with a letter or number")]
+    InvalidStart(String),
+    #[error("{0:?} must end with a letter or number")]
+    InvalidEnd(String),
+    #[error("{0:?} may hold letters, numbers and dashes only")]
+    InvalidCharacter(String),
+    #[error("{name:?} with the base domain {base_domain:?} is longer than {MAX_FQDN} bytes")]
+    FullNameTooLong { name: String, base_domain: String },
+}
+
+/// Validates a name that an administrator chose.
+pub(super) fn validate(name: &str, base_domain: &str) -> Result<(), NameError> {
+    if name.is_empty() {
+        Err(NameError::Empty)
     } else if name.len() > MAX_LABEL {
-        return Err(format!("{name:?} is too long, max length is {MAX_LABEL} bytes"));
+        Err(NameError::TooLong(name.into()))
     } else if name.bytes().any(|b| b.is_ascii_uppercase()) {
-        "must be lowercase"
+        Err(NameError::Uppercase(name.into()))
     } else if !name.bytes().next().is_some_and(|b| b.is_ascii_alphanumeric()) {
-        "must start with a letter or number"
+        Err(NameError::InvalidStart(name.into()))
     } else if !name.bytes().last().is_some_and(|b| b.is_ascii_alphanumeric()) {
-        "must end with a letter or number"
+        Err(NameError::InvalidEnd(name.into()))
     } else if !name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
-        "may hold letters, numbers and dashes only"
+        Err(NameError::InvalidCharacter(name.into()))
     } else if name.len() + base_domain.len() + 2 > MAX_FQDN {
-        return Err(format!("{name:?} with the base domain {base_domain:?} is longer than {MAX_FQDN} bytes"));
+        Err(NameError::FullNameTooLong { name: name.into(), base_domain: base_domain.into() })
     } else {
-        return Ok(());
-    };
-    Err(format!("{name:?} {fault}"))
+        Ok(())
+    }
 }
 
 /// Where the search for a free `-N` starts, so that ten thousand machines of one
@@ -145,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_chosen_name_must_be_a_lower_case_label_and_fit_its_domain() {
-        let error = |name: &str| validate(name, "example.net").unwrap_err();
+        let error = |name: &str| validate(name, "example.net").unwrap_err().to_string();
         assert_eq!(validate("web-1", "example.net"), Ok(()));
         assert_eq!(error("web!"), "\"web!\" must end with a letter or number");
         assert_eq!(error("-web"), "\"-web\" must start with a letter or number");

@@ -1,4 +1,20 @@
-//! Decides whether a node has access to the tailnet.
+//! Decides whether a node has access to the tailnet: device approval, key expiry and disabled users.
+//!
+//! [`State::node_access`] is the only function that makes this decision. For device approval it reads
+//! `Node::awaits_approval`, which registration sets (`apply/register.rs`) and an admin changes with
+//! [`Command::SetNodeApproval`](super::Command::SetNodeApproval). These callers enforce the result (paths are relative
+//! to `src/`):
+//!
+//! | A node that awaits approval | Enforced in |
+//! |---|---|
+//! | is left out of the policy's tailnet, so it has no peers and no rule matches it | `policy/tailnet.rs`, `policy/compiled_policies.rs` |
+//! | gets a map without peers, packet filter, SSH rules or DNS settings | `netmap/render/mod.rs` |
+//! | is reported to its client as not authorized | `control/machine/identity.rs`, `netmap/render/node.rs` |
+//! | cannot use the built-in relay, if the relay verifies clients | `derp/authorize.rs` |
+//! | cannot pass an SSH check | `control/machine/ssh.rs`, `state/apply/ssh.rs` |
+//! | is not chosen as the primary router of a subnet | `state/apply/routes.rs` |
+//! | is not resolved as the target of a CNAME record | `dns/managed.rs` |
+//! | cannot get a TLS certificate | `state/acme_challenge.rs` |
 
 use super::{Node, Owner, State, Time};
 

@@ -1,5 +1,6 @@
-//! The client protocol's types: what travels between a Tailscale client and
-//! its control server. Data only; no I/O and no knowledge of the rest.
+//! The messages that a Tailscale client and its control server exchange.
+//!
+//! This crate only defines, parses and limits data. It does no I/O.
 
 #![forbid(unsafe_code)]
 
@@ -32,7 +33,6 @@ pub use peerchange::{KeyExpiry, PeerChange};
 pub use userprofile::{UserProfile, plain};
 
 pub use hostinfo_parse::{MAX_ANNOUNCED, MAX_HOSTINFO};
-#[doc(hidden)]
 pub use one_line::one_line;
 pub use register::{Login, RegisterResponse, RegisteredUser};
 pub use request::{AuthKeyText, MAX_ENDPOINTS, MapRequest, RegisterRequest, RequestError};

@@ -1,6 +1,6 @@
 //! Changes of DNS records, name servers and the base domain.
 
-use super::super::dns::ClaimKind;
+use super::super::dns::{ClaimKind, DnsValueError};
 use super::super::table::{ConfiguredDnsNames, DnsRecords, DnsTable, SettingsTable};
 use super::super::*;
 use super::audit::{AuditEvent, event};
@@ -14,19 +14,68 @@ const MAX_NAMESERVERS: usize = 500;
 /// With this many texts of the largest size, a response still fits into a DNS message.
 const MAX_RECORDS_OF_NAME: usize = 30;
 
+/// An edit conflicts with the nodes, the other records or a limit.
+#[derive(Debug, thiserror::Error)]
+enum DnsConflict {
+    #[error("{name} is outside of the zone {zone:?}, so it cannot be public: choose a name in the zone")]
+    PublicOutsideZone { name: DnsName, zone: String },
+    #[error("{0} is the zone itself: use A or AAAA instead of CNAME")]
+    CnameAtApex(DnsName),
+    #[error("{name} would hide the name of node {node} ({given_name}): choose another name, or rename the node")]
+    HidesNode { name: DnsName, node: NodeId, given_name: String },
+    #[error(
+        "{name} has the record {} {other}, and a CNAME has to be the only record of a name: remove it first",
+        other.kind()
+    )]
+    CnameWithOtherRecord { name: DnsName, other: RecordData },
+    #[error(
+        "{0} has a record in dns.extra_records, and a CNAME has to be the only record of a name: remove it from each \
+         replica's configuration first"
+    )]
+    CnameWithConfiguredRecord(DnsName),
+    #[error(
+        "{0} would lead to a loop, or to more than {max} CNAME records: point it to the final name",
+        max = ManagedDns::MAX_CHAIN
+    )]
+    CnameChain(DnsName),
+    #[error("there can be {MAX_RECORDS} records, and {MAX_RECORDS_OF_NAME} of one name: remove some first")]
+    TooManyRecords,
+    #[error("{0} is in the tailnet's domain, which clients answer by themselves: add records instead")]
+    NameserverInZone(DnsName),
+    #[error("there can be {MAX_NAMESERVERS} name servers: remove some first")]
+    TooManyNameservers,
+    #[error(
+        "node {node} would be named {name}, but {}: rename the node, or remove the record",
+        describe_claim(*kind, claimed)
+    )]
+    NodeNameClaimed { node: NodeId, name: String, kind: ClaimKind, claimed: String },
+    /// A node's name is invalid in the new domain.
+    #[error(transparent)]
+    NodeName(#[from] names::NameError),
+    /// A record's name or target is invalid in the new domain.
+    #[error(transparent)]
+    RecordName(#[from] DnsValueError),
+    #[error("{}", Refused::NotBootstrapped)]
+    NotBootstrapped,
+}
+
+/// Outcomes are stored and sent to replicas of older releases, which expect a conflict as text.
+impl From<DnsConflict> for Refused {
+    fn from(conflict: DnsConflict) -> Self {
+        Self::Conflict(conflict.to_string())
+    }
+}
+
 pub(super) fn edit(step: &mut Transaction, edit: &DnsEdit) -> Outcome {
     let mut dns = ManagedDns::clone(step.dns());
     match edit {
         DnsEdit::AddRecord(record) => {
-            add_record(step, &mut dns, record).map_err(Refused::Conflict)?;
+            add_record(step, &mut dns, record)?;
             if step.has_strict_access() && record.data.target().is_some() {
                 // The new record also extends the chains that ended at its name. Chains that an older release let grow
                 // too long must not block unrelated records.
                 let was_valid = |alias: &&DnsRecord| step.dns().canonical(&alias.name).is_some();
-                dns.aliases()
-                    .filter(was_valid)
-                    .try_for_each(|alias| check_chain(&dns, &alias.name))
-                    .map_err(Refused::Conflict)?;
+                dns.aliases().filter(was_valid).try_for_each(|alias| check_chain(&dns, &alias.name))?;
             }
         }
         DnsEdit::RemoveRecords { name, kind, value } => {
@@ -43,7 +92,7 @@ pub(super) fn edit(step: &mut Transaction, edit: &DnsEdit) -> Outcome {
                 return Err(missing(&format!("such record of {name}"), "records"));
             }
         }
-        DnsEdit::AddNameserver(server) => add_nameserver(step, &mut dns, server).map_err(Refused::Conflict)?,
+        DnsEdit::AddNameserver(server) => add_nameserver(step, &mut dns, server)?,
         DnsEdit::RemoveNameservers { domain, address } => {
             dns.nameservers
                 .retain(|known| known.domain != *domain || address.as_ref().is_some_and(|a| *a != known.address));
@@ -53,7 +102,7 @@ pub(super) fn edit(step: &mut Transaction, edit: &DnsEdit) -> Outcome {
                 return Err(missing(&format!("name server{address} for {domain}"), "nameservers"));
             }
         }
-        DnsEdit::SetDomain(domain) => dns = set_domain(step, domain).map_err(Refused::Conflict)?,
+        DnsEdit::SetDomain(domain) => dns = set_domain(step, domain)?,
         DnsEdit::UpdateConfiguredNames { replica, added, removed } => {
             return update_configured_names(step, *replica, added, removed);
         }
@@ -100,81 +149,67 @@ fn missing(what: &str, group: &str) -> Refused {
     ))
 }
 
-fn add_record(state: &State, dns: &mut ManagedDns, record: &DnsRecord) -> Result<(), String> {
+fn add_record(state: &State, dns: &mut ManagedDns, record: &DnsRecord) -> Result<(), DnsConflict> {
     let (name, zone) = (&record.name, state.base_domain());
     let is_alias = |record: &DnsRecord| record.data.target().is_some();
     match name.within(zone) {
         None if record.public => {
-            return Err(format!(
-                "{name} is outside of the zone {zone:?}, so it cannot be public: choose a name in the zone"
-            ));
+            return Err(DnsConflict::PublicOutsideZone { name: name.clone(), zone: zone.into() });
         }
         Some("") if is_alias(record) => {
-            return Err(format!("{name} is the zone itself: use A or AAAA instead of CNAME"));
+            return Err(DnsConflict::CnameAtApex(name.clone()));
         }
         Some(labels) => {
             if let Some(node) = state.node_by_name(labels.strip_prefix("_acme-challenge.").unwrap_or(labels)) {
-                return Err(format!(
-                    "{name} would hide the name of node {} ({}): choose another name, or rename the node",
-                    node.id, node.given_name
-                ));
+                return Err(DnsConflict::HidesNode {
+                    name: name.clone(),
+                    node: node.id,
+                    given_name: node.given_name.to_string(),
+                });
             }
         }
         None => {}
     }
     dns.records.remove(&DnsRecord { public: !record.public, ..record.clone() });
     if let Some(other) = dns.records_of(name).find(|other| *other != record && (is_alias(other) || is_alias(record))) {
-        let (kind, value) = (other.data.kind(), &other.data);
-        return Err(format!(
-            "{name} has the record {kind} {value}, and a CNAME has to be the only record of a name: remove it first"
-        ));
+        return Err(DnsConflict::CnameWithOtherRecord { name: name.clone(), other: other.data.clone() });
     }
     if is_alias(record) && state.is_configured_dns_name(name) {
-        return Err(format!(
-            "{name} has a record in dns.extra_records, and a CNAME has to be the only record of a name: remove it from \
-             each replica's configuration first"
-        ));
+        return Err(DnsConflict::CnameWithConfiguredRecord(name.clone()));
     }
     dns.records.insert(record.clone());
     check_chain(dns, name)?;
     if dns.records.len() > MAX_RECORDS || dns.records_of(name).count() > MAX_RECORDS_OF_NAME {
-        return Err(format!(
-            "there can be {MAX_RECORDS} records, and {MAX_RECORDS_OF_NAME} of one name: remove some first"
-        ));
+        return Err(DnsConflict::TooManyRecords);
     }
     Ok(())
 }
 
-fn check_chain(dns: &ManagedDns, name: &DnsName) -> Result<(), String> {
-    let most = ManagedDns::MAX_CHAIN;
+fn check_chain(dns: &ManagedDns, name: &DnsName) -> Result<(), DnsConflict> {
     match dns.canonical(name) {
         Some(_) => Ok(()),
-        None => Err(format!(
-            "{name} would lead to a loop, or to more than {most} CNAME records: point it to the final name"
-        )),
+        None => Err(DnsConflict::CnameChain(name.clone())),
     }
 }
 
-fn add_nameserver(state: &State, dns: &mut ManagedDns, server: &Nameserver) -> Result<(), String> {
+fn add_nameserver(state: &State, dns: &mut ManagedDns, server: &Nameserver) -> Result<(), DnsConflict> {
     if let Some(domain) = server.domain.as_ref().filter(|domain| domain.within(state.base_domain()).is_some()) {
-        return Err(format!(
-            "{domain} is in the tailnet's domain, which clients answer by themselves: add records instead"
-        ));
+        return Err(DnsConflict::NameserverInZone(domain.clone()));
     }
     match dns.nameservers.iter_mut().find(|known| known.domain == server.domain && known.address == server.address) {
         Some(known) => known.clone_from(server),
         None => dns.nameservers.push(server.clone()),
     }
     if dns.nameservers.len() > MAX_NAMESERVERS {
-        return Err(format!("there can be {MAX_NAMESERVERS} name servers: remove some first"));
+        return Err(DnsConflict::TooManyNameservers);
     }
     Ok(())
 }
 
 /// Returns the DNS settings in the new domain, which are checked as if they were added now.
-fn set_domain(step: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, String> {
+fn set_domain(step: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, DnsConflict> {
     step.nodes().try_for_each(|node| names::validate(&node.given_name, domain.as_str()))?;
-    let old = step.settings().cloned().ok_or_else(|| Refused::NotBootstrapped.to_string())?;
+    let old = step.settings().cloned().ok_or(DnsConflict::NotBootstrapped)?;
     if step.has_strict_access() {
         step.nodes().try_for_each(|node| check_moved_node(step, node, domain))?;
     }
@@ -182,7 +217,7 @@ fn set_domain(step: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, St
     let moved = |name: &DnsName| match name.within(&old.base_domain) {
         None => Ok(name.clone()),
         Some("") => Ok(domain.clone()),
-        Some(labels) => format!("{labels}.{domain}").parse(),
+        Some(labels) => DnsName::new(&format!("{labels}.{domain}")),
     };
     let mut dns = ManagedDns::default();
     for record in &step.dns().records {
@@ -199,7 +234,7 @@ fn set_domain(step: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, St
 }
 
 /// Checks that a node does not take over a name that is already in use in the new domain.
-fn check_moved_node(state: &State, node: &Node, domain: &DnsName) -> Result<(), String> {
+fn check_moved_node(state: &State, node: &Node, domain: &DnsName) -> Result<(), DnsConflict> {
     if domain.as_str() == state.base_domain() {
         return Ok(());
     }
@@ -209,18 +244,16 @@ fn check_moved_node(state: &State, node: &Node, domain: &DnsName) -> Result<(), 
         *kind == ClaimKind::Configured || !used.ends_with(&format!(".{}", state.base_domain()))
     };
     match state.indexes.dns.claims_on(&name).find(stays) {
-        Some((kind, used)) => Err(format!(
-            "node {} would be named {name}, but {}: rename the node, or remove the record",
-            node.id,
-            describe_claim(kind, used)
-        )),
+        Some((kind, used)) => {
+            Err(DnsConflict::NodeNameClaimed { node: node.id, name: name.clone(), kind, claimed: used.into() })
+        }
         None => Ok(()),
     }
 }
 
 /// Checks that a name is valid, and that `owner` (or a new node) may take it. A node can always keep its current name.
 pub(super) fn check_name(state: &State, name: &str, owner: Option<NodeId>) -> Result<(), Refused> {
-    names::validate(name, state.base_domain()).map_err(Refused::InvalidName)?;
+    names::validate(name, state.base_domain()).map_err(|error| Refused::InvalidName(error.to_string()))?;
     let holder = state.node_by_name(name).map(|node| node.id);
     if holder.is_some() && holder != owner {
         return Err(Refused::NameTaken(name.into()));

@@ -20,7 +20,7 @@ pub(super) struct ImportOptions<'a> {
 
 /// The same content again changes nothing; anything else is refused once there is something.
 pub(super) fn import(step: &mut Transaction, content: &PackedImport, terms: &ImportOptions) -> Outcome {
-    let import = &content.open().map_err(Refused::ImportInvalid)?;
+    let import = &content.unpack().map_err(|error| Refused::ImportInvalid(error.to_string()))?;
     let fingerprint = import.fingerprint();
     if let Some(before) = step.imported() {
         let same = before.fingerprint == fingerprint;
@@ -28,7 +28,7 @@ pub(super) fn import(step: &mut Transaction, content: &PackedImport, terms: &Imp
         return if same { Ok(Done::Nothing) } else { Err(refused) };
     }
     check_empty(step)?;
-    check(import).map_err(Refused::ImportInvalid)?;
+    check(import).map_err(|error| Refused::ImportInvalid(error.to_string()))?;
 
     take_settings(step, import, terms.sealed)?;
     for user in &import.users {
@@ -155,11 +155,32 @@ fn count(step: &mut Transaction, last: &LastNumbers, import: &Import) {
     step.put::<CountersTable>((), counters);
 }
 
-/// Whether the content can be a state: everything that [`super::super::index`] relies on.
-fn check(import: &Import) -> Result<(), String> {
+/// The records of an import are inconsistent. `kind` is the kind of record, such as `node` or `API key`.
+#[derive(Debug, thiserror::Error)]
+enum ContentError {
+    #[error("user {id}: {error}")]
+    UserName { id: UserId, error: Refused },
+    #[error("node {id}: {error}")]
+    NodeName { id: NodeId, error: names::NameError },
+    #[error("node {0} has no key")]
+    MissingNodeKey(NodeId),
+    #[error("node {0} registered with a key that is not there")]
+    UnknownAuthKey(NodeId),
+    #[error("{kind} {id} belongs to user {user}, who is not there")]
+    UnknownOwner { kind: &'static str, id: u64, user: UserId },
+    #[error("{kind} {id} belongs to nobody")]
+    MissingOwner { kind: &'static str, id: u64 },
+    #[error("{kind} {number} has a number that none can have")]
+    NumberOutOfRange { kind: &'static str, number: u64 },
+    #[error("{kind} {id} has the {field} {value}, which another one has too")]
+    Duplicate { kind: &'static str, id: String, field: &'static str, value: String },
+}
+
+/// Validates everything that [`crate::index`] relies on.
+fn check(import: &Import) -> Result<(), ContentError> {
     let mut seen = UniqueValues::default();
     for user in &import.users {
-        users::validate(&user.name).map_err(|error| format!("user {}: {error}", user.id))?;
+        users::validate(&user.name).map_err(|error| ContentError::UserName { id: user.id, error })?;
         seen.number("user", user.id.0)?;
         seen.value("user", user.id, "name", &user.name)?;
     }
@@ -167,7 +188,7 @@ fn check(import: &Import) -> Result<(), String> {
     for key in &import.pre_auth_keys {
         seen.number("pre-authenticated key", key.id.0)?;
         seen.value("pre-authenticated key", key.id, "prefix", &key.prefix)?;
-        check_owner("pre-authenticated key", key.id, &key.owner, &users)?;
+        check_owner("pre-authenticated key", key.id.0, &key.owner, &users)?;
     }
     for key in &import.api_keys {
         seen.number("API key", key.id.0)?;
@@ -179,20 +200,21 @@ fn check(import: &Import) -> Result<(), String> {
     let keys: BTreeSet<AuthKeyId> = import.pre_auth_keys.iter().map(|key| key.id).collect();
     for node in &import.nodes {
         check_node(import, node, &mut seen)?;
-        check_owner("node", node.id, &node.owner, &users)?;
+        check_owner("node", node.id.0, &node.owner, &users)?;
         if node.auth_key.is_some_and(|key| !keys.contains(&key)) {
-            return Err(format!("node {} registered with a key that is not there", node.id));
+            return Err(ContentError::UnknownAuthKey(node.id));
         }
     }
     Ok(())
 }
 
-fn check_node(import: &Import, node: &Node, seen: &mut UniqueValues) -> Result<(), String> {
+fn check_node(import: &Import, node: &Node, seen: &mut UniqueValues) -> Result<(), ContentError> {
     let id = node.id;
     seen.number("node", id.0)?;
-    names::validate(&node.given_name, &import.settings.base_domain).map_err(|error| format!("node {id}: {error}"))?;
+    names::validate(&node.given_name, &import.settings.base_domain)
+        .map_err(|error| ContentError::NodeName { id, error })?;
     if node.node_key.is_zero() || node.machine_key.is_zero() {
-        return Err(format!("node {id} has no key"));
+        return Err(ContentError::MissingNodeKey(id));
     }
     seen.value("node", id, "name", &node.given_name)?;
     seen.value("node", id, "node key", &node.node_key)?;
@@ -200,12 +222,10 @@ fn check_node(import: &Import, node: &Node, seen: &mut UniqueValues) -> Result<(
     addresses.into_iter().try_for_each(|address| seen.value("node", id, "address", &address))
 }
 
-fn check_owner(kind: &str, id: impl Display, owner: &Owner, users: &BTreeSet<UserId>) -> Result<(), String> {
+fn check_owner(kind: &'static str, id: u64, owner: &Owner, users: &BTreeSet<UserId>) -> Result<(), ContentError> {
     match owner {
-        Owner::User(user) if !users.contains(user) => {
-            Err(format!("{kind} {id} belongs to user {user}, who is not there"))
-        }
-        Owner::Tags(tags) if tags.is_empty() => Err(format!("{kind} {id} belongs to nobody")),
+        Owner::User(user) if !users.contains(user) => Err(ContentError::UnknownOwner { kind, id, user: *user }),
+        Owner::Tags(tags) if tags.is_empty() => Err(ContentError::MissingOwner { kind, id }),
         _ => Ok(()),
     }
 }
@@ -216,10 +236,10 @@ struct UniqueValues(BTreeSet<(&'static str, &'static str, String)>);
 
 impl UniqueValues {
     /// Numbers that one more can be added to, and that mean nothing else.
-    fn number(&mut self, kind: &'static str, number: u64) -> Result<(), String> {
+    fn number(&mut self, kind: &'static str, number: u64) -> Result<(), ContentError> {
         let end = if kind == "user" { UserId::TAGGED_DEVICES.0 } else { i64::MAX as u64 };
         if number == 0 || number >= end {
-            return Err(format!("{kind} {number} has a number that none can have"));
+            return Err(ContentError::NumberOutOfRange { kind, number });
         }
         self.value(kind, number, "number", &number)
     }
@@ -228,13 +248,13 @@ impl UniqueValues {
         &mut self,
         kind: &'static str,
         id: impl Display,
-        what: &'static str,
+        field: &'static str,
         value: &impl ToString,
-    ) -> Result<(), String> {
+    ) -> Result<(), ContentError> {
         let value = value.to_string();
-        if self.0.insert((kind, what, value.clone())) {
+        if self.0.insert((kind, field, value.clone())) {
             return Ok(());
         }
-        Err(format!("{kind} {id} has the {what} {value}, which another one has too"))
+        Err(ContentError::Duplicate { kind, id: id.to_string(), field, value })
     }
 }
