@@ -12,6 +12,7 @@ use futures::{FutureExt, StreamExt};
 use quorumscale_http2::{Handler, Timeouts};
 use quorumscale_netmap::ClientActivity;
 use quorumscale_tailcfg::{CapVer, MachineKey, PrivateKey};
+use quorumscale_web::request_id;
 use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 use std::task::Poll;
@@ -84,7 +85,7 @@ impl Handler for MachineHandler {
         request.extensions_mut().insert(self.peer);
         request.extensions_mut().insert(self.activity.clone());
         let response = self.shared.machine.clone().oneshot(request.map(axum::body::Body::from));
-        response.map(|Ok(response)| response).boxed()
+        request_id::traced(response.map(|Ok(response)| response)).boxed()
     }
 
     fn wants_ping(&mut self) -> bool {

@@ -3,6 +3,7 @@
 use super::{acme, debug, relay};
 use crate::metrics;
 use axum::Extension;
+use axum::middleware::from_fn;
 use quorumscale_cluster::Cluster;
 use quorumscale_cluster::journal::Journal;
 use quorumscale_config::{Config, LiveConfig, PolicySource};
@@ -11,6 +12,7 @@ use quorumscale_oidc::Oidc;
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_settings::TailnetSettings;
 use quorumscale_util::live::Live;
+use quorumscale_web::request_id;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
@@ -113,9 +115,10 @@ impl Edges<'_> {
                 quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()),
             )
             .layer(Extension(quorumscale_web::PublicOrigin::new(server_url, config.tls.is_some()))),
-            socket: quorumscale_api::router(api).layer(Extension(local)),
+            socket: quorumscale_api::router(api).layer(Extension(local)).layer(from_fn(request_id::assign)),
             acme: acme.map(|acme| acme.router(config.server_url.as_str())),
-            metrics: quorumscale_web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts),
+            metrics: quorumscale_web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts)
+                .layer(from_fn(request_id::assign)),
         }
     }
 }

@@ -3,11 +3,16 @@
 use super::page::Page;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
+use quorumscale_util::request_id::TraceId;
 
 /// A page that names the status and says what it means; `reason` says what was
 /// wrong and what to do, if there is more to say.
 pub fn error_page(status: StatusCode, reason: &str) -> Response {
-    page(status, reason).into_response()
+    let page = page(status, reason);
+    match TraceId::current() {
+        Some(id) => page.note(&format!("Request ID: {id}")).into_response(),
+        None => page.into_response(),
+    }
 }
 
 /// The same, to be added to.
