@@ -20,6 +20,7 @@ pub fn start(log: &LogConfig) {
     let wanted = std::env::var("RUST_LOG").ok().filter(|wanted| !wanted.is_empty());
     let targets: Targets = wanted
         .and_then(|wanted| wanted.parse().ok())
+        .map(with_crate_names)
         .unwrap_or_else(|| usual.parse().expect("each level has a name that is read as it"));
     // Setting the highest level makes the macros for disabled levels return at once.
     let levels = targets.iter().map(|(_, level)| level).chain(targets.default_level());
@@ -37,4 +38,48 @@ pub fn start(log: &LogConfig) {
             .with(targets)
             .try_init()
     };
+}
+
+/// Makes a filter for a public path, such as `quorumscale::netmap`, apply to the crate behind it, `quorumscale_netmap`.
+fn with_crate_names(targets: Targets) -> Targets {
+    let aliases: Vec<(String, LevelFilter)> = targets
+        .iter()
+        .filter_map(|(target, level)| Some((target.strip_prefix("quorumscale::")?, level)))
+        .flat_map(|(path, level)| crate_paths(path).map(move |alias| (alias, level)))
+        .collect();
+    targets.with_targets(aliases)
+}
+
+/// Returns the targets that log for a module of the root crate.
+fn crate_paths(path: &str) -> impl Iterator<Item = String> {
+    /// Modules whose code is partly in a crate with another name.
+    const MOVED: [(&str, &str); 3] = [("web", "pages"), ("control", "http2"), ("import", "cluster::first_use")];
+    let moved = MOVED.into_iter().filter_map(move |(module, now)| match path.strip_prefix(module)? {
+        "" => Some(now.to_owned()),
+        rest if module == "web" => Some(format!("{now}{rest}")),
+        rest => now.ends_with(rest.strip_prefix("::")?).then(|| now.to_owned()),
+    });
+    [path.to_owned(), format!("util::{path}")].into_iter().chain(moved).map(|path| format!("quorumscale_{path}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tracing::Level;
+
+    #[test]
+    fn filters_for_public_paths_apply_to_crates() {
+        let logs_debug = |path: &str, target: &str| {
+            let filter = format!("info,quorumscale{path}=debug").parse().unwrap();
+            with_crate_names(filter).would_enable(target, &Level::DEBUG)
+        };
+        assert!(logs_debug("", "quorumscale_state::apply"));
+        assert!(logs_debug("::netmap", "quorumscale_netmap::stream"));
+        assert!(logs_debug("::server::acme", "quorumscale::server::acme::order"));
+        assert!(logs_debug("::supervisor", "quorumscale_util::supervisor"));
+        assert!(logs_debug("::web::login", "quorumscale_pages::login"));
+        assert!(logs_debug("::control::http2", "quorumscale_http2::protocol"));
+        assert!(!logs_debug("::control::noise", "quorumscale_http2::protocol"));
+        assert!(!logs_debug("::netmap", "quorumscale_cluster::store"));
+    }
 }
