@@ -20,7 +20,7 @@ fn url(address: IpAddr) -> String {
     format!("http://{}", SocketAddr::new(address, 8080))
 }
 
-fn lan_with(address: IpAddr) -> Option<Lan> {
+fn lan_with(address: IpAddr) -> Lan {
     Lan::new(Some(&url(address)), &format!("  virtual_ip: \"{address}\"\n"))
 }
 
@@ -64,7 +64,7 @@ async fn repair(lan: &mut Lan, fault: Fault, id: u64) {
 
 /// Inflicts each fault on the holder. While it lasts, one client restarts and a new one joins.
 async fn survives(address: IpAddr, faults: &[Fault]) {
-    let Some(mut lan) = lan_with(address) else { return };
+    let mut lan = lan_with(address);
     let _exclusive = lan.watch(address);
     lan.start().await;
     let key = auth_key(&lan);
@@ -91,6 +91,7 @@ async fn survives(address: IpAddr, faults: &[Fault]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn virtual_ip_survives_holder_failure() {
     survives(VIRTUAL_IP, &[Fault::Kill, Fault::Freeze, Fault::Partition, Fault::Stop]).await;
 }
@@ -106,7 +107,7 @@ async fn virtual_ip_survives_every_fault() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: make check-all"]
 async fn virtual_ip_stays_when_the_leader_dies() {
-    let Some(mut lan) = lan_with(VIRTUAL_IP) else { return };
+    let mut lan = lan_with(VIRTUAL_IP);
     lan.start().await;
     let holder = leading_holder(&lan, VIRTUAL_IP).await;
     let leader = holder % 3 + 1;
@@ -121,7 +122,7 @@ async fn virtual_ip_stays_when_the_leader_dies() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: make check-all"]
 async fn open_connections_follow_the_virtual_ip() {
-    let Some(mut lan) = lan_with(VIRTUAL_IP) else { return };
+    let mut lan = lan_with(VIRTUAL_IP);
     lan.start().await;
     let key = auth_key(&lan);
     for (host, fault) in (20..).zip([Fault::Kill, Fault::Partition, Fault::Freeze]) {
@@ -140,8 +141,9 @@ async fn open_connections_follow_the_virtual_ip() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn virtual_ip_needs_a_quorum() {
-    let Some(mut lan) = lan_with(VIRTUAL_IP) else { return };
+    let mut lan = lan_with(VIRTUAL_IP);
     let _exclusive = lan.watch(VIRTUAL_IP);
     lan.start().await;
     let holder = lan.holder(VIRTUAL_IP, None).await;
@@ -153,8 +155,9 @@ async fn virtual_ip_needs_a_quorum() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn virtual_ip_follows_the_setting() {
-    let Some(mut lan) = Lan::new(None, "") else { return };
+    let mut lan = Lan::new(None, "");
     lan.start().await;
     lan.add_host(20);
     let mut previous = None;
@@ -177,8 +180,9 @@ async fn virtual_ip_follows_the_setting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn address_in_use_is_not_taken() {
-    let Some(mut lan) = lan_with(VIRTUAL_IP) else { return };
+    let mut lan = lan_with(VIRTUAL_IP);
     let v6: IpAddr = "fd00::100".parse().unwrap();
     lan.add_host(100);
     lan.start().await;
@@ -200,8 +204,9 @@ async fn address_in_use_is_not_taken() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn unfit_replicas_are_reported() {
-    let Some(mut lan) = lan_with(VIRTUAL_IP) else { return };
+    let mut lan = lan_with(VIRTUAL_IP);
     let mut without_capabilities = lan.command(host_of(1));
     without_capabilities.args(["setpriv", "--bounding-set=-net_admin,-net_raw", "--inh-caps=-all"]);
     lan.replica(1).runner = Some(without_capabilities);

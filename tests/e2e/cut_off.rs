@@ -1,9 +1,7 @@
 //! Replicas that their peers do not hear, or that do not hear their peers: each in a
 //! network namespace of its own, which needs root.
 
-use crate::support::{
-    Cluster, Fleet, Machine, Network, Session, Settings, Up, Watchers, eventually, request, server_key,
-};
+use crate::support::{Cluster, Fleet, Machine, Session, Settings, Up, Watchers, eventually, request, server_key};
 use std::time::{Duration, Instant};
 
 /// A replica gives up after about 5 s; asserted at five times that.
@@ -14,15 +12,11 @@ const ELECTED: Duration = Duration::from_secs(10);
 /// The default of `offline_grace`.
 const GRACE: Duration = Duration::from_secs(15);
 
-/// Three replicas on a network of their own, and maybe a machine; `None` where that is impossible.
-async fn cluster(alone: bool) -> Option<Cluster> {
-    if let Err(reason) = Network::new() {
-        println!("skipped: namespaces need root, ip and iptables: {reason}");
-        return None;
-    }
+/// Starts three replicas in network namespaces.
+async fn cluster(alone: bool) -> Cluster {
     // A slow disk would move the lead, too.
     let cluster_config = "  slow_sync: 0\n".into();
-    Some(Cluster::start_with(3, Settings { network: true, alone, cluster_config, ..Settings::default() }).await)
+    Cluster::start_with(3, Settings { network: true, alone, cluster_config, ..Settings::default() }).await
 }
 
 fn others(id: u64) -> [u64; 2] {
@@ -40,8 +34,9 @@ async fn status(url: &str, path: &str) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn a_replica_that_is_cut_off_sends_its_clients_away_and_comes_back_by_itself() {
-    let Some(cluster) = cluster(false).await else { return };
+    let cluster = cluster(false).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let server = server_key(&cluster.url(1)).await;
@@ -99,8 +94,9 @@ async fn a_replica_that_is_cut_off_sends_its_clients_away_and_comes_back_by_itse
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn a_leader_that_cannot_hear_its_followers_gives_way() {
-    let Some(cluster) = cluster(false).await else { return };
+    let cluster = cluster(false).await;
     let leader = cluster.leader(1).await;
     let [one, two] = others(leader);
     cluster.network().deafen(leader);
@@ -118,8 +114,9 @@ async fn a_leader_that_cannot_hear_its_followers_gives_way() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn who_does_not_reach_the_leader_is_not_well_and_a_leader_that_both_miss_gives_way() {
-    let Some(cluster) = cluster(false).await else { return };
+    let cluster = cluster(false).await;
     let leader = cluster.leader(1).await;
     let [one, two] = others(leader);
     let has_problem = |id: u64, kind: &str| {
@@ -155,8 +152,9 @@ async fn who_does_not_reach_the_leader_is_not_well_and_a_leader_that_both_miss_g
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn a_replica_that_comes_and_goes_starts_no_election_and_drops_no_stream() {
-    let Some(cluster) = cluster(true).await else { return };
+    let cluster = cluster(true).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let leader = cluster.leader(1).await;
@@ -184,8 +182,9 @@ async fn a_replica_that_comes_and_goes_starts_no_election_and_drops_no_stream() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn two_replicas_that_do_not_hear_each_other_still_follow_the_third() {
-    let Some(cluster) = cluster(true).await else { return };
+    let cluster = cluster(true).await;
     let leader = cluster.leader(1).await;
     let [one, two] = others(leader);
     let before = term(&cluster, leader);
@@ -200,8 +199,9 @@ async fn two_replicas_that_do_not_hear_each_other_still_follow_the_third() {
 
 /// The Go client takes the first of its candidates that completes the upgrade.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn a_stock_client_whose_plan_names_a_replica_without_a_quorum_first_reaches_another_at_once() {
-    let Some(cluster) = cluster(false).await else { return };
+    let cluster = cluster(false).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     // Clients have orders of their own: of six, two have the lost one first.

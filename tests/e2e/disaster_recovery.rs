@@ -37,8 +37,9 @@ fn is_untouched(machines: &Machines, machine: u64) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn restore_takes_over_the_virtual_ip_and_the_settings() {
-    let Some(machines) = Machines::on_a_subnet().await else { return };
+    let machines = Machines::on_a_subnet().await;
     let virtual_ip = machines.address(200);
     let url = format!("http://{virtual_ip}:8080");
     let old = machines.set_up(1, &format!("setup --virtual-ip {virtual_ip}"), READY).await;

@@ -53,11 +53,9 @@ async fn invite(page: &mut Page, address: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn the_first_hour() {
-    let network = match Network::new() {
-        Ok(network) => network,
-        Err(reason) => return println!("skipped: a virtual IP needs network namespaces, which need root: {reason}"),
-    };
+    let network = Network::require();
     // Waits for tests that need the whole machine.
     let _share = crate::support::Loopback::new().await;
     let [first, second, third, shared] = [1, 2, 3, 200].map(|host| network.peer_address(host).to_string());

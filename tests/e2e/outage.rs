@@ -161,7 +161,7 @@ async fn idle_cluster_writes_no_events() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: make check-all"]
 async fn isolated_replica_records_no_outage() {
-    let Some(mut cluster) = Cluster::start_in_namespaces().await else { return };
+    let mut cluster = Cluster::start_in_namespaces().await;
     let leader = cluster.leader(1).await;
     recorded(&cluster, leader, &format!("leader-elected {leader}")).await;
     cluster.network().isolate(leader);

@@ -27,10 +27,9 @@ impl Machines {
         Machines { environment: Vec::new(), network: None, loopback: Loopback::new().await, dir }
     }
 
-    /// Returns machines in network namespaces on one bridge, or `None` if this user cannot create them.
-    pub async fn on_a_subnet() -> Option<Machines> {
-        let network = Network::new().inspect_err(|reason| println!("skipped: namespaces need root: {reason}")).ok()?;
-        Some(Machines { network: Some(network), ..Machines::new().await })
+    /// Returns machines in network namespaces on one bridge.
+    pub async fn on_a_subnet() -> Machines {
+        Machines { network: Some(Network::require()), ..Machines::new().await }
     }
 
     pub fn dir(&self, machine: u64) -> PathBuf {
@@ -269,8 +268,9 @@ async fn replicas_share_the_url_of_a_load_balancer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn setup_rejects_a_virtual_ip_that_it_cannot_hold() {
-    let Some(machines) = Machines::on_a_subnet().await else { return };
+    let machines = Machines::on_a_subnet().await;
     machines.network(2);
     for (virtual_ip, error) in [
         ("172.31.255.1".parse().expect("an address"), "subnet of 172.31.255.1"),

@@ -1,6 +1,6 @@
 //! What is on disk survives kills, and what the disk changed is not served.
 
-use crate::support::{Cluster, Disk, Failing, Replica, Settings, eventually};
+use crate::support::{Cluster, Failing, Replica, Settings, eventually};
 use rocksdb::{DB, IteratorMode, Options};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -61,12 +61,8 @@ async fn one_changed_byte_on_disk_ends_the_start_of_that_replica_each_time_and_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for a loop device"]
 async fn a_disk_without_room_stops_writes_and_not_reads_and_heals_with_space() {
-    let trial = tempfile::tempdir().expect("a directory");
-    if let Err(reason) = Disk::mount(&trial.path().join("trial")) {
-        eprintln!("skipped: a small disk cannot be mounted here: {reason}");
-        return;
-    }
     let settings = Settings { disks: true, cluster_config: "  disk_reserve: 100MiB\n".into(), ..Settings::default() };
     let mut cluster = Cluster::start_with(1, settings).await;
     cluster.create_user(1, "alice");

@@ -1,6 +1,6 @@
 //! The four ways in which a machine joins, each through another replica.
 
-use crate::support::{Cluster, Fleet, Network, Settings, Tsnet, Up, eventually};
+use crate::support::{Cluster, Fleet, Settings, Tsnet, Up, eventually};
 use serde_json::Value;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -77,21 +77,19 @@ async fn machines_join_in_all_four_ways_while_a_replica_is_paused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn machines_join_in_all_four_ways_while_a_replica_is_cut_off() {
     all_four_with_one_lost(Loss::CutOff).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn machines_join_in_all_four_ways_while_a_replica_hears_nobody() {
     all_four_with_one_lost(Loss::Deaf).await;
 }
 
 async fn all_four_with_one_lost(loss: Loss) {
     let network = matches!(loss, Loss::CutOff | Loss::Deaf);
-    if let (true, Err(reason)) = (network, Network::new()) {
-        println!("skipped: namespaces need root, ip and iptables: {reason}");
-        return;
-    }
     let mut cluster = Cluster::start_with(3, Settings { network, ..Settings::default() }).await;
     let lost = cluster.leader(1).await;
     let [one, two] = [lost % 3 + 1, (lost + 1) % 3 + 1];

@@ -1,7 +1,6 @@
 //! Taildrive: folders of one machine, used from another as the policy says.
 
 use crate::support::{Cluster, Network, Settings, Tailscaled, eventually};
-use std::path::Path;
 use std::time::Duration;
 
 /// Everybody shares with their own machines.
@@ -17,15 +16,8 @@ const POLICY: &str = r#"{
 const SHARED: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for a TUN device"]
 async fn shared_folders_are_read_and_written_from_another_machine_as_the_policy_says() {
-    let possible = Network::new().map(drop).and_then(|()| match Path::new("/dev/net/tun").exists() {
-        true => Ok(()),
-        false => Err("there is no /dev/net/tun".into()),
-    });
-    if let Err(reason) = possible {
-        println!("skipped: a tunnel device in a namespace needs root, ip and iptables: {reason}");
-        return;
-    }
     let cluster = Cluster::start_with(1, Settings { network: true, ..Settings::default() }).await;
     let alice = cluster.create_user(1, "alice");
     let policy = cluster.dir().join("policy.hujson");

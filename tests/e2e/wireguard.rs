@@ -17,11 +17,9 @@ const ON_INTERNET: &str = "203.0.113.10";
 const WITHIN: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for a TUN device"]
 async fn a_wireguard_peer_is_a_router_and_an_exit_node_though_the_leader_dies() {
-    if !Path::new("/dev/net/tun").exists() {
-        return println!("skipped: there is no /dev/net/tun");
-    }
-    let Some(mut cluster) = Cluster::start_in_namespaces().await else { return };
+    let mut cluster = Cluster::start_in_namespaces().await;
     cluster.set_policy(1, POLICY);
     let network = cluster.network();
     // Its control socket has the device's name, and is shared by all namespaces.
@@ -107,11 +105,9 @@ async fn a_file_adds_all_peers_or_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for a TUN device"]
 async fn jailed_peer_cannot_send_files_to_its_users_nodes() {
-    if !Path::new("/dev/net/tun").exists() {
-        return println!("skipped: there is no /dev/net/tun");
-    }
-    let Some(cluster) = Cluster::start_in_namespaces().await else { return };
+    let cluster = Cluster::start_in_namespaces().await;
     cluster.create_user(1, "alice");
     let network = cluster.network();
     let device = format!("wgj{}", std::process::id());

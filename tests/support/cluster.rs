@@ -93,7 +93,7 @@ impl Cluster {
             false => Share::One { _guard: MACHINE.read().await },
         };
         raise_file_limit();
-        let network = settings.network.then(|| Network::new().unwrap_or_else(|e| panic!("a network: {e}")));
+        let network = settings.network.then(Network::require);
         assert!(!settings.network || settings.distance.is_none(), "the delaying proxies only work on loopback");
         let loopback = free_network();
         let mut cluster = Cluster {
@@ -409,13 +409,9 @@ impl Cluster {
         survivor
     }
 
-    /// Starts three replicas in network namespaces. Returns `None` if this user cannot.
-    pub async fn start_in_namespaces() -> Option<Cluster> {
-        if let Err(reason) = Network::new() {
-            println!("skipped: namespaces need root, ip and iptables: {reason}");
-            return None;
-        }
-        Some(Cluster::start_with(3, Settings { network: true, ..Settings::default() }).await)
+    /// Starts three replicas in network namespaces.
+    pub async fn start_in_namespaces() -> Cluster {
+        Cluster::start_with(3, Settings { network: true, ..Settings::default() }).await
     }
 
     /// A user, by name; gives its id.

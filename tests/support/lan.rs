@@ -41,12 +41,10 @@ pub fn address_of(host: u64) -> Ipv4Addr {
 
 impl Lan {
     /// Configures the replicas without starting them. Each uses its own address as `server_url` unless one is given.
-    /// `cluster_config` is added to the `cluster` section. Returns `None` if this user cannot create namespaces.
-    pub fn new(server_url: Option<&str>, cluster_config: &str) -> Option<Lan> {
-        if let Err(reason) = super::Network::new() {
-            println!("skipped: namespaces need root, ip and iptables: {reason}");
-            return None;
-        }
+    /// `cluster_config` is added to the `cluster` section.
+    pub fn new(server_url: Option<&str>, cluster_config: &str) -> Lan {
+        // Fails early without root, and removes the namespaces of runs that were killed.
+        drop(super::Network::require());
         let mut lan = Lan {
             name: format!("{PREFIX}{}{}", std::process::id(), hex::encode(rand::random::<[u8; 2]>())),
             replicas: Vec::new(),
@@ -67,7 +65,7 @@ impl Lan {
             std::fs::write(replica.config(), config).expect("its configuration");
             lan.replicas.push(replica);
         }
-        Some(lan)
+        lan
     }
 
     pub fn add_host(&mut self, host: u64) {

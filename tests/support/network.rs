@@ -52,6 +52,11 @@ impl Network {
         Ok(network)
     }
 
+    /// Creates a network for a test that is marked as needing root.
+    pub fn require() -> Network {
+        Network::new().unwrap_or_else(|reason| panic!("this test needs root, ip and iptables: {reason}"))
+    }
+
     /// Gives a replica its namespace.
     pub fn attach(&self, id: u64) -> Result<(), String> {
         if !self.attached.lock().expect("nobody panics while it is held").insert(id) {

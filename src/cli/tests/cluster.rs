@@ -371,12 +371,9 @@ fn a_snapshot_needs_a_file_and_a_passphrase_that_is_not_typed_in_the_open() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn what_writes_into_a_data_directory_is_refused_to_all_but_its_owner() {
     const NOBODY: u32 = 65534;
-    if !rustix::process::geteuid().is_root() {
-        eprintln!("skipped: only root can give a directory to another user");
-        return;
-    }
     let (ours, theirs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     std::os::unix::fs::chown(theirs.path(), Some(NOBODY), None).unwrap();
     for line in ["cluster recover", "cluster snapshot restore no-such-file"] {

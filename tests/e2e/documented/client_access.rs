@@ -6,8 +6,9 @@ use crate::support::lan::{Lan, PATIENCE, host_of};
 
 /// Converts a cluster whose client logged in to replica 1's address. The client never logs in again.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn existing_cluster_gets_a_virtual_ip() {
-    let Some(mut lan) = Lan::new(None, "") else { return };
+    let mut lan = Lan::new(None, "");
     let (old_address, url) = ([192, 168, 1, 10].into(), "http://192.168.1.10:8080");
     lan.start().await;
     lan.cli(1, "users create alice");
