@@ -1,26 +1,22 @@
-# make up     builds, and starts three replicas on this machine
-# make down   stops them; their data stays in run/
-# make clean  stops them, and removes run/
-# make test   passes the tests
-# make check-all runs the suites that are too slow for CI: a rolling upgrade, long fault tests, MinIO,
-#             Keycloak, and the policy limits
-# make chaos  attacks three replicas for SECONDS=60 and looks for what was lost;
-#             also REPLICAS=5, SEED=n and DISTANCE=milliseconds between replicas
-# make abuse  floods a replica in every way that strangers have, while a client joins
-# make fuzz   gives every parser bad input for SECONDS=60, and says what it broke
-# make audit  checks the licences, sources and known faults of what is built in;
-#             OFFLINE=1 leaves out the faults
-# make build  builds the server: target/release/quorumscale
-# make deb    packs it for Debian, into target/deb
-# make release makes all files of a release: packages, archives, images, checksums (tools/release)
-# make sim    simulates SEEDS=100 clusters under faults; SEED=n runs that one again
-# make bench  measures what things cost, and three fresh replicas with NODES="100 300 1000"
-#             clients each time (docs/concepts/performance.md); tools/bench has more settings
+# make up         builds the server and starts three replicas on this machine
+# make down       stops them and keeps their data in run/
+# make clean      stops them and deletes run/
+# make build      builds target/release/quorumscale
+# make test       runs the unit and end-to-end tests
+# make check-all  runs the slow suites, which test packages and third-party software (tools/suites)
+# make chaos      injects faults into three replicas for SECONDS=60 and checks that no write was lost;
+#                 also takes REPLICAS=5, SEED=n and DISTANCE=milliseconds between replicas
+# make sim        simulates SEEDS=100 clusters under faults; SEED=n repeats one of them
+# make abuse      floods a replica with unauthenticated traffic while a client joins
+# make fuzz       gives every parser mutated input for SECONDS=60
+# make corpus     compares the policy language with captures of Tailscale's service;
+#                 POLICY_CORPUS lists their directories or archives
+# make audit      checks the dependencies' licenses, sources and advisories; OFFLINE=1 skips the advisories
+# make bench      runs the benchmarks, with NODES="100 300 1000" clients (docs/concepts/performance.md)
+# make deb        builds the Debian package in target/deb
+# make release    builds a release's packages, archives, images and checksums (tools/release)
 
-# make corpus compares the policy language with what Tailscale's service answered:
-#             POLICY_CORPUS names the captures, folders or archives of them
-
-# What is beside the project, if it is there.
+# The captures are not part of the repository.
 POLICY_CORPUS ?= $(wildcard ../shared/policy-corpus.tar.zst ../shared/policy-corpus-more)
 
 .PHONY: up down clean build test check-all chaos abuse fuzz audit sim corpus bench deb release
@@ -44,13 +40,7 @@ test:
 
 check-all:
 	@tools/check test
-	@tools/upgrade-test
-	@tools/slow-test
-	@$(MAKE) --no-print-directory chaos DISTANCE=160 SECONDS=90
-	@tools/minio-test
-	@tools/keycloak-test
-	@tools/build
-	@python3 benches/policy_limits.py target/release/quorumscale
+	@tools/suites all
 
 chaos:
 	@tools/check build
@@ -69,7 +59,7 @@ audit:
 
 sim:
 	@tools/check test
-	@SIM_SEEDS=$(or $(SEEDS),100) SIM_SEED=$(SEED) tools/cargo test --release --locked --lib \
+	@SIM_SEEDS=$(or $(SEEDS),100) SIM_SEED=$(SEED) tools/cargo test --release --locked -p quorumscale-simulation \
 	  simulated_clusters_keep -- --nocapture
 
 corpus:

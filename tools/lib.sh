@@ -39,6 +39,14 @@ die() {
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
+# Exports the commit that "quorumscale version" reports. A change recompiles src/main.rs and relinks the server.
+export_commit() {
+  [ -e "$root/.git" ] && have git || return 0
+  QUORUMSCALE_COMMIT=$(git -C "$root" describe --always --abbrev=40 --exclude='*' --dirty) || QUORUMSCALE_COMMIT=
+  QUORUMSCALE_BUILD_TIME=$(git -C "$root" log -1 --format=%cI) || QUORUMSCALE_BUILD_TIME=
+  export QUORUMSCALE_COMMIT QUORUMSCALE_BUILD_TIME
+}
+
 # attached COMMAND...: nothing of it goes on when this script is ended. Compilers would compete with the next attempt.
 attached() {
   local leader status=0
@@ -64,6 +72,16 @@ apt_install() {
   # The package lists may never have been fetched, or be too old.
   "${install[@]}" >&2 || { "${as_root[@]}" apt-get update -q >&2 && "${install[@]}" >&2; } ||
     die "apt-get could not install: $*"
+}
+
+# Installs the console's formatter, linters and accessibility checker in tests/console/node_modules.
+install_console_checks() {
+  local checks=$root/tests/console
+  have npm || apt_install nodejs npm
+  ! cmp -s "$checks/package-lock.json" "$checks/node_modules/.installed" || return 0
+  say "installing the console's linters"
+  npm ci --prefix "$checks" --ignore-scripts --no-audit --no-fund >&2 || die "npm could not install the packages in tests/console"
+  cp "$checks/package-lock.json" "$checks/node_modules/.installed"
 }
 
 # wait_for_exit PID: until a process that ends has ended. It loses its command line first, and its files, with its lock on

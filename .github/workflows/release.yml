@@ -9,6 +9,27 @@ permissions:
   contents: read
 
 jobs:
+  check:
+    runs-on: ubuntu-latest
+    container:
+      image: rust:1.95-bookworm
+      # The suites create network namespaces, loop devices and containers.
+      options: --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade suite builds the previous release.
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: tests/clients/go.mod
+      - uses: mamba-org/setup-micromamba@v2
+      - name: make test, make check-all
+        run: |
+          git config --global --add safe.directory "$PWD"
+          make test
+          make check-all
+
   build:
     runs-on: ubuntu-latest
     # The oldest Debian that is supported: what is built here runs with its C library and every newer one.
@@ -30,7 +51,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: build
+    needs: [check, build]
     runs-on: ubuntu-latest
     permissions:
       contents: write
