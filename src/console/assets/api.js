@@ -42,14 +42,18 @@ export async function ask(method, path, body) {
   if (method !== "GET") headers["Idempotency-Key"] = changeId();
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return (await once(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) }, TIMEOUT)).answer;
+      return (
+        await once(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) }, TIMEOUT)
+      ).answer;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (error.status === 401) document.dispatchEvent(new CustomEvent("signed-out"));
       if (error.isTemporary) document.dispatchEvent(new CustomEvent("request-failed"));
       if (!error.isTemporary || attempt === ATTEMPTS) throw error;
     }
-    await new Promise((resolve) => { setTimeout(resolve, 400 * attempt); });
+    await new Promise((resolve) => {
+      setTimeout(resolve, 400 * attempt);
+    });
   }
 }
 
@@ -69,9 +73,13 @@ export async function probeSession() {
  * @param {number} timeout
  */
 async function once(path, request, timeout) {
-  const noResponse = () => { throw new ApiError(0, NO_RESPONSE); };
+  const noResponse = () => {
+    throw new ApiError(0, NO_RESPONSE);
+  };
   const url = path.startsWith("/api/") ? path : `/api/v1${path}`;
-  const response = await fetch(url, { ...request, cache: "no-store", signal: AbortSignal.timeout(timeout) }).catch(noResponse);
+  const response = await fetch(url, { ...request, cache: "no-store", signal: AbortSignal.timeout(timeout) }).catch(
+    noResponse,
+  );
   const text = await response.text().catch(noResponse);
   const answer = parsed(text);
   if (response.ok && answer !== null) return { answer, headers: response.headers };
@@ -83,7 +91,11 @@ async function once(path, request, timeout) {
  * @returns {any} `null` where it is no JSON.
  */
 function parsed(text) {
-  try { return JSON.parse(text); } catch { return null; }
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
 }
 
 /**
@@ -94,7 +106,10 @@ function refused(response, text) {
   const answer = parsed(text);
   // The error page of a load balancer that has no healthy replica.
   if (answer === null && [502, 503, 504].includes(response.status)) return new ApiError(0, NO_RESPONSE);
-  return new ApiError(response.status, answer?.message || answer?.detail || text.trim() || `The server answers ${response.status}.`);
+  return new ApiError(
+    response.status,
+    answer?.message || answer?.detail || text.trim() || `The server answers ${response.status}.`,
+  );
 }
 
 /**
@@ -103,7 +118,11 @@ function refused(response, text) {
  * @param {unknown} body
  */
 export async function download(path, body) {
-  const response = await fetch(`/api/v1${path}`, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
+  const response = await fetch(`/api/v1${path}`, {
+    method: "POST",
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify(body),
+  });
   if (!response.ok) throw refused(response, await response.text());
   return response.blob();
 }
@@ -123,7 +142,9 @@ const listeners = new Set();
  */
 export function onChange(listener) {
   listeners.add(listener);
-  return () => { listeners.delete(listener); };
+  return () => {
+    listeners.delete(listener);
+  };
 }
 
 /** The index of the event that stands for all changes that were missed. */
@@ -139,7 +160,9 @@ export function resync() {
  * @param {() => Promise<unknown>} reload
  */
 export function onResync(reload) {
-  return onChange((change) => { if (change.index === MISSED) reload().catch(() => {}); });
+  return onChange((change) => {
+    if (change.index === MISSED) reload().catch(() => {});
+  });
 }
 
 /** No event for so long: the replica is gone, though its connection may not be. */
@@ -156,7 +179,11 @@ export async function watch() {
     let timer = setTimeout(() => abort.abort(), SILENCE);
     try {
       const response = await fetch("/api/v1/events", { signal: abort.signal, cache: "no-store" });
-      if (response.status === 401) { isWatching = false; document.dispatchEvent(new CustomEvent("signed-out")); return; }
+      if (response.status === 401) {
+        isWatching = false;
+        document.dispatchEvent(new CustomEvent("signed-out"));
+        return;
+      }
       if (!response.ok || !response.body) throw new ApiError(response.status, "There is no stream of changes.");
       resync();
       pause = 250;
@@ -179,7 +206,9 @@ export async function watch() {
       document.dispatchEvent(new CustomEvent("request-failed"));
     }
     clearTimeout(timer);
-    await new Promise((resolve) => { setTimeout(resolve, pause); });
+    await new Promise((resolve) => {
+      setTimeout(resolve, pause);
+    });
   }
 }
 

@@ -108,24 +108,55 @@ function signedOut(problem) {
 }
 
 function frame() {
-  const links = pages().map(([path, name]) => h("a", { href: `#/${path}` }, session?.role === "member" && path === "machines" ? "My machines" : name));
+  const links = pages().map(([path, name]) =>
+    h("a", { href: `#/${path}` }, session?.role === "member" && path === "machines" ? "My machines" : name),
+  );
   show(menu, links);
-  const toggle = h("button", { type: "button", id: "toggle", "aria-expanded": "false", "aria-controls": "menu" }, "Menu");
+  const toggle = h(
+    "button",
+    { type: "button", id: "toggle", "aria-expanded": "false", "aria-controls": "menu" },
+    "Menu",
+  );
   toggle.addEventListener("click", () => {
     toggle.setAttribute("aria-expanded", String(menu.classList.toggle("open")));
   });
-  menu.onclick = () => { menu.classList.remove("open"); toggle.setAttribute("aria-expanded", "false"); };
+  menu.onclick = () => {
+    menu.classList.remove("open");
+    toggle.setAttribute("aria-expanded", "false");
+  };
   const out = button("Sign out", async () => {
     await ask("DELETE", "/console/session");
     await signedOut("");
   });
-  show(header, h("strong", {}, "Quorumscale"), toggle, h("span", { class: "who" }, session?.owner),
-    session?.role !== "admin" && badge(session?.isOutage ? "read-only" : roleName(session?.role ?? "")), out);
+  show(
+    header,
+    h("strong", {}, "Quorumscale"),
+    toggle,
+    h("span", { class: "who" }, session?.owner),
+    session?.role !== "admin" && badge(session?.isOutage ? "read-only" : roleName(session?.role ?? "")),
+    out,
+  );
   // Open dialogs stay when the session changes.
   if (content.isConnected) return;
-  show(document.body,
-    h("a", { class: "skip", href: "#content", onclick: (/** @type {Event} */ event) => { event.preventDefault(); content.focus(); } }, "Skip to the content"),
-    header, menu, banner, content);
+  show(
+    document.body,
+    h(
+      "a",
+      {
+        class: "skip",
+        href: "#content",
+        onclick: (/** @type {Event} */ event) => {
+          event.preventDefault();
+          content.focus();
+        },
+      },
+      "Skip to the content",
+    ),
+    header,
+    menu,
+    banner,
+    content,
+  );
 }
 
 async function open() {
@@ -139,10 +170,17 @@ async function open() {
   document.title = `${title} - Quorumscale`;
   for (const link of document.querySelectorAll("#menu a")) {
     const isHere = link.getAttribute("href") === `#/${place}`;
-    if (isHere) link.setAttribute("aria-current", "page"); else link.removeAttribute("aria-current");
+    if (isHere) link.setAttribute("aria-current", "page");
+    else link.removeAttribute("aria-current");
   }
-  if (!isReadable()) { showOutage(); return; }
-  if (mustReload) { location.reload(); return; }
+  if (!isReadable()) {
+    showOutage();
+    return;
+  }
+  if (mustReload) {
+    location.reload();
+    return;
+  }
   show(content, h("p", { class: "loading", role: "status" }, "Loading…"));
   /** @type {(() => void)[]} */
   const own = [];
@@ -151,12 +189,19 @@ async function open() {
     // An outage session shows an admin's controls, disabled.
     canWrite: session.role === "admin" || Boolean(session.isOutage),
     canChangeNetwork: ["admin", "network-admin"].includes(session.role) || Boolean(session.isOutage),
-    isMember: session.role === "member", session, path: place === name ? path : [],
-    onLeave: (cleanUp) => { own.push(cleanUp); },
+    isMember: session.role === "member",
+    session,
+    path: place === name ? path : [],
+    onLeave: (cleanUp) => {
+      own.push(cleanUp);
+    },
   };
   try {
     const page = await (await load()).default(app);
-    if (mine !== turn) { own.forEach((cleanUp) => cleanUp()); return; }
+    if (mine !== turn) {
+      own.forEach((cleanUp) => cleanUp());
+      return;
+    }
     cleanUps = own;
     show(content, page);
     content.focus({ preventScroll: true });
@@ -167,7 +212,8 @@ async function open() {
     if (!(error instanceof ApiError) || error.isTemporary) await check().catch(() => {});
     mustReload ||= !(error instanceof ApiError) && !isReadable();
     if (mine !== turn) return;
-    if (isReadable()) fail(error, open); else showOutage();
+    if (isReadable()) fail(error, open);
+    else showOutage();
     isWaiting ||= error instanceof ApiError && error.isTemporary;
   }
 }
@@ -180,7 +226,16 @@ function leave() {
 function showOutage() {
   isWaiting = true;
   const title = h("h1", {}, content.isConnected ? "This page is unavailable" : "Quorumscale");
-  if (session?.role === "member") show(content, title, h("p", {}, "The server is having an outage. Your machines keep their connections, and this page reloads automatically."));
+  if (session?.role === "member")
+    show(
+      content,
+      title,
+      h(
+        "p",
+        {},
+        "The server is having an outage. Your machines keep their connections, and this page reloads automatically.",
+      ),
+    );
   else if (content.isConnected) show(content, title, unknownStatus());
   else show(document.body, h("main", { class: "alone roomy" }, title, banner, unknownStatus()));
 }
@@ -192,8 +247,13 @@ function showOutage() {
 function fail(error, again) {
   const text = error instanceof Error ? error.message : String(error);
   const isAlone = !content.isConnected;
-  const words = [h("h1", {}, "This did not work"), h("p", { role: "alert" }, text), button("Try again", again, { class: "main" })];
-  if (isAlone) show(document.body, h("main", { class: "alone" }, words)); else show(content, words);
+  const words = [
+    h("h1", {}, "This did not work"),
+    h("p", { role: "alert" }, text),
+    button("Try again", again, { class: "main" }),
+  ];
+  if (isAlone) show(document.body, h("main", { class: "alone" }, words));
+  else show(content, words);
 }
 
 addEventListener("hashchange", () => {
@@ -216,8 +276,12 @@ async function look() {
   const link = document.querySelector('#menu a[href="#/approve"]');
   if (link) show(link, "Approve", pending > 0 && h("span", { class: "count" }, pending));
 }
-setInterval(() => { if (!document.hidden) look().catch(() => {}); }, LOOK);
+setInterval(() => {
+  if (!document.hidden) look().catch(() => {});
+}, LOOK);
 
-onChange((change) => { if (change.kinds.includes("login")) look().catch(() => {}); });
+onChange((change) => {
+  if (change.kinds.includes("login")) look().catch(() => {});
+});
 monitor(() => isSignedIn);
 void start();

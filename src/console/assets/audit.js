@@ -13,20 +13,43 @@ export default async function audit(app) {
   let records = [];
   /** @param {string} before */
   const load = async (before) => {
-    const query = new URLSearchParams({ limit: String(PAGE), by: by.value, action: action.value, subject: subject.value });
+    const query = new URLSearchParams({
+      limit: String(PAGE),
+      by: by.value,
+      action: action.value,
+      subject: subject.value,
+    });
     if (before) query.set("before", before);
     const answer = await get(`/audit?${query}`);
     records = before ? [...records, ...answer.records] : answer.records;
-    show(place, table(["When", "Who", "From", "Action", "What", "Details"],
-      records.map((record) => [when(record.time), record.by, record.from, record.action, record.subject, record.detail]), "Nobody has changed anything like this."),
-      answer.records.length === PAGE && button("Show older", () => load(records.at(-1)?.id ?? "")));
+    show(
+      place,
+      table(
+        ["When", "Who", "From", "Action", "What", "Details"],
+        records.map((record) => [
+          when(record.time),
+          record.by,
+          record.from,
+          record.action,
+          record.subject,
+          record.detail,
+        ]),
+        "Nobody has changed anything like this.",
+      ),
+      answer.records.length === PAGE && button("Show older", () => load(records.at(-1)?.id ?? "")),
+    );
   };
   await load("");
   app.onLeave(onResync(() => load("")));
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
   for (const input of [by, action, subject]) {
-    input.addEventListener("input", () => { clearTimeout(timer); timer = setTimeout(() => { load("").catch(() => {}); }, 300); });
+    input.addEventListener("input", () => {
+      clearTimeout(timer);
+      timer = setTimeout(() => {
+        load("").catch(() => {});
+      }, 300);
+    });
   }
   return h("div", {}, h("h1", {}, "Audit log"), h("div", { class: "bar" }, by, action, subject), place);
 }

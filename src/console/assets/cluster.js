@@ -3,7 +3,18 @@ import { distances } from "./distances.js";
 import { badge, confirm, form, h, notify, reveal, show, size, table, when, writeButton } from "./dom.js";
 import { downSince, eventTable, loadEvents } from "./events.js";
 import {
-  backupFailures, clientAccess, followStatus, hasQuorum, healthBadge, recoverySteps, roleBadges, sentence, settingLink, singlePointOfFailure, unknownStatus, verdict,
+  backupFailures,
+  clientAccess,
+  followStatus,
+  hasQuorum,
+  healthBadge,
+  recoverySteps,
+  roleBadges,
+  sentence,
+  settingLink,
+  singlePointOfFailure,
+  unknownStatus,
+  verdict,
 } from "./status.js";
 
 /** @typedef {import("./types").Member} Member */
@@ -30,34 +41,80 @@ export default async function cluster(app) {
     }
     const [status, [events, invited]] = found;
     show(place, summary(app, status, events, draw));
-    const open = invited.invitations.filter((one) => one.replica === null && new Date(one.expiration).getTime() > Date.now());
-    show(invitations, open.length > 0 && table(["Invitation", "Expires", ""], open.map((one) => [
-      [one.id, one.replaces !== null && ` instead of replica ${one.replaces}`], when(one.expiration),
-      app.canWrite && writeButton("Revoke", async () => { await ask("DELETE", `/cluster/invitation/${one.id}`); notify(`Nobody joins with the invitation ${one.id} any more.`); await draw(); }),
-    ]), ""));
+    const open = invited.invitations.filter(
+      (one) => one.replica === null && new Date(one.expiration).getTime() > Date.now(),
+    );
+    show(
+      invitations,
+      open.length > 0 &&
+        table(
+          ["Invitation", "Expires", ""],
+          open.map((one) => [
+            [one.id, one.replaces !== null && ` instead of replica ${one.replaces}`],
+            when(one.expiration),
+            app.canWrite &&
+              writeButton("Revoke", async () => {
+                await ask("DELETE", `/cluster/invitation/${one.id}`);
+                notify(`Nobody joins with the invitation ${one.id} any more.`);
+                await draw();
+              }),
+          ]),
+          "",
+        ),
+    );
     show(scheduled, scheduledBackups(status));
   });
   const result = h("div", { role: "status" });
-  return h("div", {}, h("h1", {}, "Cluster"), place,
+  return h(
+    "div",
+    {},
+    h("h1", {}, "Cluster"),
+    place,
     h("h2", {}, "Add a replica"),
     h("p", {}, "Invite a machine on which this release is installed. It copies everything, and votes when it has it."),
-    app.canWrite && writeButton("Invite a machine", () => invite(undefined, draw), { class: "main" }), invitations,
+    app.canWrite && writeButton("Invite a machine", () => invite(undefined, draw), { class: "main" }),
+    invitations,
     h("h2", {}, "Backup"),
-    app.canWrite && [h("p", {}, "A backup has everything, the server's private keys included. The file is encrypted with a passphrase."), writeButton("Download a backup", save)],
-    h("h3", {}, "Scheduled backups"), scheduled,
+    app.canWrite && [
+      h(
+        "p",
+        {},
+        "A backup has everything, the server's private keys included. The file is encrypted with a passphrase.",
+      ),
+      writeButton("Download a backup", save),
+    ],
+    h("h3", {}, "Scheduled backups"),
+    scheduled,
     h("h2", {}, "Compare the replicas"),
     h("p", {}, "Reads all records of every replica and compares them. The replicas also do this by themselves."),
     writeButton("Compare now", async () => {
       const answer = await get("/cluster/verify");
-      show(result, h("p", {}, answer.equal ? badge("All replicas have the same records.", "good") : badge("The replicas differ.", "bad")),
-        answer.replicas.filter((/** @type {any} */ one) => one.problem || one.differs.length).map((/** @type {any} */ one) => h("p", { class: "problem" }, `Replica ${one.id}: ${one.problem ?? one.differs.join(", ")}`)));
-    }), result);
+      show(
+        result,
+        h(
+          "p",
+          {},
+          answer.equal ? badge("All replicas have the same records.", "good") : badge("The replicas differ.", "bad"),
+        ),
+        answer.replicas
+          .filter((/** @type {any} */ one) => one.problem || one.differs.length)
+          .map((/** @type {any} */ one) =>
+            h("p", { class: "problem" }, `Replica ${one.id}: ${one.problem ?? one.differs.join(", ")}`),
+          ),
+      );
+    }),
+    result,
+  );
 }
 
 /** @param {import("./types").App} app */
 async function allEvents(app) {
   const place = h("div");
-  await followStatus(app, () => loadEvents(), (found) => show(place, found ? eventTable(found[1]) : unknownStatus()));
+  await followStatus(
+    app,
+    () => loadEvents(),
+    (found) => show(place, found ? eventTable(found[1]) : unknownStatus()),
+  );
   return h("div", {}, h("p", {}, h("a", { href: "#/cluster" }, "Cluster")), h("h1", {}, "Cluster events"), place);
 }
 
@@ -71,8 +128,13 @@ async function allEvents(app) {
 function summary(app, status, events, draw) {
   const rows = status.members.map((member) => [
     [`${member.id} `, h("span", { class: "soft" }, member.address)],
-    [healthBadge(member), roleBadges(status, member), (member.role === "learner" || (member.role === "follower" && member.healthy)) && badge(member.role),
-      !member.healthy && downSince(events, member.id), member.problems.map((problem) => h("p", { class: "problem" }, problem.text))],
+    [
+      healthBadge(member),
+      roleBadges(status, member),
+      (member.role === "learner" || (member.role === "follower" && member.healthy)) && badge(member.role),
+      !member.healthy && downSince(events, member.id),
+      member.problems.map((problem) => h("p", { class: "problem" }, problem.text)),
+    ],
     ...[member.term, member.applied, member.lag, member.clients].map((number) => String(number ?? "-")),
     [member.version || "-", member.secret && h("div", { class: "soft" }, `secret ${member.secret}`)],
     app.canWrite && actions(member, status, draw),
@@ -80,30 +142,64 @@ function summary(app, status, events, draw) {
   return [
     verdict(status, outlook(status)),
     singlePointOfFailure(status),
-    h("div", { class: "current" }, table(["Replica", "State", "Term", "Applied", "Lag", "Machines", "Version", ""], rows, "There are no replicas.")),
+    h(
+      "div",
+      { class: "current" },
+      table(["Replica", "State", "Term", "Applied", "Lag", "Machines", "Version", ""], rows, "There are no replicas."),
+    ),
     status.warnings.map((warning) => h("p", { class: "problem" }, warning)),
     !hasQuorum(status) && !status.outside && recoverySteps(status),
-    h("dl", {}, clientAccess(status),
-      h("dt", {}, "Preferred leader"), h("dd", {}, settingLink("cluster.preferred_leader", status.preferred_leader ? `replica ${status.preferred_leader}` : "automatic")),
-      h("dt", {}, "Reported by"), h("dd", {}, `replica ${status.answered_by}`)),
+    h(
+      "dl",
+      {},
+      clientAccess(status),
+      h("dt", {}, "Preferred leader"),
+      h(
+        "dd",
+        {},
+        settingLink(
+          "cluster.preferred_leader",
+          status.preferred_leader ? `replica ${status.preferred_leader}` : "automatic",
+        ),
+      ),
+      h("dt", {}, "Reported by"),
+      h("dd", {}, `replica ${status.answered_by}`),
+    ),
     distances(status),
-    h("h2", {}, "Events"), eventTable(events),
+    h("h2", {}, "Events"),
+    eventTable(events),
     events.events.length === RECENT_EVENTS && h("p", {}, h("a", { href: "#/cluster/events" }, "Show all events")),
   ];
 }
 
 /** @param {ClusterStatus} status */
 function outlook({ failures_tolerated: more }) {
-  return more === 0 ? "It cannot tolerate the failure of a replica." : `It tolerates the failure of ${more} ${more === 1 ? "replica" : "replicas"}.`;
+  return more === 0
+    ? "It cannot tolerate the failure of a replica."
+    : `It tolerates the failure of ${more} ${more === 1 ? "replica" : "replicas"}.`;
 }
 
 /** @param {ClusterStatus} status */
 function scheduledBackups(status) {
   const link = (/** @type {string} */ text) => settingLink("cluster.backup.directory", text);
-  if (!status.backup) return h("p", {}, "No replica saves backups automatically. ", link("Turn on scheduled backups"), ".");
+  if (!status.backup)
+    return h("p", {}, "No replica saves backups automatically. ", link("Turn on scheduled backups"), ".");
   const { last } = status.backup;
-  return [h("p", {}, last ? ["The last good one was saved ", when(last.time), ` on replica ${last.replica}: ${last.path}, ${size(last.size)}. `] : "They are scheduled, and none is finished yet. ",
-    link("Change the schedule")), backupFailures(status)];
+  return [
+    h(
+      "p",
+      {},
+      last
+        ? [
+            "The last good one was saved ",
+            when(last.time),
+            ` on replica ${last.replica}: ${last.path}, ${size(last.size)}. `,
+          ]
+        : "They are scheduled, and none is finished yet. ",
+      link("Change the schedule"),
+    ),
+    backupFailures(status),
+  ];
 }
 
 /**
@@ -112,18 +208,43 @@ function scheduledBackups(status) {
  * @param {() => Promise<void>} draw
  */
 function actions(member, status, draw) {
-  return h("div", { class: "actions" },
-    member.role === "learner" && writeButton("Promote", async () => { await ask("POST", `/cluster/member/${member.id}/promote`); notify(`Replica ${member.id} is a voter now.`); await draw(); }),
-    member.role === "follower" && member.healthy && writeButton("Make leader", async () => { await ask("POST", "/cluster/leader", { id: String(member.id) }); notify(`Replica ${member.id} leads now.`); await draw(); }),
-    !member.healthy && writeButton("Replace", () => invite(member, draw, accessWarning(status, member.id))),
-    status.members.length > 1 && writeButton("Remove", async () => {
-      const rest = status.members.length - 1;
-      const text = `It is removed for good: its number cannot be used again, and its machines move to the other replicas. The cluster then has ${rest} ${rest === 1 ? "replica" : "replicas"}.`;
-      if (await confirm({ title: `Remove replica ${member.id}?`, text: text + accessWarning(status, member.id), action: `Remove replica ${member.id}` })) {
-        await ask("DELETE", `/cluster/member/${member.id}`);
+  return h(
+    "div",
+    { class: "actions" },
+    member.role === "learner" &&
+      writeButton("Promote", async () => {
+        await ask("POST", `/cluster/member/${member.id}/promote`);
+        notify(`Replica ${member.id} is a voter now.`);
         await draw();
-      }
-    }, { class: "danger" }));
+      }),
+    member.role === "follower" &&
+      member.healthy &&
+      writeButton("Make leader", async () => {
+        await ask("POST", "/cluster/leader", { id: String(member.id) });
+        notify(`Replica ${member.id} leads now.`);
+        await draw();
+      }),
+    !member.healthy && writeButton("Replace", () => invite(member, draw, accessWarning(status, member.id))),
+    status.members.length > 1 &&
+      writeButton(
+        "Remove",
+        async () => {
+          const rest = status.members.length - 1;
+          const text = `It is removed for good: its number cannot be used again, and its machines move to the other replicas. The cluster then has ${rest} ${rest === 1 ? "replica" : "replicas"}.`;
+          if (
+            await confirm({
+              title: `Remove replica ${member.id}?`,
+              text: text + accessWarning(status, member.id),
+              action: `Remove replica ${member.id}`,
+            })
+          ) {
+            await ask("DELETE", `/cluster/member/${member.id}`);
+            await draw();
+          }
+        },
+        { class: "danger" },
+      ),
+  );
 }
 
 /**
@@ -136,7 +257,9 @@ function accessWarning({ client_access: access }, id) {
     return ` Warning: machines depend on replica ${id}. Without it, those that restart may be locked out. ${sentence(access.single_point_of_failure)}`;
   }
   const candidates = access?.virtual_ip_candidates ?? [];
-  return candidates.includes(id) && candidates.length < 3 ? " Warning: fewer than two of the remaining replicas can hold the virtual IP." : "";
+  return candidates.includes(id) && candidates.length < 3
+    ? " Warning: fewer than two of the remaining replicas can hold the virtual IP."
+    : "";
 }
 
 /**
@@ -145,23 +268,49 @@ function accessWarning({ client_access: access }, id) {
  * @param {string} [warning]
  */
 async function invite(dead, draw, warning = "") {
-  if (dead && !await confirm({ title: `Replace replica ${dead.id}?`, text: `A new machine takes its place, and replica ${dead.id} is removed for good when the new one joins. Do this when its machine is lost; otherwise start it again.${warning}`, action: `Replace replica ${dead.id}` })) return;
-  const { token, expiration } = await ask("POST", "/cluster/invitation", dead ? { replaces: String(dead.id) } : { oneMore: true });
-  await reveal("Run this on the new machine", `sudo quorumscale join ${token}`,
-    h("p", {}, "It is good for one machine, and expires ", when(expiration), ". Whoever has it can join the cluster."));
+  if (
+    dead &&
+    !(await confirm({
+      title: `Replace replica ${dead.id}?`,
+      text: `A new machine takes its place, and replica ${dead.id} is removed for good when the new one joins. Do this when its machine is lost; otherwise start it again.${warning}`,
+      action: `Replace replica ${dead.id}`,
+    }))
+  )
+    return;
+  const { token, expiration } = await ask(
+    "POST",
+    "/cluster/invitation",
+    dead ? { replaces: String(dead.id) } : { oneMore: true },
+  );
+  await reveal(
+    "Run this on the new machine",
+    `sudo quorumscale join ${token}`,
+    h("p", {}, "It is good for one machine, and expires ", when(expiration), ". Whoever has it can join the cluster."),
+  );
   await draw();
 }
 
 function save() {
-  return form("Download a backup", [
-    { name: "passphrase", label: "Passphrase", type: "password", hint: "At least 8 characters. Without it nobody can open the file: keep it elsewhere.", required: true },
-    { name: "again", label: "The same again", type: "password", required: true },
-  ], "Download", async ({ passphrase, again }) => {
-    if (passphrase !== again) throw new Error("The two passphrases differ.");
-    const file = await download("/cluster/snapshot", { passphrase });
-    const address = URL.createObjectURL(file);
-    h("a", { href: address, download: `quorumscale-${new Date().toISOString().slice(0, 10)}.snapshot` }).click();
-    setTimeout(() => URL.revokeObjectURL(address), 60000);
-    notify("The backup is saved. \"quorumscale cluster snapshot inspect FILE\" shows what is in it.");
-  });
+  return form(
+    "Download a backup",
+    [
+      {
+        name: "passphrase",
+        label: "Passphrase",
+        type: "password",
+        hint: "At least 8 characters. Without it nobody can open the file: keep it elsewhere.",
+        required: true,
+      },
+      { name: "again", label: "The same again", type: "password", required: true },
+    ],
+    "Download",
+    async ({ passphrase, again }) => {
+      if (passphrase !== again) throw new Error("The two passphrases differ.");
+      const file = await download("/cluster/snapshot", { passphrase });
+      const address = URL.createObjectURL(file);
+      h("a", { href: address, download: `quorumscale-${new Date().toISOString().slice(0, 10)}.snapshot` }).click();
+      setTimeout(() => URL.revokeObjectURL(address), 60000);
+      notify('The backup is saved. "quorumscale cluster snapshot inspect FILE" shows what is in it.');
+    },
+  );
 }

@@ -23,7 +23,9 @@ export const isReadable = () => current.state === "connected" || current.state =
  */
 export function onCheck(listener) {
   listeners.add(listener);
-  return () => { listeners.delete(listener); };
+  return () => {
+    listeners.delete(listener);
+  };
 }
 
 /**
@@ -44,7 +46,11 @@ export async function check() {
 async function probe() {
   try {
     const { session, staleSeconds } = await probeSession();
-    return { state: staleSeconds === null ? "connected" : "stale", asOf: Date.now() - (staleSeconds ?? 0) * 1000, session };
+    return {
+      state: staleSeconds === null ? "connected" : "stale",
+      asOf: Date.now() - (staleSeconds ?? 0) * 1000,
+      session,
+    };
   } catch (error) {
     if (!(error instanceof ApiError) || !error.isTemporary) throw error;
     return { state: error.status === 503 ? "no-quorum" : "offline", asOf: current.asOf, session: null };
@@ -60,7 +66,9 @@ export function monitor(isWanted) {
   const run = async () => {
     if (isChecking || !isWanted()) return;
     isChecking = true;
-    await check().catch((error) => { if (error.status === 401) document.dispatchEvent(new CustomEvent("signed-out")); });
+    await check().catch((error) => {
+      if (error.status === 401) document.dispatchEvent(new CustomEvent("signed-out"));
+    });
     isChecking = false;
   };
   setInterval(run, INTERVAL);

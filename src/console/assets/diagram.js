@@ -39,15 +39,33 @@ export function diagram(text) {
         }
       }
     }
-    show(place, picture([...edges.values()], (edge) => {
-      show(rule, h("p", {}, `${edge.from} reaches ${edge.to} at ${[...edge.ports].join(", ")}:`),
-        edge.rules.slice(0, 10).map((one) => h("p", {}, `Line ${one.line} `, h("code", {}, one.text))));
-    }));
+    show(
+      place,
+      picture([...edges.values()], (edge) => {
+        show(
+          rule,
+          h("p", {}, `${edge.from} reaches ${edge.to} at ${[...edge.ports].join(", ")}:`),
+          edge.rules.slice(0, 10).map((one) => h("p", {}, `Line ${one.line} `, h("code", {}, one.text))),
+        );
+      }),
+    );
   };
   search.addEventListener("input", draw);
   draw();
-  if (!all.length) return h("p", { class: "empty" }, "This policy has no rules: without acls and grants, every machine reaches every other one.");
-  return h("div", {}, h("p", { class: "soft" }, `${all.length} rules between ${names.size} names. Choose a line to see its rule.`), search, place, rule);
+  if (!all.length)
+    return h(
+      "p",
+      { class: "empty" },
+      "This policy has no rules: without acls and grants, every machine reaches every other one.",
+    );
+  return h(
+    "div",
+    {},
+    h("p", { class: "soft" }, `${all.length} rules between ${names.size} names. Choose a line to see its rule.`),
+    search,
+    place,
+    rule,
+  );
 }
 
 /**
@@ -71,32 +89,74 @@ function picture(edges, choose) {
   const lines = shown.map((edge) => {
     const [a, b] = [y(left, edge.from), y(right, edge.to)];
     const label = `${edge.from} reaches ${edge.to} at ${[...edge.ports].join(", ")}`;
-    const line = svg("path", {
-      d: `M${boxWidth} ${a} C${width / 2} ${a} ${width / 2} ${b} ${width - boxWidth} ${b}`, tabindex: "0", role: "button", "aria-label": label,
-      onclick: () => choose(edge),
-      onkeydown: (/** @type {KeyboardEvent} */ event) => { if (event.key === "Enter" || event.key === " ") { event.preventDefault(); choose(edge); } },
-    }, svg("title", {}, label));
+    const line = svg(
+      "path",
+      {
+        d: `M${boxWidth} ${a} C${width / 2} ${a} ${width / 2} ${b} ${width - boxWidth} ${b}`,
+        tabindex: "0",
+        role: "button",
+        "aria-label": label,
+        onclick: () => choose(edge),
+        onkeydown: (/** @type {KeyboardEvent} */ event) => {
+          if (event.key === "Enter" || event.key === " ") {
+            event.preventDefault();
+            choose(edge);
+          }
+        },
+      },
+      svg("title", {}, label),
+    );
     return line;
   });
   // Each label is at another part of its line, so that those of lines that cross stay apart.
-  const labels = shown.length <= 12 ? shown.map((edge, n) => {
-    const part = layout === NARROW ? 0.45 : 0.25 + 0.5 * (n / Math.max(1, shown.length - 1));
-    const rest = 1 - part;
-    const [a, b] = [y(left, edge.from), y(right, edge.to)];
-    const x = boxWidth * rest ** 3 + (width / 2) * 3 * part * rest + (width - boxWidth) * part ** 3;
-    const middle = a * (rest ** 3 + 3 * part * rest ** 2) + b * (part ** 3 + 3 * part ** 2 * rest);
-    return svg("text", { x, y: middle - 4, "text-anchor": "middle", class: "ports" }, short([...edge.ports].join(", "), portsLength));
-  }) : [];
-  const box = (/** @type {string} */ name, /** @type {number} */ x, /** @type {number} */ middle) => svg("g", {},
-    svg("rect", { x, y: middle - 13, width: boxWidth, height: 26, rx: 6 }), svg("text", { x: x + 10, y: middle + 5 }, short(name, nameLength), svg("title", {}, name)));
-  const titles = [svg("text", { x: 0, y: 16, class: "ports" }, "From"), svg("text", { x: width - boxWidth, y: 16, class: "ports" }, "To")];
+  const labels =
+    shown.length <= 12
+      ? shown.map((edge, n) => {
+          const part = layout === NARROW ? 0.45 : 0.25 + 0.5 * (n / Math.max(1, shown.length - 1));
+          const rest = 1 - part;
+          const [a, b] = [y(left, edge.from), y(right, edge.to)];
+          const x = boxWidth * rest ** 3 + (width / 2) * 3 * part * rest + (width - boxWidth) * part ** 3;
+          const middle = a * (rest ** 3 + 3 * part * rest ** 2) + b * (part ** 3 + 3 * part ** 2 * rest);
+          return svg(
+            "text",
+            { x, y: middle - 4, "text-anchor": "middle", class: "ports" },
+            short([...edge.ports].join(", "), portsLength),
+          );
+        })
+      : [];
+  const box = (/** @type {string} */ name, /** @type {number} */ x, /** @type {number} */ middle) =>
+    svg(
+      "g",
+      {},
+      svg("rect", { x, y: middle - 13, width: boxWidth, height: 26, rx: 6 }),
+      svg("text", { x: x + 10, y: middle + 5 }, short(name, nameLength), svg("title", {}, name)),
+    );
+  const titles = [
+    svg("text", { x: 0, y: 16, class: "ports" }, "From"),
+    svg("text", { x: width - boxWidth, y: 16, class: "ports" }, "To"),
+  ];
   // All lines to a destination end at the same point, and share one arrowhead.
   const arrows = [...new Set(shown.map((edge) => y(right, edge.to)))].map((middle) =>
-    svg("polygon", { points: `${width - boxWidth},${middle} ${width - boxWidth - 9},${middle - 5} ${width - boxWidth - 9},${middle + 5}` }));
+    svg("polygon", {
+      points: `${width - boxWidth},${middle} ${width - boxWidth - 9},${middle - 5} ${width - boxWidth - 9},${middle + 5}`,
+    }),
+  );
   const hidden = sources.length - left.length + targets.length - right.length;
-  return h("div", { class: "diagram", tabindex: "0", role: "region", "aria-label": "Diagram of the policy" },
-    svg("svg", { viewBox: `0 0 ${width} ${height}` }, titles, lines, arrows, left.map((name) => box(name, 0, y(left, name))), right.map((name) => box(name, width - boxWidth, y(right, name))), labels),
-    hidden > 0 && h("p", { class: "soft" }, `${hidden} more names are left out: filter the diagram to see them.`));
+  return h(
+    "div",
+    { class: "diagram", tabindex: "0", role: "region", "aria-label": "Diagram of the policy" },
+    svg(
+      "svg",
+      { viewBox: `0 0 ${width} ${height}` },
+      titles,
+      lines,
+      arrows,
+      left.map((name) => box(name, 0, y(left, name))),
+      right.map((name) => box(name, width - boxWidth, y(right, name))),
+      labels,
+    ),
+    hidden > 0 && h("p", { class: "soft" }, `${hidden} more names are left out: filter the diagram to see them.`),
+  );
 }
 
 /**

@@ -19,7 +19,11 @@ export function lineDiff(before, after) {
   while (end < a.length - start && end < b.length - start && a[a.length - 1 - end] === b[b.length - 1 - end]) end += 1;
   const changed = middle(a.slice(start, a.length - end), b.slice(start, b.length - end));
   const same = (/** @type {string[]} */ lines) => lines.map((text) => ({ kind: " ", text }));
-  return [...same(a.slice(Math.max(0, start - CONTEXT), start)), ...changed, ...same(a.slice(a.length - end, a.length - end + CONTEXT))];
+  return [
+    ...same(a.slice(Math.max(0, start - CONTEXT), start)),
+    ...changed,
+    ...same(a.slice(a.length - end, a.length - end + CONTEXT)),
+  ];
 }
 
 /**

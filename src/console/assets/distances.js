@@ -12,25 +12,46 @@ const FAR = 20;
 /** @param {import("./types").ClusterStatus} status */
 export function distances(status) {
   const places = status.members.map((member, n, all) => {
-    const angle = 2 * Math.PI * n / all.length + (all.length === 2 ? -Math.PI / 2 : 0);
-    return { member, x: WIDTH / 2 + 165 * Math.sin(angle), y: HEIGHT / 2 + (all.length === 3 ? 22 : 0) - 92 * Math.cos(angle) };
+    const angle = (2 * Math.PI * n) / all.length + (all.length === 2 ? -Math.PI / 2 : 0);
+    return {
+      member,
+      x: WIDTH / 2 + 165 * Math.sin(angle),
+      y: HEIGHT / 2 + (all.length === 3 ? 22 : 0) - 92 * Math.cos(angle),
+    };
   });
-  const links = places.flatMap((from, n) => places.slice(n + 1).flatMap((to, gap) => {
-    const ms = roundTrip(from.member, to.member);
-    // Diagonals can cross at their midpoints.
-    const at = gap === 0 || gap === places.length - 2 ? 0.5 : 0.36;
-    return ms === null ? [] : [{ from, to, ms, x: from.x + (to.x - from.x) * at, y: from.y + (to.y - from.y) * at }];
-  }));
+  const links = places.flatMap((from, n) =>
+    places.slice(n + 1).flatMap((to, gap) => {
+      const ms = roundTrip(from.member, to.member);
+      // Diagonals can cross at their midpoints.
+      const at = gap === 0 || gap === places.length - 2 ? 0.5 : 0.36;
+      return ms === null ? [] : [{ from, to, ms, x: from.x + (to.x - from.x) * at, y: from.y + (to.y - from.y) * at }];
+    }),
+  );
   if (!links.length) return null;
-  const label = links.map(({ from, to, ms }) => `Replica ${from.member.id} to replica ${to.member.id}: ${duration(ms)}`).join(". ");
-  return [h("h2", {}, "Round trips"), svg("svg", { class: "distances", viewBox: `0 0 ${WIDTH} ${HEIGHT}`, role: "img", "aria-label": label },
-    links.map(({ from, to, ms }) => svg("line", { class: ms > FAR ? "far" : null, x1: from.x, y1: from.y, x2: to.x, y2: to.y })),
-    links.map(({ ms, x, y }) => svg("text", { class: "time", x, y }, duration(ms))),
-    places.map(({ member, x, y }) => {
-      const role = member.term === null ? "down" : member.id === status.leader && hasQuorum(status) ? "leader" : "";
-      return svg("g", { class: role }, svg("circle", { cx: x, cy: y, r: RADIUS }), svg("text", { class: "id", x, y }, member.id),
-        role && svg("text", { x, y: y + (y < HEIGHT / 2 ? -1 : 1) * (RADIUS + 11) }, role));
-    }))];
+  const label = links
+    .map(({ from, to, ms }) => `Replica ${from.member.id} to replica ${to.member.id}: ${duration(ms)}`)
+    .join(". ");
+  return [
+    h("h2", {}, "Round trips"),
+    svg(
+      "svg",
+      { class: "distances", viewBox: `0 0 ${WIDTH} ${HEIGHT}`, role: "img", "aria-label": label },
+      links.map(({ from, to, ms }) =>
+        svg("line", { class: ms > FAR ? "far" : null, x1: from.x, y1: from.y, x2: to.x, y2: to.y }),
+      ),
+      links.map(({ ms, x, y }) => svg("text", { class: "time", x, y }, duration(ms))),
+      places.map(({ member, x, y }) => {
+        const role = member.term === null ? "down" : member.id === status.leader && hasQuorum(status) ? "leader" : "";
+        return svg(
+          "g",
+          { class: role },
+          svg("circle", { cx: x, cy: y, r: RADIUS }),
+          svg("text", { class: "id", x, y }, member.id),
+          role && svg("text", { x, y: y + (y < HEIGHT / 2 ? -1 : 1) * (RADIUS + 11) }, role),
+        );
+      }),
+    ),
+  ];
 }
 
 /**
@@ -39,7 +60,10 @@ export function distances(status) {
  * @param {Member} other
  */
 function roundTrip(one, other) {
-  const trips = [one.round_trips?.find(({ to }) => to === other.id), other.round_trips?.find(({ to }) => to === one.id)].filter((trip) => trip !== undefined);
+  const trips = [
+    one.round_trips?.find(({ to }) => to === other.id),
+    other.round_trips?.find(({ to }) => to === one.id),
+  ].filter((trip) => trip !== undefined);
   if (!trips.length || one.term === null || other.term === null) return null;
   return trips.reduce((sum, trip) => sum + trip.microseconds, 0) / trips.length / 1000;
 }

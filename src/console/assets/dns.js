@@ -11,21 +11,55 @@ import { badge, confirm, form, h, table, writeButton } from "./dom.js";
  * @param {() => Promise<void>} draw
  */
 export function records(dns, canWrite, draw) {
-  const add = () => form("Add a record", [
-    { name: "name", label: "Name", hint: `wiki stands for wiki.${dns.baseDomain}`, required: true },
-    { name: "type", label: "Type", options: ["A", "AAAA", "CNAME", "TXT"] },
-    { name: "value", label: "Value", hint: "An address, the name of a machine, or a text", required: true },
-    { name: "isPublic", label: "Public", type: "checkbox", hint: "The replicas' name servers answer it to everybody. TXT records are always public." },
-    { name: "anyDomain", label: "Permit a name in another domain", type: "checkbox" },
-  ], "Save the record", async ({ name, type, value, isPublic, anyDomain }) => {
-    await ask("POST", "/dns/records", { name, type, value, public: isPublic === "true", anyDomain: anyDomain === "true" });
-    await draw();
-  });
-  return [h("h2", {}, "Records"), canWrite && writeButton("Add a record", add),
-    table(["Name", "Type", "Value", "From", ""], dns.records.map(({ name, type, value, source, warning, public: isPublic }) => [
-      [name, " ", isPublic && badge("public", "warn")], type, [value, warning && h("div", { class: "soft" }, warning)], origin(source),
-      canWrite && source === "cluster" && remove(name, `It no longer has the ${type} record ${value}.`, `/dns/records?${new URLSearchParams({ name, type, value })}`, draw),
-    ]), "There are no records. Machines have their names without any.")];
+  const add = () =>
+    form(
+      "Add a record",
+      [
+        { name: "name", label: "Name", hint: `wiki stands for wiki.${dns.baseDomain}`, required: true },
+        { name: "type", label: "Type", options: ["A", "AAAA", "CNAME", "TXT"] },
+        { name: "value", label: "Value", hint: "An address, the name of a machine, or a text", required: true },
+        {
+          name: "isPublic",
+          label: "Public",
+          type: "checkbox",
+          hint: "The replicas' name servers answer it to everybody. TXT records are always public.",
+        },
+        { name: "anyDomain", label: "Permit a name in another domain", type: "checkbox" },
+      ],
+      "Save the record",
+      async ({ name, type, value, isPublic, anyDomain }) => {
+        await ask("POST", "/dns/records", {
+          name,
+          type,
+          value,
+          public: isPublic === "true",
+          anyDomain: anyDomain === "true",
+        });
+        await draw();
+      },
+    );
+  return [
+    h("h2", {}, "Records"),
+    canWrite && writeButton("Add a record", add),
+    table(
+      ["Name", "Type", "Value", "From", ""],
+      dns.records.map(({ name, type, value, source, warning, public: isPublic }) => [
+        [name, " ", isPublic && badge("public", "warn")],
+        type,
+        [value, warning && h("div", { class: "soft" }, warning)],
+        origin(source),
+        canWrite &&
+          source === "cluster" &&
+          remove(
+            name,
+            `It no longer has the ${type} record ${value}.`,
+            `/dns/records?${new URLSearchParams({ name, type, value })}`,
+            draw,
+          ),
+      ]),
+      "There are no records. Machines have their names without any.",
+    ),
+  ];
 }
 
 /**
@@ -34,19 +68,45 @@ export function records(dns, canWrite, draw) {
  * @param {() => Promise<void>} draw
  */
 export function nameservers(dns, canWrite, draw) {
-  const add = () => form("Add a name server", [
-    { name: "address", label: "Address", hint: "10.0.0.53, or the URL of a public DoH server", required: true },
-    { name: "domain", label: "Only for this domain (split DNS)", hint: "Without a domain, it replaces the machines' own name servers." },
-    { name: "withExitNode", label: "Keep using it with an exit node", type: "checkbox" },
-  ], "Save the name server", async ({ address, domain, withExitNode }) => {
-    await ask("POST", "/dns/nameservers", { address, domain, useWithExitNode: withExitNode === "true" });
-    await draw();
-  });
-  return [h("h2", {}, "Name servers"), canWrite && writeButton("Add a name server", add),
-    table(["Domain", "Address", "From", ""], dns.nameservers.map(({ domain, address, source, useWithExitNode }) => [
-      domain || "all", [address, " ", useWithExitNode && badge("also with an exit node")], origin(source),
-      canWrite && source === "cluster" && remove(address, `Machines no longer ask it for ${domain || "any domain"}.`, `/dns/nameservers?${new URLSearchParams({ domain, address })}`, draw),
-    ]), "There are no name servers: machines ask their own.")];
+  const add = () =>
+    form(
+      "Add a name server",
+      [
+        { name: "address", label: "Address", hint: "10.0.0.53, or the URL of a public DoH server", required: true },
+        {
+          name: "domain",
+          label: "Only for this domain (split DNS)",
+          hint: "Without a domain, it replaces the machines' own name servers.",
+        },
+        { name: "withExitNode", label: "Keep using it with an exit node", type: "checkbox" },
+      ],
+      "Save the name server",
+      async ({ address, domain, withExitNode }) => {
+        await ask("POST", "/dns/nameservers", { address, domain, useWithExitNode: withExitNode === "true" });
+        await draw();
+      },
+    );
+  return [
+    h("h2", {}, "Name servers"),
+    canWrite && writeButton("Add a name server", add),
+    table(
+      ["Domain", "Address", "From", ""],
+      dns.nameservers.map(({ domain, address, source, useWithExitNode }) => [
+        domain || "all",
+        [address, " ", useWithExitNode && badge("also with an exit node")],
+        origin(source),
+        canWrite &&
+          source === "cluster" &&
+          remove(
+            address,
+            `Machines no longer ask it for ${domain || "any domain"}.`,
+            `/dns/nameservers?${new URLSearchParams({ domain, address })}`,
+            draw,
+          ),
+      ]),
+      "There are no name servers: machines ask their own.",
+    ),
+  ];
 }
 
 /**
@@ -55,8 +115,17 @@ export function nameservers(dns, canWrite, draw) {
  */
 export function changeDomain(dns, draw) {
   const hint = `Names in ${dns.baseDomain} stop working at once.`;
-  return writeButton("Change the domain", () => form("Change the domain of all machines", [{ name: "domain", label: "New domain", hint, required: true }],
-    "Rename all machines", async (values) => { await ask("PUT", "/dns/domain", values); await draw(); }));
+  return writeButton("Change the domain", () =>
+    form(
+      "Change the domain of all machines",
+      [{ name: "domain", label: "New domain", hint, required: true }],
+      "Rename all machines",
+      async (values) => {
+        await ask("PUT", "/dns/domain", values);
+        await draw();
+      },
+    ),
+  );
 }
 
 /** @param {string} source */
@@ -72,9 +141,13 @@ function origin(source) {
  * @param {() => Promise<void>} draw
  */
 export function remove(name, text, path, draw) {
-  return writeButton("Remove", async () => {
-    if (!await confirm({ title: `Remove ${name}?`, text, action: `Remove ${name}` })) return;
-    await ask("DELETE", path);
-    await draw();
-  }, { class: "danger" });
+  return writeButton(
+    "Remove",
+    async () => {
+      if (!(await confirm({ title: `Remove ${name}?`, text, action: `Remove ${name}` }))) return;
+      await ask("DELETE", path);
+      await draw();
+    },
+    { class: "danger" },
+  );
 }

@@ -146,7 +146,9 @@ export function copyable(text) {
   const code = h("code", { tabindex: "0" }, text);
   const copy = button("Copy", async () => {
     copy.textContent = (await copied(text, code)) ? "Copied" : "Press Ctrl+C";
-    setTimeout(() => { copy.textContent = "Copy"; }, 2000);
+    setTimeout(() => {
+      copy.textContent = "Copy";
+    }, 2000);
   });
   return h("div", { class: "command" }, code, copy);
 }
@@ -174,7 +176,12 @@ async function copied(text, element) {
 export function notify(text, isError = false) {
   const place = document.querySelector("#notices") ?? document.body.appendChild(h("div", { id: "notices" }));
   const close = h("button", { type: "button", "aria-label": "Close", onclick: () => notice.remove() }, "×");
-  const notice = h("div", { class: isError ? "notice bad" : "notice", role: isError ? "alert" : "status" }, text, close);
+  const notice = h(
+    "div",
+    { class: isError ? "notice bad" : "notice", role: isError ? "alert" : "status" },
+    text,
+    close,
+  );
   place.append(notice);
   if (!isError) setTimeout(() => notice.remove(), 5000);
 }
@@ -187,9 +194,12 @@ export function notify(text, isError = false) {
 export function confirm({ title, text, action }) {
   return dialog(title, (close) => [
     h("p", {}, text),
-    h("div", { class: "actions" },
+    h(
+      "div",
+      { class: "actions" },
       h("button", { type: "button", onclick: () => close(false), autofocus: true }, "Cancel"),
-      h("button", { type: "button", class: "danger", onclick: () => close(true) }, action)),
+      h("button", { type: "button", class: "danger", onclick: () => close(true) }, action),
+    ),
   ]).then((answer) => answer === true);
 }
 
@@ -205,18 +215,42 @@ export function form(title, fields, action, submit) {
     const problem = h("p", { class: "problem", role: "alert" });
     const inputs = fields.map((field) => {
       const props = { name: field.name, id: `field-${field.name}`, required: field.required, value: field.value };
-      if (field.options) return h("select", props, field.options.map((option) => h("option", { selected: option === field.value }, option)));
+      if (field.options)
+        return h(
+          "select",
+          props,
+          field.options.map((option) => h("option", { selected: option === field.value }, option)),
+        );
       return h("input", { ...props, type: field.type ?? "text", autocomplete: "off", spellcheck: "false" });
     });
-    const element = h("form", {}, fields.map((field, n) => (field.type === "checkbox"
-      ? h("label", { class: "check" }, inputs[n], " ", field.label, field.hint && h("small", {}, ` ${field.hint}`))
-      : [h("label", { for: `field-${field.name}` }, field.label), inputs[n], field.hint && h("small", {}, field.hint)])), problem, h("div", { class: "actions" },
-      h("button", { type: "button", onclick: () => close(undefined) }, "Cancel"),
-      writing(h("button", { type: "submit", class: "main" }, action))));
+    const element = h(
+      "form",
+      {},
+      fields.map((field, n) =>
+        field.type === "checkbox"
+          ? h("label", { class: "check" }, inputs[n], " ", field.label, field.hint && h("small", {}, ` ${field.hint}`))
+          : [
+              h("label", { for: `field-${field.name}` }, field.label),
+              inputs[n],
+              field.hint && h("small", {}, field.hint),
+            ],
+      ),
+      problem,
+      h(
+        "div",
+        { class: "actions" },
+        h("button", { type: "button", onclick: () => close(undefined) }, "Cancel"),
+        writing(h("button", { type: "submit", class: "main" }, action)),
+      ),
+    );
     element.addEventListener("submit", async (event) => {
       event.preventDefault();
-      const values = Object.fromEntries(inputs.map((input) => [input.name,
-        input instanceof HTMLInputElement && input.type === "checkbox" ? String(input.checked) : input.value.trim()]));
+      const values = Object.fromEntries(
+        inputs.map((input) => [
+          input.name,
+          input instanceof HTMLInputElement && input.type === "checkbox" ? String(input.checked) : input.value.trim(),
+        ]),
+      );
       try {
         close(await submit(values));
       } catch (error) {
@@ -235,8 +269,11 @@ export function form(title, fields, action, submit) {
  */
 export function reveal(title, secret, ...more) {
   return dialog(title, (close) => [
-    h("p", {}, "Copy it now: it is not shown again."), copyable(secret), ...more,
-    h("div", { class: "actions" }, h("button", { type: "button", class: "main", onclick: () => close() }, "Done"))]);
+    h("p", {}, "Copy it now: it is not shown again."),
+    copyable(secret),
+    ...more,
+    h("div", { class: "actions" }, h("button", { type: "button", class: "main", onclick: () => close() }, "Done")),
+  ]);
 }
 
 /**
@@ -248,7 +285,10 @@ export function dialog(title, content) {
   return new Promise((resolve) => {
     const element = h("dialog", { "aria-labelledby": "dialog-title" });
     /** @param {unknown} answer */
-    const close = (answer) => { element.remove(); resolve(answer); };
+    const close = (answer) => {
+      element.remove();
+      resolve(answer);
+    };
     element.addEventListener("cancel", () => close(undefined));
     show(element, h("h2", { id: "dialog-title" }, title), content(close));
     document.body.append(element);
@@ -264,11 +304,20 @@ export function when(time) {
   if (!time || time.startsWith("0001-")) return h("span", { class: "soft" }, "never");
   const seconds = (new Date(time).getTime() - Date.now()) / 1000;
   /** @type {[Intl.RelativeTimeFormatUnit, number][]} */
-  const units = [["year", 31536000], ["month", 2592000], ["day", 86400], ["hour", 3600], ["minute", 60]];
+  const units = [
+    ["year", 31536000],
+    ["month", 2592000],
+    ["day", 86400],
+    ["hour", 3600],
+    ["minute", 60],
+  ];
   const [unit, length] = units.find(([, shortest]) => Math.abs(seconds) >= shortest) ?? ["second", 1];
   const words = new Intl.RelativeTimeFormat("en", { numeric: "auto" });
-  return h("time", { datetime: time, title: new Date(time).toLocaleString() },
-    words.format(Math.round(seconds / length), /** @type {Intl.RelativeTimeFormatUnit} */ (unit)));
+  return h(
+    "time",
+    { datetime: time, title: new Date(time).toLocaleString() },
+    words.format(Math.round(seconds / length), /** @type {Intl.RelativeTimeFormatUnit} */ (unit)),
+  );
 }
 
 /**
@@ -300,9 +349,36 @@ export function size(bytes) {
 export function table(heads, rows, empty) {
   if (!rows.length) return h("p", { class: "empty" }, empty);
   // Narrow windows show rows as cards (style.css), which would be no table to a screen reader without these roles.
-  return h("div", { class: "scroll", tabindex: "0", role: "region", "aria-label": heads[0] }, h("table", { role: "table" },
-    h("thead", { role: "rowgroup" }, h("tr", { role: "row" }, heads.map((head) => (head ? h("th", { scope: "col", role: "columnheader" }, head) : h("td", { role: "cell" }))))),
-    h("tbody", { role: "rowgroup" }, rows.map((row) => h("tr", { role: "row" }, row.map((cell, n) => h("td", { role: "cell", "data-head": heads[n] || null }, cell)))))));
+  return h(
+    "div",
+    { class: "scroll", tabindex: "0", role: "region", "aria-label": heads[0] },
+    h(
+      "table",
+      { role: "table" },
+      h(
+        "thead",
+        { role: "rowgroup" },
+        h(
+          "tr",
+          { role: "row" },
+          heads.map((head) =>
+            head ? h("th", { scope: "col", role: "columnheader" }, head) : h("td", { role: "cell" }),
+          ),
+        ),
+      ),
+      h(
+        "tbody",
+        { role: "rowgroup" },
+        rows.map((row) =>
+          h(
+            "tr",
+            { role: "row" },
+            row.map((cell, n) => h("td", { role: "cell", "data-head": heads[n] || null }, cell)),
+          ),
+        ),
+      ),
+    ),
+  );
 }
 
 /**

@@ -16,11 +16,15 @@ export const loadEvents = (limit = ALL) => get(`/cluster/events?limit=${limit}`)
 
 /** @param {ClusterEvents} list */
 export function eventTable({ events }) {
-  return table(["Time", "Event", "Observed by"], events.map((event) => [
-    h("time", { datetime: event.time }, new Date(event.time).toLocaleString()),
-    [event.text, " ", event.ongoing && badge("ongoing", "bad")],
-    [`replica ${event.observed_by} `, !event.replicated && badge("not replicated yet", "warn")],
-  ]), "No events have been recorded yet.");
+  return table(
+    ["Time", "Event", "Observed by"],
+    events.map((event) => [
+      h("time", { datetime: event.time }, new Date(event.time).toLocaleString()),
+      [event.text, " ", event.ongoing && badge("ongoing", "bad")],
+      [`replica ${event.observed_by} `, !event.replicated && badge("not replicated yet", "warn")],
+    ]),
+    "No events have been recorded yet.",
+  );
 }
 
 /**

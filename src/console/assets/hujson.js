@@ -19,7 +19,7 @@ export function parse(text) {
 export function standard(text) {
   const tokens = /"(?:[^"\\]|\\.)*"|\/\/[^\n]*|\/\*[^]*?\*\//g;
   const blank = (/** @type {string} */ part) => part.replace(/[^\n]/g, " ");
-  const plain = text.replace(tokens, (token) => (token.startsWith("\"") ? token : blank(token)));
+  const plain = text.replace(tokens, (token) => (token.startsWith('"') ? token : blank(token)));
   return plain.replace(/"(?:[^"\\]|\\.)*"|,(?=\s*[\]}])/g, (token) => (token === "," ? " " : token));
 }
 
@@ -44,7 +44,11 @@ export function rules(text) {
   }
   for (const [n, grant] of (policy.grants ?? []).entries()) {
     const ports = [...(grant.ip ?? []), ...Object.keys(grant.app ?? {})].join(", ");
-    found.push({ ...place(text, places.get(`grants/${n}`)), sources: grant.src ?? [], targets: (grant.dst ?? []).map((/** @type {string} */ name) => ({ name, ports })) });
+    found.push({
+      ...place(text, places.get(`grants/${n}`)),
+      sources: grant.src ?? [],
+      targets: (grant.dst ?? []).map((/** @type {string} */ name) => ({ name, ports })),
+    });
   }
   return found;
 }
@@ -70,14 +74,20 @@ function entries(text) {
   let start = 0;
   for (const match of text.matchAll(/"(?:[^"\\]|\\.)*"|[[\]{}]/g)) {
     const token = match[0];
-    if (token.startsWith("\"")) {
-      if (depth === 1) { section = token.slice(1, -1); number = 0; }
+    if (token.startsWith('"')) {
+      if (depth === 1) {
+        section = token.slice(1, -1);
+        number = 0;
+      }
     } else if ("[{".includes(token)) {
       if (depth === 2) start = match.index;
       depth += 1;
     } else {
       depth -= 1;
-      if (depth === 2) { found.set(`${section}/${number}`, [start, match.index + 1]); number += 1; }
+      if (depth === 2) {
+        found.set(`${section}/${number}`, [start, match.index + 1]);
+        number += 1;
+      }
     }
   }
   return found;

@@ -9,39 +9,128 @@ export default async function keys(app) {
   const place = h("div");
   const draw = async () => {
     const [{ preAuthKeys }, { apiKeys }, { sessions }, oauth, { users }] = await Promise.all([
-      get("/preauthkey"), get("/apikey"), get("/console/sessions"), get("/api/v2/tailnet/-/keys"), get("/user")]);
+      get("/preauthkey"),
+      get("/apikey"),
+      get("/console/sessions"),
+      get("/api/v2/tailnet/-/keys"),
+      get("/user"),
+    ]);
     const clients = oauth.keys.filter((/** @type {import("./types").OauthClient} */ key) => key.keyType === "client");
     /** @param {string} what @param {string} text @param {() => Promise<unknown>} action */
-    const remove = (what, text, action) => app.canWrite && writeButton("Delete", async () => {
-      if (await confirm({ title: `Delete ${what}?`, text, action: "Delete" })) { await action(); notify(`${what} is deleted.`); await draw(); }
-    }, { class: "danger" });
-    show(place,
-      h("section", {}, h("h2", {}, "Auth keys"), h("p", { class: "soft" }, "With one of these a machine joins without a login."),
+    const remove = (what, text, action) =>
+      app.canWrite &&
+      writeButton(
+        "Delete",
+        async () => {
+          if (await confirm({ title: `Delete ${what}?`, text, action: "Delete" })) {
+            await action();
+            notify(`${what} is deleted.`);
+            await draw();
+          }
+        },
+        { class: "danger" },
+      );
+    show(
+      place,
+      h(
+        "section",
+        {},
+        h("h2", {}, "Auth keys"),
+        h("p", { class: "soft" }, "With one of these a machine joins without a login."),
         app.canWrite && writeButton("Create an auth key", () => createAuthKey(users, draw)),
-        table(["Auth key", "Joins as", "Use", "Expires", ""], preAuthKeys.map((/** @type {import("./types").AuthKey} */ key) => [
-          key.key, key.aclTags.length ? key.aclTags.join(", ") : key.user?.name,
-          usage(key), expiry(key.expiration),
-          h("div", { class: "actions" },
-            app.canWrite && isGood(key) && expireButton(key, draw),
-            remove(`the key ${key.id}`, "Machines that joined with it stay.", () => ask("DELETE", `/preauthkey?id=${key.id}`))),
-        ]), "There are no auth keys.")),
-      h("section", {}, h("h2", {}, "API keys"), h("p", { class: "soft" }, "For scripts, and for the command line on other machines."),
+        table(
+          ["Auth key", "Joins as", "Use", "Expires", ""],
+          preAuthKeys.map((/** @type {import("./types").AuthKey} */ key) => [
+            key.key,
+            key.aclTags.length ? key.aclTags.join(", ") : key.user?.name,
+            usage(key),
+            expiry(key.expiration),
+            h(
+              "div",
+              { class: "actions" },
+              app.canWrite && isGood(key) && expireButton(key, draw),
+              remove(`the key ${key.id}`, "Machines that joined with it stay.", () =>
+                ask("DELETE", `/preauthkey?id=${key.id}`),
+              ),
+            ),
+          ]),
+          "There are no auth keys.",
+        ),
+      ),
+      h(
+        "section",
+        {},
+        h("h2", {}, "API keys"),
+        h("p", { class: "soft" }, "For scripts, and for the command line on other machines."),
         app.canWrite && writeButton("Create an API key", () => create(draw)),
-        table(["API key", "Role", "Owner", "Last used", "Expires", ""], apiKeys.map((/** @type {import("./types").ApiKey} */ key) => [
-          key.prefix, roleName(key.role), [key.owner, key.user && h("div", { class: "soft" }, `depends on user ${key.user}`)], when(key.lastSeen), expiry(key.expiration),
-          remove(`the API key ${key.prefix}`, "Scripts that use it stop working, and console sessions that were opened with it end.", () => ask("DELETE", `/apikey/?id=${key.id}`)),
-        ]), "There are no API keys.")),
-      h("section", {}, h("h2", {}, "OAuth clients"), h("p", { class: "soft" }, "For programs that get short-lived tokens, such as Terraform's provider and the Kubernetes operator for Tailscale."),
+        table(
+          ["API key", "Role", "Owner", "Last used", "Expires", ""],
+          apiKeys.map((/** @type {import("./types").ApiKey} */ key) => [
+            key.prefix,
+            roleName(key.role),
+            [key.owner, key.user && h("div", { class: "soft" }, `depends on user ${key.user}`)],
+            when(key.lastSeen),
+            expiry(key.expiration),
+            remove(
+              `the API key ${key.prefix}`,
+              "Scripts that use it stop working, and console sessions that were opened with it end.",
+              () => ask("DELETE", `/apikey/?id=${key.id}`),
+            ),
+          ]),
+          "There are no API keys.",
+        ),
+      ),
+      h(
+        "section",
+        {},
+        h("h2", {}, "OAuth clients"),
+        h(
+          "p",
+          { class: "soft" },
+          "For programs that get short-lived tokens, such as Terraform's provider and the Kubernetes operator for Tailscale.",
+        ),
         app.canWrite && writeButton("Create an OAuth client", () => createClient(draw)),
-        table(["Id", "Description", "Scopes", "Tags", ""], clients.map((/** @type {import("./types").OauthClient} */ client) => [
-          client.id, client.description, (client.scopes ?? []).join(", "), (client.tags ?? []).join(", "),
-          remove(`the OAuth client ${client.id}`, "Its tokens stop working at once.", () => ask("DELETE", `/api/v2/tailnet/-/keys/${client.id}`)),
-        ]), "There are no OAuth clients.")),
-      h("section", {}, h("h2", {}, "Signed in to this console"),
-        table(["Who", "Role", "Since", "Until", ""], sessions.map((/** @type {import("./types").Session} */ session) => [
-          [session.owner, session.id === app.session.id && badge("you"), session.isLink && badge("unused link"), session.isOutage && badge("outage, this replica only")], roleName(session.role), when(session.createdAt), when(session.expiration),
-          app.canWrite && session.id !== app.session.id && writeButton("End", async () => { await ask("DELETE", `/console/sessions/${session.id}`); await draw(); }),
-        ]), "Nobody is signed in.")));
+        table(
+          ["Id", "Description", "Scopes", "Tags", ""],
+          clients.map((/** @type {import("./types").OauthClient} */ client) => [
+            client.id,
+            client.description,
+            (client.scopes ?? []).join(", "),
+            (client.tags ?? []).join(", "),
+            remove(`the OAuth client ${client.id}`, "Its tokens stop working at once.", () =>
+              ask("DELETE", `/api/v2/tailnet/-/keys/${client.id}`),
+            ),
+          ]),
+          "There are no OAuth clients.",
+        ),
+      ),
+      h(
+        "section",
+        {},
+        h("h2", {}, "Signed in to this console"),
+        table(
+          ["Who", "Role", "Since", "Until", ""],
+          sessions.map((/** @type {import("./types").Session} */ session) => [
+            [
+              session.owner,
+              session.id === app.session.id && badge("you"),
+              session.isLink && badge("unused link"),
+              session.isOutage && badge("outage, this replica only"),
+            ],
+            roleName(session.role),
+            when(session.createdAt),
+            when(session.expiration),
+            app.canWrite &&
+              session.id !== app.session.id &&
+              writeButton("End", async () => {
+                await ask("DELETE", `/console/sessions/${session.id}`);
+                await draw();
+              }),
+          ]),
+          "Nobody is signed in.",
+        ),
+      ),
+    );
   };
   await draw();
   app.onLeave(onResync(draw));
@@ -57,14 +146,36 @@ async function ownKeys(app) {
   const draw = async () => {
     /** @type {{ preAuthKeys: import("./types").AuthKey[] }} */
     const { preAuthKeys } = await get("/preauthkey");
-    show(place, table(["Auth key", "Use", "Created", "Expires", ""], preAuthKeys.map((key) => [
-      key.key, usage(key), when(key.createdAt), expiry(key.expiration), isGood(key) && expireButton(key, draw),
-    ]), "You have no auth keys."));
+    show(
+      place,
+      table(
+        ["Auth key", "Use", "Created", "Expires", ""],
+        preAuthKeys.map((key) => [
+          key.key,
+          usage(key),
+          when(key.createdAt),
+          expiry(key.expiration),
+          isGood(key) && expireButton(key, draw),
+        ]),
+        "You have no auth keys.",
+      ),
+    );
   };
   await draw();
   app.onLeave(onResync(draw));
-  return h("div", {}, h("h1", {}, "Keys"),
-    h("p", { class: "soft" }, "Anyone with one of these keys can add a machine as you. Create one under ", h("a", { href: "#/add" }, "Add a machine"), "."), place);
+  return h(
+    "div",
+    {},
+    h("h1", {}, "Keys"),
+    h(
+      "p",
+      { class: "soft" },
+      "Anyone with one of these keys can add a machine as you. Create one under ",
+      h("a", { href: "#/add" }, "Add a machine"),
+      ".",
+    ),
+    place,
+  );
 }
 
 /** @param {string | null} time */
@@ -74,7 +185,13 @@ function expiry(time) {
 
 /** @param {import("./types").AuthKey} key */
 function usage(key) {
-  return [key.reusable ? "reusable" : key.used ? "used" : "once", key.ephemeral && "ephemeral", key.preapproved && "pre-approved"].filter(Boolean).join(", ");
+  return [
+    key.reusable ? "reusable" : key.used ? "used" : "once",
+    key.ephemeral && "ephemeral",
+    key.preapproved && "pre-approved",
+  ]
+    .filter(Boolean)
+    .join(", ");
 }
 
 /**
@@ -106,33 +223,66 @@ const inDays = (days) => new Date(Date.now() + Number(days) * DAY).toISOString()
  */
 async function createAuthKey(users, draw) {
   const tagged = "tags";
-  const key = await form("Create an auth key", [
-    { name: "owner", label: "Machines join as", options: [...users.map((user) => user.name), tagged] },
-    { name: "tags", label: "Tags", hint: `Only for "${tagged}", separated by spaces: tag:server. The policy must define them.` },
-    { name: "reusable", label: "for several machines", type: "checkbox" },
-    { name: "ephemeral", label: "machines are deleted when they are offline", type: "checkbox" },
-    { name: "preapproved", label: "machines need no approval", type: "checkbox" },
-    { name: "days", label: "Valid for so many days", value: "1", type: "number", required: true },
-  ], "Create", async ({ owner, tags, reusable, ephemeral, preapproved, days }) => {
-    const isTagged = owner === tagged;
-    if (isTagged && !words(tags).length) throw new Error("Type the tags that the machines get, such as tag:server.");
-    return (await ask("POST", "/preauthkey", {
-      user: isTagged ? undefined : users.find((user) => user.name === owner)?.id, aclTags: isTagged ? words(tags) : [],
-      reusable: reusable === "true", ephemeral: ephemeral === "true", preapproved: preapproved === "true", expiration: inDays(days),
-    })).preAuthKey.key;
-  });
+  const key = await form(
+    "Create an auth key",
+    [
+      { name: "owner", label: "Machines join as", options: [...users.map((user) => user.name), tagged] },
+      {
+        name: "tags",
+        label: "Tags",
+        hint: `Only for "${tagged}", separated by spaces: tag:server. The policy must define them.`,
+      },
+      { name: "reusable", label: "for several machines", type: "checkbox" },
+      { name: "ephemeral", label: "machines are deleted when they are offline", type: "checkbox" },
+      { name: "preapproved", label: "machines need no approval", type: "checkbox" },
+      { name: "days", label: "Valid for so many days", value: "1", type: "number", required: true },
+    ],
+    "Create",
+    async ({ owner, tags, reusable, ephemeral, preapproved, days }) => {
+      const isTagged = owner === tagged;
+      if (isTagged && !words(tags).length) throw new Error("Type the tags that the machines get, such as tag:server.");
+      return (
+        await ask("POST", "/preauthkey", {
+          user: isTagged ? undefined : users.find((user) => user.name === owner)?.id,
+          aclTags: isTagged ? words(tags) : [],
+          reusable: reusable === "true",
+          ephemeral: ephemeral === "true",
+          preapproved: preapproved === "true",
+          expiration: inDays(days),
+        })
+      ).preAuthKey.key;
+    },
+  );
   if (typeof key !== "string") return;
-  await reveal("Your new auth key", key, h("p", {}, h("a", { href: "#/add", onclick: () => document.querySelector("dialog")?.remove() }, "What to do on the machine")));
+  await reveal(
+    "Your new auth key",
+    key,
+    h(
+      "p",
+      {},
+      h("a", { href: "#/add", onclick: () => document.querySelector("dialog")?.remove() }, "What to do on the machine"),
+    ),
+  );
   await draw();
 }
 
 /** @param {() => Promise<void>} draw */
 async function create(draw) {
-  const key = await form("Create an API key", [
-    { name: "owner", label: "What is it for?", hint: "For the audit log: backup script" },
-    { name: "role", label: "Role", options: ["auditor", "network-admin", "admin"], hint: "An auditor can only read. A network admin can also change the policy, DNS, routes and addresses." },
-    { name: "days", label: "Valid for so many days", value: "90", type: "number", required: true },
-  ], "Create", async ({ owner, role, days }) => (await ask("POST", "/apikey", { owner, role, expiration: inDays(days) })).apiKey);
+  const key = await form(
+    "Create an API key",
+    [
+      { name: "owner", label: "What is it for?", hint: "For the audit log: backup script" },
+      {
+        name: "role",
+        label: "Role",
+        options: ["auditor", "network-admin", "admin"],
+        hint: "An auditor can only read. A network admin can also change the policy, DNS, routes and addresses.",
+      },
+      { name: "days", label: "Valid for so many days", value: "90", type: "number", required: true },
+    ],
+    "Create",
+    async ({ owner, role, days }) => (await ask("POST", "/apikey", { owner, role, expiration: inDays(days) })).apiKey,
+  );
   if (typeof key !== "string") return;
   await reveal("Your new API key", key);
   await draw();
@@ -140,12 +290,30 @@ async function create(draw) {
 
 /** @param {() => Promise<void>} draw */
 async function createClient(draw) {
-  const client = /** @type {{ id: string, key: string } | undefined} */ (await form("Create an OAuth client", [
-    { name: "description", label: "What is it for?", hint: "Kubernetes operator" },
-    { name: "scopes", label: "Scopes, separated by spaces", value: "auth_keys devices:core", required: true,
-      hint: "auth_keys, oauth_keys, devices:core, devices:routes, policy_file, feature_settings, users or all; each also with :read at its end" },
-    { name: "tags", label: "Tags that it may give", hint: "auth_keys and devices:core need one: tag:k8s" },
-  ], "Create", ({ description, scopes, tags }) => ask("POST", "/api/v2/tailnet/-/keys", { keyType: "client", description, scopes: words(scopes), tags: words(tags) })));
+  const client = /** @type {{ id: string, key: string } | undefined} */ (
+    await form(
+      "Create an OAuth client",
+      [
+        { name: "description", label: "What is it for?", hint: "Kubernetes operator" },
+        {
+          name: "scopes",
+          label: "Scopes, separated by spaces",
+          value: "auth_keys devices:core",
+          required: true,
+          hint: "auth_keys, oauth_keys, devices:core, devices:routes, policy_file, feature_settings, users or all; each also with :read at its end",
+        },
+        { name: "tags", label: "Tags that it may give", hint: "auth_keys and devices:core need one: tag:k8s" },
+      ],
+      "Create",
+      ({ description, scopes, tags }) =>
+        ask("POST", "/api/v2/tailnet/-/keys", {
+          keyType: "client",
+          description,
+          scopes: words(scopes),
+          tags: words(tags),
+        }),
+    )
+  );
   if (!client) return;
   await reveal("Your new OAuth client", client.key, h("p", {}, `Its id is ${client.id}.`));
   await draw();

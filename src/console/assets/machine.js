@@ -6,7 +6,12 @@ import { peerConfig } from "./wireguard.js";
 /** @typedef {import("./types").Machine} Machine */
 
 const EXIT = ["0.0.0.0/0", "::/0"];
-const PROTOCOLS = new Map([[1, "icmp"], [6, "tcp"], [17, "udp"], [132, "sctp"]]);
+const PROTOCOLS = new Map([
+  [1, "icmp"],
+  [6, "tcp"],
+  [17, "udp"],
+  [132, "sctp"],
+]);
 
 /** @type {import("./types").Page} */
 export default async function machine(app) {
@@ -15,16 +20,28 @@ export default async function machine(app) {
   const draw = async () => {
     // Members may not ask for the last.
     const [{ node }, connection, device] = await Promise.all([
-      get(`/node/${id}`), get(`/node/${id}/connection`), app.isMember ? null : get(`/api/v2/device/${id}`)]);
-    show(place, ...view(app, node, connection, device, draw), node.wireguard && !app.isMember && await peerConfig(id),
-      !app.isMember && [h("h2", {}, "Who reaches whom"), peerTable(node, await get(`/node/${id}/peers`)), reach(node)]);
+      get(`/node/${id}`),
+      get(`/node/${id}/connection`),
+      app.isMember ? null : get(`/api/v2/device/${id}`),
+    ]);
+    show(
+      place,
+      ...view(app, node, connection, device, draw),
+      node.wireguard && !app.isMember && (await peerConfig(id)),
+      !app.isMember && [h("h2", {}, "Who reaches whom"), peerTable(node, await get(`/node/${id}/peers`)), reach(node)],
+    );
   };
   await draw();
-  app.onLeave(onChange((change) => {
-    if (change.kinds.includes("node") && (change.nodes === null || change.nodes.includes(app.path[0] ?? ""))) {
-      draw().catch((error) => { if (error.status === 404) show(place, h("h1", {}, "This machine was deleted"), h("a", { href: "#/machines" }, "All machines")); });
-    }
-  }));
+  app.onLeave(
+    onChange((change) => {
+      if (change.kinds.includes("node") && (change.nodes === null || change.nodes.includes(app.path[0] ?? ""))) {
+        draw().catch((error) => {
+          if (error.status === 404)
+            show(place, h("h1", {}, "This machine was deleted"), h("a", { href: "#/machines" }, "All machines"));
+        });
+      }
+    }),
+  );
   return place;
 }
 
@@ -38,63 +55,206 @@ export default async function machine(app) {
 function view(app, node, connection, device, draw) {
   const path = `/node/${node.id}`;
   /** @param {string} done @param {() => Promise<unknown>} action */
-  const change = (done, action) => async () => { await action(); notify(done); await draw(); };
+  const change = (done, action) => async () => {
+    await action();
+    notify(done);
+    await draw();
+  };
   const approve = (/** @type {string[]} */ routes) => ask("POST", `${path}/approve_routes`, { routes });
   const mayManage = app.canWrite || app.isMember;
   const isExit = node.availableRoutes.some((route) => EXIT.includes(route));
   return [
     h("p", {}, h("a", { href: "#/machines" }, "All machines")),
-    h("h1", {}, node.givenName, " ", node.online ? onlineBadge() : badge(node.wireguard ? "WireGuard" : "offline"), isExpired(node) && badge("expired", "bad"),
-      node.user?.disabled && badge("user disabled", "bad"), node.awaitsApproval && badge("needs approval", "warn")),
-    h("div", { class: "bar" },
-      app.canWrite && node.awaitsApproval && writeButton("Give access", change(`${node.givenName} is approved.`, () => ask("POST", `${path}/approve`, {})), { class: "main" }),
-      mayManage && writeButton("Rename", () => form(`Rename ${node.givenName}`, [{ name: "name", label: "New name", value: node.givenName, hint: "Letters, digits and dashes. Other machines find it by this name.", required: true }],
-        "Rename", async ({ name }) => { await ask("POST", `${path}/rename/${encodeURIComponent(name ?? "")}`); await draw(); })),
-      app.canWrite && writeButton("Tags", () => form(`Tags of ${node.givenName}`, [{ name: "tags", label: "Tags, separated by spaces", value: node.tags.join(" "), hint: "Such as tag:server. The policy must define them. A machine with tags no longer belongs to a user." }],
-        "Save", async ({ tags }) => { await ask("POST", `${path}/tags`, { tags: (tags ?? "").split(/[\s,]+/).filter(Boolean) }); await draw(); })),
-      app.canChangeNetwork && writeButton("Addresses", () => form(`Addresses of ${node.givenName}`, [
-        { name: "ipv4", label: "IPv4", value: node.ipAddresses.find((address) => !address.includes(":")) ?? "", hint: "Open connections to the old address end." },
-        { name: "ipv6", label: "IPv6", value: node.ipAddresses.find((address) => address.includes(":")) ?? "" },
-      ], "Save", async (values) => { await ask("POST", `${path}/ip`, values); await draw(); })),
+    h(
+      "h1",
+      {},
+      node.givenName,
+      " ",
+      node.online ? onlineBadge() : badge(node.wireguard ? "WireGuard" : "offline"),
+      isExpired(node) && badge("expired", "bad"),
+      node.user?.disabled && badge("user disabled", "bad"),
+      node.awaitsApproval && badge("needs approval", "warn"),
+    ),
+    h(
+      "div",
+      { class: "bar" },
+      app.canWrite &&
+        node.awaitsApproval &&
+        writeButton(
+          "Give access",
+          change(`${node.givenName} is approved.`, () => ask("POST", `${path}/approve`, {})),
+          { class: "main" },
+        ),
+      mayManage &&
+        writeButton("Rename", () =>
+          form(
+            `Rename ${node.givenName}`,
+            [
+              {
+                name: "name",
+                label: "New name",
+                value: node.givenName,
+                hint: "Letters, digits and dashes. Other machines find it by this name.",
+                required: true,
+              },
+            ],
+            "Rename",
+            async ({ name }) => {
+              await ask("POST", `${path}/rename/${encodeURIComponent(name ?? "")}`);
+              await draw();
+            },
+          ),
+        ),
+      app.canWrite &&
+        writeButton("Tags", () =>
+          form(
+            `Tags of ${node.givenName}`,
+            [
+              {
+                name: "tags",
+                label: "Tags, separated by spaces",
+                value: node.tags.join(" "),
+                hint: "Such as tag:server. The policy must define them. A machine with tags no longer belongs to a user.",
+              },
+            ],
+            "Save",
+            async ({ tags }) => {
+              await ask("POST", `${path}/tags`, { tags: (tags ?? "").split(/[\s,]+/).filter(Boolean) });
+              await draw();
+            },
+          ),
+        ),
+      app.canChangeNetwork &&
+        writeButton("Addresses", () =>
+          form(
+            `Addresses of ${node.givenName}`,
+            [
+              {
+                name: "ipv4",
+                label: "IPv4",
+                value: node.ipAddresses.find((address) => !address.includes(":")) ?? "",
+                hint: "Open connections to the old address end.",
+              },
+              { name: "ipv6", label: "IPv6", value: node.ipAddresses.find((address) => address.includes(":")) ?? "" },
+            ],
+            "Save",
+            async (values) => {
+              await ask("POST", `${path}/ip`, values);
+              await draw();
+            },
+          ),
+        ),
       app.canWrite && writeButton("Login expiry", () => expiry(node, draw)),
-      app.canWrite && !node.awaitsApproval && writeButton("Revoke access", async () => {
-        if (await confirm({ title: `Revoke the access of ${node.givenName}?`, text: "It stays logged in, and reaches nobody until an administrator approves it again.", action: `Revoke ${node.givenName}` })) {
-          await change(`${node.givenName} has no access.`, () => ask("POST", `${path}/approve`, { revoke: true }))();
-        }
-      }),
-      mayManage && !node.wireguard && writeButton("Log out", async () => {
-        if (await confirm({ title: `Log out ${node.givenName}?`, text: "It loses its connection until somebody logs it in again. Its name and address are kept.", action: `Log out ${node.givenName}` })) {
-          await change(`${node.givenName} is logged out.`, () => ask("POST", `${path}/expire`, {}))();
-        }
-      }),
-      mayManage && writeButton("Delete", async () => {
-        if (await confirm({ title: `Delete ${node.givenName}?`, text: `It loses its connection and its address ${node.ipAddresses[0]}. To come back it has to be approved again.`, action: `Delete ${node.givenName}` })) {
-          await ask("DELETE", path);
-          location.hash = "#/machines";
-        }
-      }, { class: "danger" })),
-    h("dl", {},
-      ...fact("Owner", owner(node)), ...fact("Addresses", node.ipAddresses.join(", ")),
-      ...fact("Host name", node.name), ...(device ? [...fact("System", device.os || "unknown"), ...fact("Client", device.clientVersion || "unknown")] : []),
+      app.canWrite &&
+        !node.awaitsApproval &&
+        writeButton("Revoke access", async () => {
+          if (
+            await confirm({
+              title: `Revoke the access of ${node.givenName}?`,
+              text: "It stays logged in, and reaches nobody until an administrator approves it again.",
+              action: `Revoke ${node.givenName}`,
+            })
+          ) {
+            await change(`${node.givenName} has no access.`, () => ask("POST", `${path}/approve`, { revoke: true }))();
+          }
+        }),
+      mayManage &&
+        !node.wireguard &&
+        writeButton("Log out", async () => {
+          if (
+            await confirm({
+              title: `Log out ${node.givenName}?`,
+              text: "It loses its connection until somebody logs it in again. Its name and address are kept.",
+              action: `Log out ${node.givenName}`,
+            })
+          ) {
+            await change(`${node.givenName} is logged out.`, () => ask("POST", `${path}/expire`, {}))();
+          }
+        }),
+      mayManage &&
+        writeButton(
+          "Delete",
+          async () => {
+            if (
+              await confirm({
+                title: `Delete ${node.givenName}?`,
+                text: `It loses its connection and its address ${node.ipAddresses[0]}. To come back it has to be approved again.`,
+                action: `Delete ${node.givenName}`,
+              })
+            ) {
+              await ask("DELETE", path);
+              location.hash = "#/machines";
+            }
+          },
+          { class: "danger" },
+        ),
+    ),
+    h(
+      "dl",
+      {},
+      ...fact("Owner", owner(node)),
+      ...fact("Addresses", node.ipAddresses.join(", ")),
+      ...fact("Host name", node.name),
+      ...(device
+        ? [...fact("System", device.os || "unknown"), ...fact("Client", device.clientVersion || "unknown")]
+        : []),
       ...fact("Replica", connection.replicas.join(", ") || "not connected"),
-      ...fact("Home relay", connection.relay ? connection.relay.name || `region ${connection.relay.region}` : "none yet"),
+      ...fact(
+        "Home relay",
+        connection.relay ? connection.relay.name || `region ${connection.relay.region}` : "none yet",
+      ),
       ...fact("Endpoints", connection.endpoints.join(", ") || "none yet"),
-      ...(connection.messages.length ? fact("Its user is told", connection.messages.map((message) => h("div", {}, message))) : []),
-      ...fact("Last seen", node.online ? onlineBadge() : when(node.lastSeen)), ...fact("Joined", when(node.createdAt)),
-      ...fact("Login expires", when(node.expiry))),
+      ...(connection.messages.length
+        ? fact(
+            "Its user is told",
+            connection.messages.map((message) => h("div", {}, message)),
+          )
+        : []),
+      ...fact("Last seen", node.online ? onlineBadge() : when(node.lastSeen)),
+      ...fact("Joined", when(node.createdAt)),
+      ...fact("Login expires", when(node.expiry)),
+    ),
     h("h2", {}, "Routes"),
-    table(["Route", "State", ""], node.availableRoutes.map((route) => {
-      const isApproved = node.approvedRoutes.includes(route);
-      // Both halves of an exit node come and go together.
-      const these = EXIT.includes(route) ? EXIT : [route];
-      const rest = node.approvedRoutes.filter((other) => !these.includes(other));
-      return [EXIT.includes(route) ? `${route} (exit node)` : route,
-        badge(isApproved ? (node.subnetRoutes.includes(route) ? "in use" : "approved, another router is in use") : "waits for approval", isApproved ? "good" : "warn"),
-        app.canChangeNetwork && (isApproved
-          ? writeButton("Withdraw", change("The route is withdrawn.", () => approve(rest)))
-          : writeButton("Approve", change("The route is approved.", () => approve([...rest, ...these])), { class: "main" }))];
-    }), "This machine offers no routes."),
-    app.canChangeNetwork && pendingRoutes(node).length > 1 && writeButton("Approve all", change("All routes are approved.", () => approve([...new Set([...node.approvedRoutes, ...node.availableRoutes])]))),
+    table(
+      ["Route", "State", ""],
+      node.availableRoutes.map((route) => {
+        const isApproved = node.approvedRoutes.includes(route);
+        // Both halves of an exit node come and go together.
+        const these = EXIT.includes(route) ? EXIT : [route];
+        const rest = node.approvedRoutes.filter((other) => !these.includes(other));
+        return [
+          EXIT.includes(route) ? `${route} (exit node)` : route,
+          badge(
+            isApproved
+              ? node.subnetRoutes.includes(route)
+                ? "in use"
+                : "approved, another router is in use"
+              : "waits for approval",
+            isApproved ? "good" : "warn",
+          ),
+          app.canChangeNetwork &&
+            (isApproved
+              ? writeButton(
+                  "Withdraw",
+                  change("The route is withdrawn.", () => approve(rest)),
+                )
+              : writeButton(
+                  "Approve",
+                  change("The route is approved.", () => approve([...rest, ...these])),
+                  { class: "main" },
+                )),
+        ];
+      }),
+      "This machine offers no routes.",
+    ),
+    app.canChangeNetwork &&
+      pendingRoutes(node).length > 1 &&
+      writeButton(
+        "Approve all",
+        change("All routes are approved.", () =>
+          approve([...new Set([...node.approvedRoutes, ...node.availableRoutes])]),
+        ),
+      ),
     isExit && h("p", { class: "soft" }, "An exit node lets others reach the internet through it."),
   ];
 }
@@ -106,14 +266,29 @@ function view(app, node, connection, device, draw) {
 function expiry(node, draw) {
   const [never, on] = ["never", "on this day"];
   const day = node.expiry && !isExpired(node) ? node.expiry.slice(0, 10) : "";
-  return form(`Login of ${node.givenName}`, [
-    { name: "when", label: "It expires", options: [never, on], value: day ? on : never, hint: "Then somebody has to log it in again. Servers are often kept logged in." },
-    { name: "day", label: "Day", type: "date", value: day },
-  ], "Save", async ({ when: choice, day: chosen }) => {
-    if (choice === on && !chosen) throw new Error("Choose the day on which the login expires.");
-    await ask("POST", `/node/${node.id}/expire`, choice === never ? { disableExpiry: true } : { expiry: `${chosen}T00:00:00Z` });
-    await draw();
-  });
+  return form(
+    `Login of ${node.givenName}`,
+    [
+      {
+        name: "when",
+        label: "It expires",
+        options: [never, on],
+        value: day ? on : never,
+        hint: "Then somebody has to log it in again. Servers are often kept logged in.",
+      },
+      { name: "day", label: "Day", type: "date", value: day },
+    ],
+    "Save",
+    async ({ when: choice, day: chosen }) => {
+      if (choice === on && !chosen) throw new Error("Choose the day on which the login expires.");
+      await ask(
+        "POST",
+        `/node/${node.id}/expire`,
+        choice === never ? { disableExpiry: true } : { expiry: `${chosen}T00:00:00Z` },
+      );
+      await draw();
+    },
+  );
 }
 
 /**
@@ -129,13 +304,30 @@ function reach(node) {
   const answer = h("div", { role: "status" });
   const other = h("input", { id: "other", placeholder: "alice@, tag:server, another machine", required: true });
   const port = h("input", { id: "port", value: "443", inputmode: "numeric", required: true });
-  const direction = h("select", { "aria-label": "Direction" }, h("option", { value: "to" }, "can reach this machine"), h("option", { value: "from" }, "can be reached from it"));
-  const element = h("form", { class: "bar" }, h("label", { for: "other" }, "Whether"), other, direction, h("label", { for: "port" }, "at port"), port, h("button", {}, "Explain"));
+  const direction = h(
+    "select",
+    { "aria-label": "Direction" },
+    h("option", { value: "to" }, "can reach this machine"),
+    h("option", { value: "from" }, "can be reached from it"),
+  );
+  const element = h(
+    "form",
+    { class: "bar" },
+    h("label", { for: "other" }, "Whether"),
+    other,
+    direction,
+    h("label", { for: "port" }, "at port"),
+    port,
+    h("button", {}, "Explain"),
+  );
   element.addEventListener("submit", async (event) => {
     event.preventDefault();
     const [source, target] = direction.value === "to" ? [other.value, node.givenName] : [node.givenName, other.value];
     try {
-      const explanation = await ask("POST", "/policy/explain/access", { source, destination: `${target}:${port.value}` });
+      const explanation = await ask("POST", "/policy/explain/access", {
+        source,
+        destination: `${target}:${port.value}`,
+      });
       show(answer, ...explained(explanation));
     } catch (error) {
       show(answer, h("p", { class: "problem" }, error instanceof Error ? error.message : String(error)));
@@ -149,7 +341,11 @@ function reach(node) {
  * @param {{ access: import("./types").AccessExplanation }} explanation
  */
 function explained({ access }) {
-  const words = { allowed: "Yes.", partly: `For ${access.allowed} of ${access.asked} pairs of machines.`, denied: "No." };
+  const words = {
+    allowed: "Yes.",
+    partly: `For ${access.allowed} of ${access.asked} pairs of machines.`,
+    denied: "No.",
+  };
   return [
     h("p", {}, h("strong", {}, words[access.verdict])),
     ...access.rules.map(({ rule }) => h("p", {}, `Line ${rule.line} allows it: `, h("code", {}, rule.text))),
@@ -163,10 +359,24 @@ function explained({ access }) {
  * @param {import("./types").Peers} found
  */
 function peerTable(node, { peers, total }) {
-  return [table(["Machine", `Reaches ${node.givenName} on`, `Is reached by ${node.givenName} on`], peers.map(({ id, name, inbound, outbound }) => [
-    h("a", { href: `#/machines/${id}` }, name), portButtons(name, node.givenName, inbound), portButtons(node.givenName, name, outbound),
-  ]), "The policy connects this machine with no other."),
-  total > 0 && h("p", { class: "soft" }, total > peers.length && `The first ${peers.length} of ${total} machines. `, "Choose a port to see the rule that opens it.")];
+  return [
+    table(
+      ["Machine", `Reaches ${node.givenName} on`, `Is reached by ${node.givenName} on`],
+      peers.map(({ id, name, inbound, outbound }) => [
+        h("a", { href: `#/machines/${id}` }, name),
+        portButtons(name, node.givenName, inbound),
+        portButtons(node.givenName, name, outbound),
+      ]),
+      "The policy connects this machine with no other.",
+    ),
+    total > 0 &&
+      h(
+        "p",
+        { class: "soft" },
+        total > peers.length && `The first ${peers.length} of ${total} machines. `,
+        "Choose a port to see the rule that opens it.",
+      ),
+  ];
 }
 
 /**
@@ -177,11 +387,21 @@ function peerTable(node, { peers, total }) {
 function portButtons(source, target, open) {
   if (!open.length) return h("span", { class: "soft" }, "no port");
   return open.map(({ protocol: number, first, last }) => {
-    const protocol = number === null ? undefined : PROTOCOLS.get(number) ?? String(number);
+    const protocol = number === null ? undefined : (PROTOCOLS.get(number) ?? String(number));
     const ports = last - first === 65535 ? "all ports" : [...new Set([first, last])].join("-");
-    return [button(`${protocol ?? ""} ${ports}`.trim(), async () => {
-      const explanation = await ask("POST", "/policy/explain/access", { source, destination: `${target}:${last}`, protocol });
-      await dialog(`Does ${source} reach ${target}?`, (close) => [explained(explanation), h("div", { class: "actions" }, button("Close", close))]);
-    }), " "];
+    return [
+      button(`${protocol ?? ""} ${ports}`.trim(), async () => {
+        const explanation = await ask("POST", "/policy/explain/access", {
+          source,
+          destination: `${target}:${last}`,
+          protocol,
+        });
+        await dialog(`Does ${source} reach ${target}?`, (close) => [
+          explained(explanation),
+          h("div", { class: "actions" }, button("Close", close)),
+        ]);
+      }),
+      " ",
+    ];
   });
 }

@@ -8,10 +8,10 @@ const ROW = 48;
 
 /** @type {Record<string, (machine: Machine) => boolean>} */
 const STATES = {
-  "all": () => true,
-  "online": (machine) => machine.online,
-  "offline": (machine) => !machine.online,
-  "expired": isExpired,
+  all: () => true,
+  online: (machine) => machine.online,
+  offline: (machine) => !machine.online,
+  expired: isExpired,
   "needs approval": (machine) => Boolean(machine.awaitsApproval),
   "routes to approve": (machine) => pendingRoutes(machine).length > 0,
 };
@@ -21,18 +21,20 @@ const COLUMNS = {
   Name: (machine) => machine.givenName,
   Owner: owner,
   Address: (machine) => Number(machine.id),
-  "Last seen": (machine) => (machine.online ? "~" : machine.lastSeen ?? ""),
+  "Last seen": (machine) => (machine.online ? "~" : (machine.lastSeen ?? "")),
 };
 
 /** @param {Machine} machine */
 export function owner(machine) {
-  return machine.tags.length ? machine.tags.join(", ") : machine.user?.name ?? "";
+  return machine.tags.length ? machine.tags.join(", ") : (machine.user?.name ?? "");
 }
 
 /** @param {Machine} machine */
 export function isExpired(machine) {
   if (machine.user?.disabled) return true;
-  return machine.expiry !== null && new Date(machine.expiry).getTime() < Date.now() && !machine.expiry.startsWith("0001");
+  return (
+    machine.expiry !== null && new Date(machine.expiry).getTime() < Date.now() && !machine.expiry.startsWith("0001")
+  );
 }
 
 /** @param {Machine} machine */
@@ -54,7 +56,10 @@ const collator = new Intl.Collator(undefined, { numeric: true });
 
 /** @param {Machine} node @returns {Row} */
 function row(node) {
-  return { node, text: [node.givenName, node.name, owner(node), node.user?.email, ...node.ipAddresses].join(" ").toLowerCase() };
+  return {
+    node,
+    text: [node.givenName, node.name, owner(node), node.user?.email, ...node.ipAddresses].join(" ").toLowerCase(),
+  };
 }
 
 /** @type {import("./types").Page} */
@@ -70,8 +75,17 @@ export default async function machines(app) {
   await load();
 
   const saved = new URLSearchParams(sessionStorage.getItem("machines") ?? "");
-  const search = h("input", { type: "search", placeholder: "Name, user, tag or address", "aria-label": "Search", value: saved.get("search") ?? "" });
-  const state = h("select", { "aria-label": "State", value: saved.get("state") ?? "all" }, Object.keys(STATES).map((name) => h("option", {}, name)));
+  const search = h("input", {
+    type: "search",
+    placeholder: "Name, user, tag or address",
+    "aria-label": "Search",
+    value: saved.get("search") ?? "",
+  });
+  const state = h(
+    "select",
+    { "aria-label": "State", value: saved.get("state") ?? "all" },
+    Object.keys(STATES).map((name) => h("option", {}, name)),
+  );
   const count = h("p", { class: "soft", role: "status" });
   let sortBy = saved.get("sort") ?? "Name";
   let isUp = saved.get("up") !== "false";
@@ -81,8 +95,24 @@ export default async function machines(app) {
   /** @type {Row[]} */
   let rows = [];
   const body = h("tbody");
-  const heads = Object.keys(COLUMNS).map((name) => h("th", { scope: "col" },
-    h("button", { type: "button", onclick: () => { isUp = sortBy === name ? !isUp : true; sortBy = name; sort(); } }, name)));
+  const heads = Object.keys(COLUMNS).map((name) =>
+    h(
+      "th",
+      { scope: "col" },
+      h(
+        "button",
+        {
+          type: "button",
+          onclick: () => {
+            isUp = sortBy === name ? !isUp : true;
+            sortBy = name;
+            sort();
+          },
+        },
+        name,
+      ),
+    ),
+  );
   const list = h("table", { class: "machines" }, h("thead", {}, h("tr", {}, heads)), body);
   const view = h("div", { class: "rows", tabindex: "0", role: "region", "aria-label": "Machines" }, list);
 
@@ -95,16 +125,24 @@ export default async function machines(app) {
       return isUp ? order : -order;
     });
     sorted = keyed.map(({ one }) => one);
-    heads.forEach((head, n) => head.setAttribute("aria-sort", Object.keys(COLUMNS)[n] !== sortBy ? "none" : isUp ? "ascending" : "descending"));
+    heads.forEach((head, n) =>
+      head.setAttribute("aria-sort", Object.keys(COLUMNS)[n] !== sortBy ? "none" : isUp ? "ascending" : "descending"),
+    );
     filter();
   };
   const filter = () => {
     const words = search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const fits = STATES[state.value] ?? (() => true);
     rows = sorted.filter(({ node, text }) => fits(node) && words.every((word) => text.includes(word)));
-    count.textContent = rows.length === all.size ? `${all.size} ${all.size === 1 ? "machine" : "machines"}` : `${rows.length} of ${all.size} machines`;
+    count.textContent =
+      rows.length === all.size
+        ? `${all.size} ${all.size === 1 ? "machine" : "machines"}`
+        : `${rows.length} of ${all.size} machines`;
     list.setAttribute("aria-rowcount", String(rows.length + 1));
-    sessionStorage.setItem("machines", new URLSearchParams({ search: search.value, state: state.value, sort: sortBy, up: String(isUp) }).toString());
+    sessionStorage.setItem(
+      "machines",
+      new URLSearchParams({ search: search.value, state: state.value, sort: sortBy, up: String(isUp) }).toString(),
+    );
     draw();
   };
 
@@ -120,19 +158,46 @@ export default async function machines(app) {
       gap.style.height = `${missing * ROW}px`;
       return gap;
     };
-    show(body, space(first), ...shown.map(({ node }, n) => line(node, first + n)), space(rows.length - first - shown.length),
-      rows.length === 0 && h("tr", {}, h("td", { colspan: "4", class: "empty" }, all.size ? "No machine is like this." : h("a", { href: "#/add" }, "Add your first machine."))));
+    show(
+      body,
+      space(first),
+      ...shown.map(({ node }, n) => line(node, first + n)),
+      space(rows.length - first - shown.length),
+      rows.length === 0 &&
+        h(
+          "tr",
+          {},
+          h(
+            "td",
+            { colspan: "4", class: "empty" },
+            all.size ? "No machine is like this." : h("a", { href: "#/add" }, "Add your first machine."),
+          ),
+        ),
+    );
   };
 
   let isDrawing = false;
-  view.addEventListener("scroll", () => {
-    // There are ten more rows on each side.
-    if (isDrawing || Math.abs(top() - drawn) < 5) return;
-    isDrawing = true;
-    requestAnimationFrame(() => { isDrawing = false; draw(); });
-  }, { passive: true });
-  search.addEventListener("input", () => { view.scrollTop = 0; filter(); });
-  state.addEventListener("change", () => { view.scrollTop = 0; filter(); });
+  view.addEventListener(
+    "scroll",
+    () => {
+      // There are ten more rows on each side.
+      if (isDrawing || Math.abs(top() - drawn) < 5) return;
+      isDrawing = true;
+      requestAnimationFrame(() => {
+        isDrawing = false;
+        draw();
+      });
+    },
+    { passive: true },
+  );
+  search.addEventListener("input", () => {
+    view.scrollTop = 0;
+    filter();
+  });
+  state.addEventListener("change", () => {
+    view.scrollTop = 0;
+    filter();
+  });
   const resized = new ResizeObserver(draw);
   resized.observe(view);
 
@@ -140,25 +205,45 @@ export default async function machines(app) {
   let reload;
   let loaded = Date.now();
   const loadSoon = () => {
-    reload ??= setTimeout(async () => {
-      await load().then(sort, () => {});
-      loaded = Date.now();
-      reload = undefined;
-    }, Math.max(0, loaded + RELOAD - Date.now()));
+    reload ??= setTimeout(
+      async () => {
+        await load().then(sort, () => {});
+        loaded = Date.now();
+        reload = undefined;
+      },
+      Math.max(0, loaded + RELOAD - Date.now()),
+    );
   };
   const stop = onChange(async (change) => {
     if (!change.kinds.includes("node") && !change.kinds.includes("user")) return;
-    if (change.nodes === null || change.nodes.length > FEW || change.kinds.includes("user")) { loadSoon(); return; }
-    await Promise.all(change.nodes.map((id) => get(`/node/${id}?stale=true`)
-      .then(({ node }) => all.set(id, row(node))).catch((error) => { if ([403, 404].includes(error.status)) all.delete(id); })));
+    if (change.nodes === null || change.nodes.length > FEW || change.kinds.includes("user")) {
+      loadSoon();
+      return;
+    }
+    await Promise.all(
+      change.nodes.map((id) =>
+        get(`/node/${id}?stale=true`)
+          .then(({ node }) => all.set(id, row(node)))
+          .catch((error) => {
+            if ([403, 404].includes(error.status)) all.delete(id);
+          }),
+      ),
+    );
     sort();
   });
-  app.onLeave(() => { stop(); clearTimeout(reload); resized.disconnect(); });
+  app.onLeave(() => {
+    stop();
+    clearTimeout(reload);
+    resized.disconnect();
+  });
   sort();
-  return h("div", { class: "full" },
+  return h(
+    "div",
+    { class: "full" },
     h("h1", {}, app.isMember ? "My machines" : "Machines"),
     h("div", { class: "bar" }, search, state, count, h("a", { class: "action main", href: "#/add" }, "Add a machine")),
-    view);
+    view,
+  );
 }
 
 /**
@@ -167,10 +252,19 @@ export default async function machines(app) {
  */
 function line(node, place) {
   const routes = pendingRoutes(node).length;
-  return h("tr", { "aria-rowindex": place + 2 },
-    h("td", {}, h("a", { href: `#/machines/${node.id}` }, node.givenName),
-      isExpired(node) && badge("expired", "bad"), node.awaitsApproval && badge("needs approval", "warn"), routes > 0 && badge(routes === 1 ? "1 route to approve" : `${routes} routes to approve`, "warn")),
+  return h(
+    "tr",
+    { "aria-rowindex": place + 2 },
+    h(
+      "td",
+      {},
+      h("a", { href: `#/machines/${node.id}` }, node.givenName),
+      isExpired(node) && badge("expired", "bad"),
+      node.awaitsApproval && badge("needs approval", "warn"),
+      routes > 0 && badge(routes === 1 ? "1 route to approve" : `${routes} routes to approve`, "warn"),
+    ),
     h("td", {}, node.tags.length ? node.tags.map((tag) => badge(tag)) : node.user?.name),
     h("td", {}, node.ipAddresses[0]),
-    h("td", {}, node.online ? onlineBadge() : node.wireguard ? badge("WireGuard") : when(node.lastSeen)));
+    h("td", {}, node.online ? onlineBadge() : node.wireguard ? badge("WireGuard") : when(node.lastSeen)),
+  );
 }

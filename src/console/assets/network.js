@@ -20,7 +20,11 @@ export default async function network(app) {
   const place = h("div");
   const draw = async () => show(place, await view(app.canChangeNetwork, draw));
   await draw();
-  app.onLeave(onChange((change) => { if (change.kinds.includes("settings")) draw().catch(() => {}); }));
+  app.onLeave(
+    onChange((change) => {
+      if (change.kinds.includes("settings")) draw().catch(() => {});
+    }),
+  );
   return place;
 }
 
@@ -35,24 +39,63 @@ async function view(canWrite, draw) {
   const known = SETTINGS.flatMap(([key, name, none]) => {
     const setting = found.settings.find((one) => one.key === key);
     if (!setting) return [];
-    const values = setting.values.map((value) => h("div", {}, value === "true" ? "on" : value === "false" ? "off" : value));
-    return [[[name, h("div", {}, h("code", { class: "soft" }, key))], values.length ? values : h("span", { class: "soft" }, none), setting.from === "file" ? file : "cluster"]];
+    const values = setting.values.map((value) =>
+      h("div", {}, value === "true" ? "on" : value === "false" ? "off" : value),
+    );
+    return [
+      [
+        [name, h("div", {}, h("code", { class: "soft" }, key))],
+        values.length ? values : h("span", { class: "soft" }, none),
+        setting.from === "file" ? file : "cluster",
+      ],
+    ];
   });
-  return h("div", {}, h("h1", {}, "DNS and relays"),
-    found.differences.map(({ replica, text }) => h("p", { class: "problem" }, `The file of replica ${replica} says something else, and the cluster's value is in force. ${text}`)),
+  return h(
+    "div",
+    {},
+    h("h1", {}, "DNS and relays"),
+    found.differences.map(({ replica, text }) =>
+      h(
+        "p",
+        { class: "problem" },
+        `The file of replica ${replica} says something else, and the cluster's value is in force. ${text}`,
+      ),
+    ),
     records(dns, canWrite, draw),
     nameservers(dns, canWrite, draw),
     h("h2", {}, "Settings"),
     canWrite && changeDomain(dns, draw),
     table(["Setting", "Value", "From"], known, "The cluster has no settings yet."),
-    h("p", { class: "soft" }, "Change these and the other DNS options under ", settingLink("dns.magic_dns", "Settings"), "."),
+    h(
+      "p",
+      { class: "soft" },
+      "Change these and the other DNS options under ",
+      settingLink("dns.magic_dns", "Settings"),
+      ".",
+    ),
     await reserved(canWrite, draw),
     h("h2", {}, "Relays"),
-    h("p", { class: "soft" }, "They carry traffic between machines that cannot reach each other directly, and cannot read it. ", settingLink("derp.urls", "Add a relay map"), "."),
-    table(["Region", "Relays", "From"], found.relays.map((region) => [
-      [region.name || region.code, " ", badge(String(region.id))], region.relays.map((relay) => h("div", {}, relay)),
-      region.replica !== null ? `replica ${region.replica}` : region.from === "file" ? `derp.urls or derp.paths, ${file}` : settingLink("derp.urls", "settings"),
-    ]), "There are no relays: machines that cannot reach each other directly do not connect."));
+    h(
+      "p",
+      { class: "soft" },
+      "They carry traffic between machines that cannot reach each other directly, and cannot read it. ",
+      settingLink("derp.urls", "Add a relay map"),
+      ".",
+    ),
+    table(
+      ["Region", "Relays", "From"],
+      found.relays.map((region) => [
+        [region.name || region.code, " ", badge(String(region.id))],
+        region.relays.map((relay) => h("div", {}, relay)),
+        region.replica !== null
+          ? `replica ${region.replica}`
+          : region.from === "file"
+            ? `derp.urls or derp.paths, ${file}`
+            : settingLink("derp.urls", "settings"),
+      ]),
+      "There are no relays: machines that cannot reach each other directly do not connect.",
+    ),
+  );
 }
 
 /**
@@ -62,12 +105,42 @@ async function view(canWrite, draw) {
 async function reserved(canWrite, draw) {
   /** @type {{ reservations: { prefix: string, comment: string }[] }} */
   const { reservations } = await get("/reservations");
-  return [h("h2", {}, "Reserved addresses"),
-    canWrite && writeButton("Reserve addresses", () => form("Reserve addresses", [
-      { name: "prefix", label: "Address or prefix", hint: "Such as 100.64.8.0/24. New machines do not get them, and you can assign them.", required: true },
-      { name: "comment", label: "Comment" },
-    ], "Save the reservation", async (values) => { await ask("POST", "/reservations", values); await draw(); })),
-    table(["Addresses", "Comment", ""], reservations.map(({ prefix, comment }) => [prefix, comment,
-      canWrite && remove(prefix, "New machines can get these addresses.", `/reservations?${new URLSearchParams({ prefix })}`, draw),
-    ]), "Nothing is reserved: new machines can get any free address.")];
+  return [
+    h("h2", {}, "Reserved addresses"),
+    canWrite &&
+      writeButton("Reserve addresses", () =>
+        form(
+          "Reserve addresses",
+          [
+            {
+              name: "prefix",
+              label: "Address or prefix",
+              hint: "Such as 100.64.8.0/24. New machines do not get them, and you can assign them.",
+              required: true,
+            },
+            { name: "comment", label: "Comment" },
+          ],
+          "Save the reservation",
+          async (values) => {
+            await ask("POST", "/reservations", values);
+            await draw();
+          },
+        ),
+      ),
+    table(
+      ["Addresses", "Comment", ""],
+      reservations.map(({ prefix, comment }) => [
+        prefix,
+        comment,
+        canWrite &&
+          remove(
+            prefix,
+            "New machines can get these addresses.",
+            `/reservations?${new URLSearchParams({ prefix })}`,
+            draw,
+          ),
+      ]),
+      "Nothing is reserved: new machines can get any free address.",
+    ),
+  ];
 }

@@ -1,5 +1,17 @@
 import { badge, count, h, show, size, when } from "./dom.js";
-import { backupFailures, clientAccess, followStatus, hasQuorum, healthBadge, isHealthy, roleBadges, settingLink, singlePointOfFailure, unknownStatus, verdict } from "./status.js";
+import {
+  backupFailures,
+  clientAccess,
+  followStatus,
+  hasQuorum,
+  healthBadge,
+  isHealthy,
+  roleBadges,
+  settingLink,
+  singlePointOfFailure,
+  unknownStatus,
+  verdict,
+} from "./status.js";
 
 /** @typedef {import("./types").ClusterStatus} ClusterStatus */
 /** @typedef {import("./types").Children} Children */
@@ -11,7 +23,11 @@ const CERTIFICATE_LATE = 14 * DAY;
 /** @type {import("./types").Page} */
 export default async function overview(app) {
   const place = h("div");
-  await followStatus(app, async () => null, (found) => show(place, found ? view(found[0]) : unknownStatus()));
+  await followStatus(
+    app,
+    async () => null,
+    (found) => show(place, found ? view(found[0]) : unknownStatus()),
+  );
   return h("div", {}, h("h1", {}, "Overview"), place);
 }
 
@@ -22,22 +38,52 @@ function view(status) {
     verdict(status, nextStep(status)),
     !hasQuorum(status) && h("p", {}, h("a", { href: "#/cluster" }, "Show the recovery steps")),
     singlePointOfFailure(status),
-    h("div", { class: "tiles" },
-      tile("#/machines", `${status.nodes_online} of ${status.nodes}`, hasQuorum(status) ? "machines online" : "machines were online before the outage"),
+    h(
+      "div",
+      { class: "tiles" },
+      tile(
+        "#/machines",
+        `${status.nodes_online} of ${status.nodes}`,
+        hasQuorum(status) ? "machines online" : "machines were online before the outage",
+      ),
       tile("#/approve", String(status.pending), status.pending === 1 ? "waits for approval" : "wait for approval"),
       tile("#/cluster", `${healthy} of ${status.members.length}`, "replicas healthy"),
-      tile("#/cluster", String(status.failures_tolerated), status.failures_tolerated === 1 ? "more replica may fail" : "more replicas may fail")),
-    h("dl", {},
-      h("dt", {}, "Last good backup"), h("dd", {}, backup(status), backupFailures(status)),
-      h("dt", {}, "Certificate"), h("dd", {}, certificate(status)),
-      h("dt", {}, "Version"), h("dd", {}, versions(status)),
-      clientAccess(status)),
+      tile(
+        "#/cluster",
+        String(status.failures_tolerated),
+        status.failures_tolerated === 1 ? "more replica may fail" : "more replicas may fail",
+      ),
+    ),
+    h(
+      "dl",
+      {},
+      h("dt", {}, "Last good backup"),
+      h("dd", {}, backup(status), backupFailures(status)),
+      h("dt", {}, "Certificate"),
+      h("dd", {}, certificate(status)),
+      h("dt", {}, "Version"),
+      h("dd", {}, versions(status)),
+      clientAccess(status),
+    ),
     h("h2", {}, "Replicas"),
-    h("div", { class: "replicas current" }, status.members.map((member) => h("article", { class: member.healthy ? "replica" : "replica bad" },
-      h("h3", {}, `Replica ${member.id} `, roleBadges(status, member), healthBadge(member)),
-      h("p", {}, member.address),
-      h("p", { class: "soft" }, member.clients === null ? "It does not respond." : `${count(member.clients, "machine")} connected`),
-      member.problems.map((problem) => h("p", { class: "problem" }, problem.text))))),
+    h(
+      "div",
+      { class: "replicas current" },
+      status.members.map((member) =>
+        h(
+          "article",
+          { class: member.healthy ? "replica" : "replica bad" },
+          h("h3", {}, `Replica ${member.id} `, roleBadges(status, member), healthBadge(member)),
+          h("p", {}, member.address),
+          h(
+            "p",
+            { class: "soft" },
+            member.clients === null ? "It does not respond." : `${count(member.clients, "machine")} connected`,
+          ),
+          member.problems.map((problem) => h("p", { class: "problem" }, problem.text)),
+        ),
+      ),
+    ),
     status.warnings.length > 0 && h("h2", {}, "Warnings"),
     status.warnings.map((warning) => h("p", { class: "problem" }, warning)),
   ];
@@ -52,8 +98,12 @@ function backup({ backup: scheduled }) {
   if (!scheduled) return [badge("none", "warn"), " No replica saves backups. ", how];
   if (!scheduled.last) return [badge("none yet", "warn"), " Backups are scheduled, and none is finished."];
   const { age_seconds: age, time, replica, path, size: bytes } = scheduled.last;
-  return [when(time), " ", age > 2 * scheduled.interval_seconds && badge("late", "bad"),
-    h("span", { class: "soft" }, ` on replica ${replica}, ${size(bytes)}: ${path}`)];
+  return [
+    when(time),
+    " ",
+    age > 2 * scheduled.interval_seconds && badge("late", "bad"),
+    h("span", { class: "soft" }, ` on replica ${replica}, ${size(bytes)}: ${path}`),
+  ];
 }
 
 /**
@@ -61,15 +111,25 @@ function backup({ backup: scheduled }) {
  * @returns {Children}
  */
 function certificate({ has_tls: hasTls, certificate_end: end, server_url: url }) {
-  if (end) return ["Ends ", when(end), " ", new Date(end).getTime() - Date.now() < CERTIFICATE_LATE && badge("not renewed", "bad")];
+  if (end)
+    return [
+      "Ends ",
+      when(end),
+      " ",
+      new Date(end).getTime() - Date.now() < CERTIFICATE_LATE && badge("not renewed", "bad"),
+    ];
   if (hasTls) return "In use. This replica does not say when it ends.";
-  return url.startsWith("https:") ? "A proxy in front of this server has it." : "None: machines and browsers use plain HTTP.";
+  return url.startsWith("https:")
+    ? "A proxy in front of this server has it."
+    : "None: machines and browsers use plain HTTP.";
 }
 
 /** @param {ClusterStatus} status */
 function versions({ members }) {
   const all = [...new Set(members.map((member) => member.version).filter(Boolean))].sort();
-  return all.length > 1 ? [all.join(", "), " ", badge("different releases: finish the upgrade", "warn")] : all[0] ?? "unknown";
+  return all.length > 1
+    ? [all.join(", "), " ", badge("different releases: finish the upgrade", "warn")]
+    : (all[0] ?? "unknown");
 }
 
 /**
@@ -78,9 +138,17 @@ function versions({ members }) {
  * @returns {Children}
  */
 function nextStep(status) {
-  if (status.pending > 0) return h("a", { href: "#/approve" }, status.pending === 1 ? "A machine waits for your approval." : `${status.pending} machines wait for your approval.`);
+  if (status.pending > 0)
+    return h(
+      "a",
+      { href: "#/approve" },
+      status.pending === 1
+        ? "A machine waits for your approval."
+        : `${status.pending} machines wait for your approval.`,
+    );
   if (status.nodes === 0) return h("a", { href: "#/add" }, "Add your first machine.");
-  if (status.members.length < 3) return h("a", { href: "#/cluster" }, "Add replicas, so that the cluster survives the loss of a machine.");
+  if (status.members.length < 3)
+    return h("a", { href: "#/cluster" }, "Add replicas, so that the cluster survives the loss of a machine.");
   if (!status.backup) return settingLink("cluster.backup.directory", "Turn on scheduled backups.");
   return `${status.failures_tolerated} more of ${status.members.length} replicas may fail.`;
 }

@@ -14,11 +14,21 @@ const FIRST = `{
 
 /** @type {import("./types").Page} */
 export default async function policy(app) {
-  const tabs = /** @type {const} */ ([["", "Edit"], ["diagram", "Diagram"], ["tests", "Tests"], ["history", "History"]]);
+  const tabs = /** @type {const} */ ([
+    ["", "Edit"],
+    ["diagram", "Diagram"],
+    ["tests", "Tests"],
+    ["history", "History"],
+  ]);
   const place = h("div");
   const [name] = app.path;
-  const bar = h("nav", { class: "tabs", "aria-label": "Access policy" }, tabs.map(([path, label]) =>
-    h("a", { href: `#/policy${path && `/${path}`}`, "aria-current": (name ?? "") === path ? "page" : null }, label)));
+  const bar = h(
+    "nav",
+    { class: "tabs", "aria-label": "Access policy" },
+    tabs.map(([path, label]) =>
+      h("a", { href: `#/policy${path && `/${path}`}`, "aria-current": (name ?? "") === path ? "page" : null }, label),
+    ),
+  );
   const draw = async () => {
     if (name === "diagram") show(place, diagram(await current()));
     else if (name === "tests") show(place, await tests());
@@ -49,14 +59,25 @@ async function current() {
 function editor(app, before) {
   let saved = before;
   const draft = localStorage.getItem(DRAFT);
-  const text = h("textarea", { spellcheck: "false", autocapitalize: "off", wrap: "off", "aria-label": "Policy", "aria-describedby": "verdict", readonly: !app.canChangeNetwork, value: draft ?? (saved || FIRST) });
+  const text = h("textarea", {
+    spellcheck: "false",
+    autocapitalize: "off",
+    wrap: "off",
+    "aria-label": "Policy",
+    "aria-describedby": "verdict",
+    readonly: !app.canChangeNetwork,
+    value: draft ?? (saved || FIRST),
+  });
   const numbers = h("div", { class: "numbers", "aria-hidden": "true" });
   const verdict = h("p", { id: "verdict", role: "status" });
   const state = h("span", { class: "soft" });
   let wrong = 0;
   const draw = () => {
     const lines = text.value.split("\n").length;
-    show(numbers, ...Array.from({ length: lines }, (_, n) => h("span", { class: n + 1 === wrong ? "wrong" : "" }, n + 1)));
+    show(
+      numbers,
+      ...Array.from({ length: lines }, (_, n) => h("span", { class: n + 1 === wrong ? "wrong" : "" }, n + 1)),
+    );
     numbers.scrollTop = text.scrollTop;
     state.textContent = text.value === saved ? "" : "Not saved. Your text is kept on this device.";
   };
@@ -71,7 +92,11 @@ function editor(app, before) {
       if (asked !== text.value) return false;
       const words = error instanceof Error ? error.message : String(error);
       wrong = Number(/line (\d+)/.exec(words)?.[1] ?? 0);
-      show(verdict, h("span", { class: "problem" }, words), wrong > 0 && h("button", { type: "button", onclick: () => go(text, wrong) }, `Go to line ${wrong}`));
+      show(
+        verdict,
+        h("span", { class: "problem" }, words),
+        wrong > 0 && h("button", { type: "button", onclick: () => go(text, wrong) }, `Go to line ${wrong}`),
+      );
     }
     draw();
     return wrong === 0 && !verdict.querySelector(".problem");
@@ -79,46 +104,72 @@ function editor(app, before) {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
   text.addEventListener("input", () => {
-    if (text.value === saved) localStorage.removeItem(DRAFT); else localStorage.setItem(DRAFT, text.value);
+    if (text.value === saved) localStorage.removeItem(DRAFT);
+    else localStorage.setItem(DRAFT, text.value);
     draw();
     clearTimeout(timer);
     timer = setTimeout(check, 500);
   });
-  text.addEventListener("scroll", () => { numbers.scrollTop = text.scrollTop; });
+  text.addEventListener("scroll", () => {
+    numbers.scrollTop = text.scrollTop;
+  });
   text.addEventListener("keydown", (event) => {
     // Escape, then Tab, leaves the editor by keyboard.
-    if (event.key === "Tab" && !event.shiftKey && !text.dataset.leave) { event.preventDefault(); text.setRangeText("  ", text.selectionStart, text.selectionEnd, "end"); text.dispatchEvent(new Event("input")); }
+    if (event.key === "Tab" && !event.shiftKey && !text.dataset.leave) {
+      event.preventDefault();
+      text.setRangeText("  ", text.selectionStart, text.selectionEnd, "end");
+      text.dispatchEvent(new Event("input"));
+    }
     text.dataset.leave = event.key === "Escape" ? "yes" : "";
   });
   app.onLeave(() => clearTimeout(timer));
   app.onLeave(onResync(check));
-  app.onLeave(onChange(async (change) => {
-    if (!change.kinds.includes("policy")) return;
-    const now = await current().catch(() => saved);
-    if (now === saved) return;
-    if (text.value === saved) text.value = now; else notify("Somebody else has saved another policy meanwhile. Review the differences before you save.", true);
-    saved = now;
-    draw();
-  }));
-  const save = writeButton("Review and save", async () => {
-    if (!(await check())) return;
-    if (!(await review("Save this policy?", "Save", saved, text.value))) return;
-    await ask("PUT", "/policy", { policy: text.value });
-    saved = text.value;
-    localStorage.removeItem(DRAFT);
-    notify("The policy is in force.");
-    draw();
-  }, { class: "main" });
+  app.onLeave(
+    onChange(async (change) => {
+      if (!change.kinds.includes("policy")) return;
+      const now = await current().catch(() => saved);
+      if (now === saved) return;
+      if (text.value === saved) text.value = now;
+      else notify("Somebody else has saved another policy meanwhile. Review the differences before you save.", true);
+      saved = now;
+      draw();
+    }),
+  );
+  const save = writeButton(
+    "Review and save",
+    async () => {
+      if (!(await check())) return;
+      if (!(await review("Save this policy?", "Save", saved, text.value))) return;
+      await ask("PUT", "/policy", { policy: text.value });
+      saved = text.value;
+      localStorage.removeItem(DRAFT);
+      notify("The policy is in force.");
+      draw();
+    },
+    { class: "main" },
+  );
   const reset = button("Discard changes", async () => {
-    if (text.value !== saved && await confirm({ title: "Discard your changes?", text: "The text goes back to the policy in force.", action: "Discard" })) {
+    if (
+      text.value !== saved &&
+      (await confirm({
+        title: "Discard your changes?",
+        text: "The text goes back to the policy in force.",
+        action: "Discard",
+      }))
+    ) {
       text.value = saved;
       text.dispatchEvent(new Event("input"));
     }
   });
   draw();
   void check();
-  return h("div", { class: "full" }, h("div", { class: "editor" }, numbers, text), verdict,
-    app.canChangeNetwork && h("div", { class: "bar" }, save, reset, state));
+  return h(
+    "div",
+    { class: "full" },
+    h("div", { class: "editor" }, numbers, text),
+    verdict,
+    app.canChangeNetwork && h("div", { class: "bar" }, save, reset, state),
+  );
 }
 
 /**
@@ -126,7 +177,11 @@ function editor(app, before) {
  * @param {number} line
  */
 function go(text, line) {
-  const start = text.value.split("\n").slice(0, line - 1).join("\n").length + (line > 1 ? 1 : 0);
+  const start =
+    text.value
+      .split("\n")
+      .slice(0, line - 1)
+      .join("\n").length + (line > 1 ? 1 : 0);
   const end = text.value.indexOf("\n", start);
   text.focus();
   text.setSelectionRange(start, end < 0 ? text.value.length : end);
@@ -143,40 +198,83 @@ function go(text, line) {
 async function review(title, action, before, after) {
   /** @type {[import("./types").PolicyTests, import("./types").PolicyComparison]} */
   const [results, comparison] = await Promise.all([
-    ask("POST", "/policy/test", { policy: after }), ask("POST", "/policy/compare", { policy: after })]);
+    ask("POST", "/policy/test", { policy: after }),
+    ask("POST", "/policy/compare", { policy: after }),
+  ]);
   return dialog(title, (close) => [
-    results.tests.length > 0 && h("p", {}, results.failed ? badge(count(results.failed, "test fails", "tests fail"), "bad") : badge(count(results.passed, "test passes", "tests pass"), "good")),
+    results.tests.length > 0 &&
+      h(
+        "p",
+        {},
+        results.failed
+          ? badge(count(results.failed, "test fails", "tests fail"), "bad")
+          : badge(count(results.passed, "test passes", "tests pass"), "good"),
+      ),
     before === after ? h("p", {}, "Nothing is different.") : changes(lineDiff(before, after)),
-    h("h3", {}, "Who gains or loses access"), access(comparison),
+    h("h3", {}, "Who gains or loses access"),
+    access(comparison),
     h("p", { class: "soft" }, "Machines have the new rules within a second. History takes you back."),
-    h("div", { class: "actions" }, h("button", { type: "button", onclick: () => close(false), autofocus: true }, "Cancel"), h("button", { type: "button", class: "main", onclick: () => close(true) }, action))]);
+    h(
+      "div",
+      { class: "actions" },
+      h("button", { type: "button", onclick: () => close(false), autofocus: true }, "Cancel"),
+      h("button", { type: "button", class: "main", onclick: () => close(true) }, action),
+    ),
+  ]);
 }
 
 /** @param {import("./types").PolicyComparison} comparison */
 function access({ changes: all, more, losingMachines, gainingMachines, complete }) {
   if (!all.length) return h("p", {}, complete ? "Nobody." : "The policies are too large to compare.");
   return [
-    h("p", {}, [losingMachines > 0 && `${count(losingMachines, "machine loses", "machines lose")} access.`,
-      gainingMachines > 0 && `${count(gainingMachines, "machine gains", "machines gain")} access.`].filter(Boolean).join(" ") || "No machine that is there now."),
-    h("ul", { class: "access", tabindex: "0", "aria-label": "Who gains or loses access" },
+    h(
+      "p",
+      {},
+      [
+        losingMachines > 0 && `${count(losingMachines, "machine loses", "machines lose")} access.`,
+        gainingMachines > 0 && `${count(gainingMachines, "machine gains", "machines gain")} access.`,
+      ]
+        .filter(Boolean)
+        .join(" ") || "No machine that is there now.",
+    ),
+    h(
+      "ul",
+      { class: "access", tabindex: "0", "aria-label": "Who gains or loses access" },
       all.map(({ change, text }) => h("li", { class: change }, text)),
       more > 0 && h("li", {}, `And ${count(more, "more change")}.`),
-      !complete && h("li", {}, "Only a part was compared: the policies are too large."))];
+      !complete && h("li", {}, "Only a part was compared: the policies are too large."),
+    ),
+  ];
 }
 
 /** @param {import("./diff.js").Line[]} lines */
 function changes(lines) {
-  return h("pre", { class: "diff", tabindex: "0" }, lines.map(({ kind, text }) =>
-    h(kind === "+" ? "ins" : kind === "-" ? "del" : "span", {}, `${kind} ${text}\n`)));
+  return h(
+    "pre",
+    { class: "diff", tabindex: "0" },
+    lines.map(({ kind, text }) => h(kind === "+" ? "ins" : kind === "-" ? "del" : "span", {}, `${kind} ${text}\n`)),
+  );
 }
 
 async function tests() {
   /** @type {import("./types").PolicyTests} */
   const { tests: all, passed, failed } = await ask("POST", "/policy/test", {});
-  return h("div", {}, all.length > 0 && h("p", {}, `${passed} pass, ${failed} fail.`),
-    table(["Line", "From", "Expected", "To", "Result"], all.map((test) => [String(test.line), test.source, test.expected, test.what,
-      test.passed ? badge("passes", "good") : [badge("fails", "bad"), " ", test.fault]]),
-    "The policy has no tests. The section \"tests\" of a policy says who must reach what, and refuses later changes that break it."));
+  return h(
+    "div",
+    {},
+    all.length > 0 && h("p", {}, `${passed} pass, ${failed} fail.`),
+    table(
+      ["Line", "From", "Expected", "To", "Result"],
+      all.map((test) => [
+        String(test.line),
+        test.source,
+        test.expected,
+        test.what,
+        test.passed ? badge("passes", "good") : [badge("fails", "bad"), " ", test.fault],
+      ]),
+      'The policy has no tests. The section "tests" of a policy says who must reach what, and refuses later changes that break it.',
+    ),
+  );
 }
 
 /**
@@ -186,22 +284,45 @@ async function tests() {
 async function history(app, place) {
   /** @type {{ versions: import("./types").PolicyVersion[] }} */
   const { versions } = await get("/policy/history");
-  show(place, table(["Version", "When", "Who", "Changes", ""], versions.map((one) => [
-    [one.version, " ", one.inForce && badge("in force", "good")], when(one.updatedAt), one.author, one.summary,
-    h("div", { class: "actions" },
-      Number(one.version) > 1 && versions.some((other) => Number(other.version) === Number(one.version) - 1) && button("Show changes", async () => {
-        const { diff } = await get(`/policy/diff?to=${one.version}`);
-        await dialog(`Changes of version ${one.version}`, (close) => [
-          changes(diff.split("\n").slice(2).map((/** @type {string} */ line) => ({ kind: line[0] ?? " ", text: line.slice(1) }))),
-          h("div", { class: "actions" }, h("button", { type: "button", onclick: () => close() }, "Close"))]);
-      }),
-      app.canChangeNetwork && !one.inForce && writeButton("Restore", async () => {
-        const [now, { policy: old }] = await Promise.all([current(), get(`/policy/history/${one.version}`)]);
-        if (await review(`Restore version ${one.version}?`, "Restore", now, old)) {
-          await ask("POST", "/policy/rollback", { version: one.version });
-          notify(`Version ${one.version} is in force again.`);
-          await history(app, place);
-        }
-      })),
-  ]), "No policy was saved yet."));
+  show(
+    place,
+    table(
+      ["Version", "When", "Who", "Changes", ""],
+      versions.map((one) => [
+        [one.version, " ", one.inForce && badge("in force", "good")],
+        when(one.updatedAt),
+        one.author,
+        one.summary,
+        h(
+          "div",
+          { class: "actions" },
+          Number(one.version) > 1 &&
+            versions.some((other) => Number(other.version) === Number(one.version) - 1) &&
+            button("Show changes", async () => {
+              const { diff } = await get(`/policy/diff?to=${one.version}`);
+              await dialog(`Changes of version ${one.version}`, (close) => [
+                changes(
+                  diff
+                    .split("\n")
+                    .slice(2)
+                    .map((/** @type {string} */ line) => ({ kind: line[0] ?? " ", text: line.slice(1) })),
+                ),
+                h("div", { class: "actions" }, h("button", { type: "button", onclick: () => close() }, "Close")),
+              ]);
+            }),
+          app.canChangeNetwork &&
+            !one.inForce &&
+            writeButton("Restore", async () => {
+              const [now, { policy: old }] = await Promise.all([current(), get(`/policy/history/${one.version}`)]);
+              if (await review(`Restore version ${one.version}?`, "Restore", now, old)) {
+                await ask("POST", "/policy/rollback", { version: one.version });
+                notify(`Version ${one.version} is in force again.`);
+                await history(app, place);
+              }
+            }),
+        ),
+      ]),
+      "No policy was saved yet.",
+    ),
+  );
 }

@@ -14,10 +14,10 @@ export const DRAFT = "policy-draft";
 const PROBE_TIMEOUT = 1500;
 
 const HEADLINES = {
-  "offline": "No connection to the cluster.",
+  offline: "No connection to the cluster.",
   "no-quorum": "Read-only: no quorum.",
-  "stale": "Read-only: no quorum.",
-  "connected": "Read-only session.",
+  stale: "Read-only: no quorum.",
+  connected: "Read-only session.",
 };
 
 const summary = h("p");
@@ -63,9 +63,21 @@ export function updateBanner(now) {
 function explanation({ state, asOf }) {
   const command = h("code", {}, "quorumscale console");
   const frozen = asOf !== null && ["This page is out of date: it was last current ", age, ". "];
-  if (state === "offline") return [frozen, "The console reconnects automatically. If most replicas are down, run ", command, " on a surviving one for a read-only session."];
+  if (state === "offline")
+    return [
+      frozen,
+      "The console reconnects automatically. If most replicas are down, run ",
+      command,
+      " on a surviving one for a read-only session.",
+    ];
   if (state === "no-quorum") return [frozen, "Run ", command, " on a surviving replica for a read-only session."];
-  if (state === "stale") return ["This replica's data was last current ", age, ". Changes are disabled. ", h("a", { href: "#/cluster" }, "Recovery steps")];
+  if (state === "stale")
+    return [
+      "This replica's data was last current ",
+      age,
+      ". Changes are disabled. ",
+      h("a", { href: "#/cluster" }, "Recovery steps"),
+    ];
   return ["The data is current. To make changes, run ", command, " again and open the new link."];
 }
 
@@ -78,19 +90,40 @@ async function offerOthers(isWanted) {
   const key = JSON.stringify([links, location.hash, draft]);
   if (mine !== probes || key === shownAlternatives) return;
   shownAlternatives = key;
-  show(alternatives, links.length > 0 && [
-    h("p", {}, "Try another replica: ", links.map(({ id, url }) => [h("a", { href: `${url}/console/${location.hash}` }, `replica ${id}`), " "]),
-      "(you have to sign in again there)"),
-    draft !== null && button("Copy your unsaved policy", async () => {
-      await navigator.clipboard.writeText(draft).then(() => notify("Your text is copied."), () => notify("This browser does not let the console copy. Select the text in the policy editor.", true));
-    })]);
+  show(
+    alternatives,
+    links.length > 0 && [
+      h(
+        "p",
+        {},
+        "Try another replica: ",
+        links.map(({ id, url }) => [h("a", { href: `${url}/console/${location.hash}` }, `replica ${id}`), " "]),
+        "(you have to sign in again there)",
+      ),
+      draft !== null &&
+        button("Copy your unsaved policy", async () => {
+          await navigator.clipboard.writeText(draft).then(
+            () => notify("Your text is copied."),
+            () => notify("This browser does not let the console copy. Select the text in the policy editor.", true),
+          );
+        }),
+    ],
+  );
 }
 
 /** Returns the other replicas that this browser can reach right now. */
 async function responding() {
-  const probed = others().map((replica) => fetch(`${replica.url}/livez`, {
-    mode: "no-cors", credentials: "omit", cache: "no-store", signal: AbortSignal.timeout(PROBE_TIMEOUT),
-  }).then(() => [replica], () => []));
+  const probed = others().map((replica) =>
+    fetch(`${replica.url}/livez`, {
+      mode: "no-cors",
+      credentials: "omit",
+      cache: "no-store",
+      signal: AbortSignal.timeout(PROBE_TIMEOUT),
+    }).then(
+      () => [replica],
+      () => [],
+    ),
+  );
   return (await Promise.all(probed)).flat();
 }
 

@@ -11,10 +11,16 @@ import { badge, confirm, h, notify, show, writeButton, writing } from "./dom.js"
 /** The settings whose change disrupts existing machines. */
 const DISRUPTIVE = {
   "dns.base_domain": "Names in the current domain stop working at once.",
-  "cluster.virtual_ip": "Machines that logged in at the current address are locked out after their next restart, until they log in again.",
+  "cluster.virtual_ip":
+    "Machines that logged in at the current address are locked out after their next restart, until they log in again.",
 };
 
-const SOURCES = { cluster: "set in the cluster", file: "from the configuration file", environment: "from the environment", default: "default" };
+const SOURCES = {
+  cluster: "set in the cluster",
+  file: "from the configuration file",
+  environment: "from the environment",
+  default: "default",
+};
 
 /** `#/settings/KEY` scrolls to one setting. */
 /** @type {import("./types").Page} */
@@ -26,32 +32,69 @@ export default async function settings(app) {
   /** @param {Settings} found */
   const draw = (found) => {
     const hasFileValues = found.settings.some(({ source }) => source === "file");
-    show(notices, found.warnings.map((warning) => h("p", { class: "problem" }, warning)),
-      app.canWrite && hasFileValues && h("div", { class: "bar" }, "Some values come from this replica's configuration file.",
-        writeButton("Import them into the cluster", () => importFile(draw))));
+    show(
+      notices,
+      found.warnings.map((warning) => h("p", { class: "problem" }, warning)),
+      app.canWrite &&
+        hasFileValues &&
+        h(
+          "div",
+          { class: "bar" },
+          "Some values come from this replica's configuration file.",
+          writeButton("Import them into the cluster", () => importFile(draw)),
+        ),
+    );
     for (const name of new Set(found.settings.map((setting) => setting.section))) {
       const own = found.settings.filter((setting) => setting.section === name);
-      const form = sections.get(name) ?? section(app, name, own.some(({ editable }) => editable));
+      const form =
+        sections.get(name) ??
+        section(
+          app,
+          name,
+          own.some(({ editable }) => editable),
+        );
       if (!sections.has(name)) forms.append(form.element);
       sections.set(name, form);
       form.update(own);
     }
   };
   draw(await get("/settings"));
-  app.onLeave(onChange((change) => { if (change.kinds.includes("settings")) get("/settings").then(draw, () => {}); }));
-  const links = [...sections].map(([name, { element }]) => h("button", { type: "button", onclick: () => element.scrollIntoView() }, name));
-  return h("div", {}, h("h1", {}, "Settings"),
-    h("p", {}, "Changes apply to all replicas and machines immediately. A value that is set in the cluster overrides the configuration files."),
-    notices, h("nav", { class: "tabs", "aria-label": "Sections" }, links), forms);
+  app.onLeave(
+    onChange((change) => {
+      if (change.kinds.includes("settings")) get("/settings").then(draw, () => {});
+    }),
+  );
+  const links = [...sections].map(([name, { element }]) =>
+    h("button", { type: "button", onclick: () => element.scrollIntoView() }, name),
+  );
+  return h(
+    "div",
+    {},
+    h("h1", {}, "Settings"),
+    h(
+      "p",
+      {},
+      "Changes apply to all replicas and machines immediately. A value that is set in the cluster overrides the configuration files.",
+    ),
+    notices,
+    h("nav", { class: "tabs", "aria-label": "Sections" }, links),
+    forms,
+  );
 }
 
 /** @param {(found: Settings) => void} draw */
 async function importFile(draw) {
   /** @type {{ replica: number, imported: string[], warnings: string[] }} */
   const { replica, imported, warnings } = await ask("POST", "/settings/import", { dryRun: true });
-  if (!imported.length) { notify(["There is nothing to import.", ...warnings].join(" ")); return; }
-  const text = [`These values from the file of replica ${replica} will be stored in the cluster and override the files of all replicas: ${imported.join(", ")}.`, ...warnings].join(" ");
-  if (!await confirm({ title: "Import the settings?", text, action: "Import" })) return;
+  if (!imported.length) {
+    notify(["There is nothing to import.", ...warnings].join(" "));
+    return;
+  }
+  const text = [
+    `These values from the file of replica ${replica} will be stored in the cluster and override the files of all replicas: ${imported.join(", ")}.`,
+    ...warnings,
+  ].join(" ");
+  if (!(await confirm({ title: "Import the settings?", text, action: "Import" }))) return;
   await ask("POST", "/settings/import", {});
   draw(await get("/settings"));
   notify("The settings were imported.");
@@ -73,7 +116,7 @@ function section(app, name, isEditable) {
   const save = async (values) => {
     for (const [key, text] of Object.entries(DISRUPTIVE)) {
       const disrupts = key in values && fields.get(key)?.hasValue();
-      if (disrupts && !await confirm({ title: `Change ${key}?`, text, action: "Change" })) return;
+      if (disrupts && !(await confirm({ title: `Change ${key}?`, text, action: "Change" }))) return;
     }
     try {
       /** @type {Settings} */
@@ -81,7 +124,10 @@ function section(app, name, isEditable) {
       for (const key of Object.keys(values)) fields.get(key)?.discard();
       update(found.settings.filter((setting) => setting.section === name));
       report("");
-      show(remarks, found.warnings.map((warning) => h("p", { class: "remark" }, warning)));
+      show(
+        remarks,
+        found.warnings.map((warning) => h("p", { class: "remark" }, warning)),
+      );
       notify(`Saved ${Object.keys(values).join(", ")}.`);
     } catch (error) {
       report(error instanceof Error ? error.message : String(error));
@@ -94,7 +140,8 @@ function section(app, name, isEditable) {
     for (const [key, { control }] of fields) control.ariaInvalid = text.includes(key) ? "true" : null;
     if (text) problem.scrollIntoView({ block: "nearest" });
   };
-  const actions = (isEditable || app.canWrite) && h("div", { class: "actions" }, writing(h("button", { class: "main" }, "Save")));
+  const actions =
+    (isEditable || app.canWrite) && h("div", { class: "actions" }, writing(h("button", { class: "main" }, "Save")));
   const element = h("form", { class: "card", "aria-label": name }, h("h2", {}, name), list, problem, remarks, actions);
   element.addEventListener("submit", (event) => {
     event.preventDefault();
@@ -122,7 +169,13 @@ function section(app, name, isEditable) {
  */
 function field(app, definition, unset) {
   const { key, description, editable } = definition;
-  const control = controlFor(definition, { id: `setting-${key}`, "aria-describedby": `about-${key}`, disabled: !editable, autocomplete: "off", spellcheck: "false" });
+  const control = controlFor(definition, {
+    id: `setting-${key}`,
+    "aria-describedby": `about-${key}`,
+    disabled: !editable,
+    autocomplete: "off",
+    spellcheck: "false",
+  });
   const origin = h("div", { class: "actions" });
   let stored = control.value;
   const reset = async () => {
@@ -131,12 +184,23 @@ function field(app, definition, unset) {
   };
   return {
     control,
-    element: h("div", { class: app.path[0] === key ? "setting target" : "setting" },
-      h("div", {}, h("label", { for: control.id }, key), h("p", { id: `about-${key}`, class: "soft" }, withCode(description))), h("div", {}, control, origin)),
+    element: h(
+      "div",
+      { class: app.path[0] === key ? "setting target" : "setting" },
+      h(
+        "div",
+        {},
+        h("label", { for: control.id }, key),
+        h("p", { id: `about-${key}`, class: "soft" }, withCode(description)),
+      ),
+      h("div", {}, control, origin),
+    ),
     hasValue: () => stored !== "",
     isEdited: () => control.value !== stored,
     value: () => parse(definition, control.value),
-    discard: () => { control.value = stored; },
+    discard: () => {
+      control.value = stored;
+    },
     /** @param {Setting} setting */
     update(setting) {
       const wasEdited = control.value !== stored;
@@ -145,12 +209,16 @@ function field(app, definition, unset) {
       // The browser normalizes some values.
       stored = control.value;
       if (wasEdited) control.value = typed;
-      if (control instanceof HTMLTextAreaElement) control.rows = Math.min(12, Math.max(2, control.value.split("\n").length + 1));
+      if (control instanceof HTMLTextAreaElement)
+        control.rows = Math.min(12, Math.max(2, control.value.split("\n").length + 1));
       if (!(control instanceof HTMLSelectElement)) control.placeholder = placeholder(setting);
-      show(origin, badge(SOURCES[setting.source], setting.source === "file" || setting.source === "environment" ? "warn" : ""),
+      show(
+        origin,
+        badge(SOURCES[setting.source], setting.source === "file" || setting.source === "environment" ? "warn" : ""),
         setting.overridden !== null && h("small", {}, `Overrides the file's value: ${setting.overridden}.`),
         setting.source !== "default" && setting.default && h("small", {}, `Default: ${setting.default}`),
-        editable && setting.source === "cluster" && writeButton("Reset", reset, { "aria-label": `Reset ${key}` }));
+        editable && setting.source === "cluster" && writeButton("Reset", reset, { "aria-label": `Reset ${key}` }),
+      );
     },
   };
 }
@@ -161,11 +229,23 @@ function field(app, definition, unset) {
  * @returns {Control}
  */
 function controlFor({ type, choices = [], secret, default: fallback }, props) {
-  const derived = fallback !== "true" && fallback !== "false" && h("option", { value: fallback, disabled: true }, "automatic");
-  if (type === "boolean") return h("select", props, derived, h("option", { value: "true" }, "on"), h("option", { value: "false" }, "off"));
-  if (type === "choice") return h("select", props, choices.map((choice) => h("option", {}, choice)));
+  const derived =
+    fallback !== "true" && fallback !== "false" && h("option", { value: fallback, disabled: true }, "automatic");
+  if (type === "boolean")
+    return h("select", props, derived, h("option", { value: "true" }, "on"), h("option", { value: "false" }, "off"));
+  if (type === "choice")
+    return h(
+      "select",
+      props,
+      choices.map((choice) => h("option", {}, choice)),
+    );
   if (type === "list" || type === "yaml") return h("textarea", props);
-  return h("input", secret ? { ...props, type: "password", autocomplete: "new-password" } : { ...props, inputmode: type === "number" ? "numeric" : null });
+  return h(
+    "input",
+    secret
+      ? { ...props, type: "password", autocomplete: "new-password" }
+      : { ...props, inputmode: type === "number" ? "numeric" : null },
+  );
 }
 
 /**
@@ -186,7 +266,11 @@ function format({ type, value, secret, default: fallback }) {
  */
 function parse({ type, secret }, text) {
   if (type === "boolean") return text === "true";
-  if (type === "list") return text.split("\n").map((line) => line.trim()).filter(Boolean);
+  if (type === "list")
+    return text
+      .split("\n")
+      .map((line) => line.trim())
+      .filter(Boolean);
   if (type !== "text" && !text.trim()) return null;
   if (type === "number" && /^\d{1,15}$/.test(text.trim())) return Number(text);
   return secret || type === "yaml" ? text : text.trim();

@@ -34,9 +34,14 @@ export async function signIn(problem, start) {
   rememberPage();
   const key = h("input", { id: "key", type: "password", autocomplete: "current-password", required: true });
   const words = h("p", { class: "problem", role: "alert" }, problem);
-  const form = h("form", {},
-    h("label", { for: "key" }, "API key"), key, words,
-    h("div", { class: "actions" }, h("button", { class: "main" }, "Sign in")));
+  const form = h(
+    "form",
+    {},
+    h("label", { for: "key" }, "API key"),
+    key,
+    words,
+    h("div", { class: "actions" }, h("button", { class: "main" }, "Sign in")),
+  );
   form.addEventListener("submit", async (event) => {
     event.preventDefault();
     try {
@@ -48,23 +53,53 @@ export async function signIn(problem, start) {
     }
   });
   const provider = h("div");
-  const outage = h("section", { class: "hero bad", role: "status", hidden: true }, h("strong", {}, "No quorum"),
-    h("p", {}, "API keys and single sign-on do not work until a majority of the replicas is running. For a read-only session, run this on a surviving replica and open the link:"),
-    copyable("quorumscale console"));
+  const outage = h(
+    "section",
+    { class: "hero bad", role: "status", hidden: true },
+    h("strong", {}, "No quorum"),
+    h(
+      "p",
+      {},
+      "API keys and single sign-on do not work until a majority of the replicas is running. For a read-only session, run this on a surviving replica and open the link:",
+    ),
+    copyable("quorumscale console"),
+  );
   const isWaiting = /^#\/approve\/./.test(location.hash);
-  show(document.body, h("main", { class: "alone" },
-    h("h1", {}, "Quorumscale"),
-    isWaiting && h("p", {}, "Sign in to let the machine in."),
-    outage, provider,
-    h("section", { class: "card" },
-      h("p", {}, "Run ", h("code", {}, "quorumscale console"), " on one of the servers and open the link that it prints. Or sign in with an API key."),
-      form)));
+  show(
+    document.body,
+    h(
+      "main",
+      { class: "alone" },
+      h("h1", {}, "Quorumscale"),
+      isWaiting && h("p", {}, "Sign in to let the machine in."),
+      outage,
+      provider,
+      h(
+        "section",
+        { class: "card" },
+        h(
+          "p",
+          {},
+          "Run ",
+          h("code", {}, "quorumscale console"),
+          " on one of the servers and open the link that it prints. Or sign in with an API key.",
+        ),
+        form,
+      ),
+    ),
+  );
   // Older releases do not know the question, and have no provider here.
   const ways = await get("/console/signin").catch(() => ({ provider: false }));
   outage.hidden = ways.quorum !== false;
   const timer = setInterval(() => {
     if (!outage.isConnected) clearInterval(timer);
-    else get("/console/signin").then(({ quorum }) => { outage.hidden = quorum !== false; }, () => {});
+    else
+      get("/console/signin").then(
+        ({ quorum }) => {
+          outage.hidden = quorum !== false;
+        },
+        () => {},
+      );
   }, QUORUM_INTERVAL);
   if (ways.provider) {
     show(provider, h("a", { class: "action main wide", href: "/console/login" }, "Sign in with single sign-on"));

@@ -31,10 +31,20 @@ export async function followStatus(app, load, draw) {
     draw(found);
   };
   await refresh();
-  const timer = setInterval(() => { if (!document.hidden && !document.querySelector("dialog")) void refresh(); }, INTERVAL);
+  const timer = setInterval(() => {
+    if (!document.hidden && !document.querySelector("dialog")) void refresh();
+  }, INTERVAL);
   app.onLeave(() => clearInterval(timer));
-  app.onLeave(onChange((change) => { if (change.kinds.some((kind) => kind !== "node")) void refresh(); }));
-  app.onLeave(onCheck((now, before) => { if (now.state !== before.state && !isReadable()) void refresh(); }));
+  app.onLeave(
+    onChange((change) => {
+      if (change.kinds.some((kind) => kind !== "node")) void refresh();
+    }),
+  );
+  app.onLeave(
+    onCheck((now, before) => {
+      if (now.state !== before.state && !isReadable()) void refresh();
+    }),
+  );
   return refresh;
 }
 
@@ -53,7 +63,11 @@ export const isHealthy = (member) => member.healthy && member.problems.length ==
  */
 export function hasQuorum(status) {
   const voters = status.members.filter(votes);
-  return status.has_quorum && status.leader !== null && voters.filter((member) => member.healthy || isCutOff(member)).length * 2 > voters.length;
+  return (
+    status.has_quorum &&
+    status.leader !== null &&
+    voters.filter((member) => member.healthy || isCutOff(member)).length * 2 > voters.length
+  );
 }
 
 /**
@@ -65,10 +79,22 @@ export function verdict(status, otherwise) {
   const ill = status.members.filter((member) => !isHealthy(member));
   const tally = `${status.members.length - ill.length} of ${count(status.members.length, "replica")} healthy`;
   if (status.outside) return hero("bad", `Replica ${status.answered_by} is not part of the cluster`, status.outside);
-  if (!hasQuorum(status)) return hero("bad", `No quorum: ${tally}`, "Nothing can be changed. Machines keep the connections that they have.", ...ill.map(remedy));
+  if (!hasQuorum(status))
+    return hero(
+      "bad",
+      `No quorum: ${tally}`,
+      "Nothing can be changed. Machines keep the connections that they have.",
+      ...ill.map(remedy),
+    );
   if (status.writes_refused) return hero("bad", "The cluster refuses changes", status.writes_refused);
   if (status.unstable) return hero("bad", "The cluster is unstable", sentence(status.unstable), ...ill.map(remedy));
-  if (ill.length > 0) return hero("warn", status.failures_tolerated > 0 ? "A replica needs attention" : "The next failure stops the cluster", `${tally}.`, ...ill.map(remedy));
+  if (ill.length > 0)
+    return hero(
+      "warn",
+      status.failures_tolerated > 0 ? "A replica needs attention" : "The next failure stops the cluster",
+      `${tally}.`,
+      ...ill.map(remedy),
+    );
   return hero("good", "The cluster is healthy", otherwise);
 }
 
@@ -76,24 +102,60 @@ export function verdict(status, otherwise) {
 export function unknownStatus() {
   const { state } = reachability();
   if (state === "no-quorum") {
-    return [hero("bad", "No quorum", "This replica cannot reach a majority of the cluster, so it cannot verify your session. Machines keep the connections that they have."),
+    return [
+      hero(
+        "bad",
+        "No quorum",
+        "This replica cannot reach a majority of the cluster, so it cannot verify your session. Machines keep the connections that they have.",
+      ),
       h("h2", {}, "Open a read-only session"),
-      h("p", {}, "Run this on a surviving replica, and open the link for a read-only session:"), copyable("quorumscale console"),
-      recoverySteps(null)];
+      h("p", {}, "Run this on a surviving replica, and open the link for a read-only session:"),
+      copyable("quorumscale console"),
+      recoverySteps(null),
+    ];
   }
-  return [hero("warn", "The status of the cluster is unknown", "It could not be loaded from the server. This page retries automatically."),
-    h("p", {}, "To see the status now, run this on any replica that is up:"), copyable("quorumscale cluster status")];
+  return [
+    hero(
+      "warn",
+      "The status of the cluster is unknown",
+      "It could not be loaded from the server. This page retries automatically.",
+    ),
+    h("p", {}, "To see the status now, run this on any replica that is up:"),
+    copyable("quorumscale cluster status"),
+  ];
 }
 
 /** @param {ClusterStatus | null} status */
 export function recoverySteps(status) {
   const down = status?.members.filter((member) => votes(member) && !member.healthy) ?? [];
-  const names = down.length ? new Intl.ListFormat("en").format(down.map(({ id, address }) => `replica ${id} (${address})`)) : "the replicas that are down";
-  return [h("h2", {}, "Recover the cluster"), h("ol", {},
-    h("li", {}, `Start or reconnect ${names}, and check their logs. As soon as a majority is running, the cluster and this page recover automatically, and no data is lost.`),
-    h("li", {}, "If a majority is lost permanently, save a backup on each survivor:", copyable("quorumscale cluster snapshot save survivor.snapshot --stale")),
-    h("li", {}, "Then stop one survivor, and turn it into a new cluster. Do not do this while the others may only be unreachable.", copyable("quorumscale cluster recover")),
-    h("li", {}, "Start it again, and invite new replicas."))];
+  const names = down.length
+    ? new Intl.ListFormat("en").format(down.map(({ id, address }) => `replica ${id} (${address})`))
+    : "the replicas that are down";
+  return [
+    h("h2", {}, "Recover the cluster"),
+    h(
+      "ol",
+      {},
+      h(
+        "li",
+        {},
+        `Start or reconnect ${names}, and check their logs. As soon as a majority is running, the cluster and this page recover automatically, and no data is lost.`,
+      ),
+      h(
+        "li",
+        {},
+        "If a majority is lost permanently, save a backup on each survivor:",
+        copyable("quorumscale cluster snapshot save survivor.snapshot --stale"),
+      ),
+      h(
+        "li",
+        {},
+        "Then stop one survivor, and turn it into a new cluster. Do not do this while the others may only be unreachable.",
+        copyable("quorumscale cluster recover"),
+      ),
+      h("li", {}, "Start it again, and invite new replicas."),
+    ),
+  ];
 }
 
 /**
@@ -101,9 +163,17 @@ export function recoverySteps(status) {
  * @param {ClusterStatus} status
  */
 export function singlePointOfFailure({ client_access: access }) {
-  return access?.single_point_of_failure && hero("warn", "Single point of failure", sentence(access.single_point_of_failure),
-    [settingLink("cluster.virtual_ip", "Set a virtual IP"), " or ", settingLink("server_url", "change the address for machines"), ". Behind a load balancer, ",
-      settingLink("cluster.load_balancer", "turn off this warning"), "."]);
+  return (
+    access?.single_point_of_failure &&
+    hero("warn", "Single point of failure", sentence(access.single_point_of_failure), [
+      settingLink("cluster.virtual_ip", "Set a virtual IP"),
+      " or ",
+      settingLink("server_url", "change the address for machines"),
+      ". Behind a load balancer, ",
+      settingLink("cluster.load_balancer", "turn off this warning"),
+      ".",
+    ])
+  );
 }
 
 /**
@@ -112,9 +182,21 @@ export function singlePointOfFailure({ client_access: access }) {
  */
 export function clientAccess({ client_access: access, server_url: url }) {
   const holder = access?.virtual_ip_holder ?? null;
-  return [h("dt", {}, "Address for machines"), h("dd", {}, access?.server_url || url),
-    access?.virtual_ip && [h("dt", {}, "Virtual IP"), h("dd", {}, access.virtual_ip, " ", holder === null ? badge("no replica holds it", "bad") : `on replica ${holder}`,
-      access.virtual_ip_problems.map((problem) => h("p", { class: "problem" }, problem)))]];
+  return [
+    h("dt", {}, "Address for machines"),
+    h("dd", {}, access?.server_url || url),
+    access?.virtual_ip && [
+      h("dt", {}, "Virtual IP"),
+      h(
+        "dd",
+        {},
+        access.virtual_ip,
+        " ",
+        holder === null ? badge("no replica holds it", "bad") : `on replica ${holder}`,
+        access.virtual_ip_problems.map((problem) => h("p", { class: "problem" }, problem)),
+      ),
+    ],
+  ];
 }
 
 /**
@@ -122,8 +204,11 @@ export function clientAccess({ client_access: access, server_url: url }) {
  * @param {Member} member
  */
 export function roleBadges(status, member) {
-  return [member.id === status.leader && hasQuorum(status) && badge("leader"), member.id === status.preferred_leader && badge("preferred leader"),
-    member.id === status.client_access?.virtual_ip_holder && badge("virtual IP")];
+  return [
+    member.id === status.leader && hasQuorum(status) && badge("leader"),
+    member.id === status.preferred_leader && badge("preferred leader"),
+    member.id === status.client_access?.virtual_ip_holder && badge("virtual IP"),
+  ];
 }
 
 /** @param {Member} member */
@@ -134,7 +219,9 @@ export function healthBadge(member) {
 
 /** @param {ClusterStatus} status */
 export function backupFailures(status) {
-  return status.backup?.failures?.map(({ replica, reason }) => h("p", { class: "problem" }, `The last backup on replica ${replica} failed: ${reason}`));
+  return status.backup?.failures?.map(({ replica, reason }) =>
+    h("p", { class: "problem" }, `The last backup on replica ${replica} failed: ${reason}`),
+  );
 }
 
 /**
@@ -164,5 +251,10 @@ export function sentence(text) {
  * @param {...Children} paragraphs
  */
 function hero(kind, headline, ...paragraphs) {
-  return h("section", { class: `hero ${kind}` }, h("strong", {}, headline), paragraphs.map((text) => h("p", {}, text)));
+  return h(
+    "section",
+    { class: `hero ${kind}` },
+    h("strong", {}, headline),
+    paragraphs.map((text) => h("p", {}, text)),
+  );
 }

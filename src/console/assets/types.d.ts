@@ -4,70 +4,197 @@
 export type Child = Node | string | number | null | undefined | false;
 export type Children = Child | Children[];
 
-export interface User { id: string; name: string; displayName: string; email: string; provider: string; createdAt: string; disabled?: boolean }
-
-export interface UserRole { id: string; role: string; groups: string[]; disabled: boolean; disabledByAdmin: boolean; loginDeadline: string | null; refreshedAt: string | null }
-
-export interface Machine {
-  id: string; name: string; givenName: string; ipAddresses: string[]; online: boolean; lastSeen: string | null;
-  expiry: string | null; createdAt: string; tags: string[]; user: User | null; availableRoutes: string[];
-  approvedRoutes: string[]; subnetRoutes: string[]; registerMethod: string; awaitsApproval?: boolean; wireguard?: boolean;
+export interface User {
+  id: string;
+  name: string;
+  displayName: string;
+  email: string;
+  provider: string;
+  createdAt: string;
+  disabled?: boolean;
 }
 
-export interface Connection { replicas: number[]; relay: { region: number; name: string } | null; endpoints: string[]; messages: string[] }
+export interface UserRole {
+  id: string;
+  role: string;
+  groups: string[];
+  disabled: boolean;
+  disabledByAdmin: boolean;
+  loginDeadline: string | null;
+  refreshedAt: string | null;
+}
 
-export interface OpenPorts { protocol: number | null; first: number; last: number }
+export interface Machine {
+  id: string;
+  name: string;
+  givenName: string;
+  ipAddresses: string[];
+  online: boolean;
+  lastSeen: string | null;
+  expiry: string | null;
+  createdAt: string;
+  tags: string[];
+  user: User | null;
+  availableRoutes: string[];
+  approvedRoutes: string[];
+  subnetRoutes: string[];
+  registerMethod: string;
+  awaitsApproval?: boolean;
+  wireguard?: boolean;
+}
 
-export interface Peers { total: number; peers: { id: string; name: string; inbound: OpenPorts[]; outbound: OpenPorts[] }[] }
+export interface Connection {
+  replicas: number[];
+  relay: { region: number; name: string } | null;
+  endpoints: string[];
+  messages: string[];
+}
 
-export interface Device { os: string; clientVersion: string; hostname: string; isEphemeral: boolean }
+export interface OpenPorts {
+  protocol: number | null;
+  first: number;
+  last: number;
+}
+
+export interface Peers {
+  total: number;
+  peers: { id: string; name: string; inbound: OpenPorts[]; outbound: OpenPorts[] }[];
+}
+
+export interface Device {
+  os: string;
+  clientVersion: string;
+  hostname: string;
+  isEphemeral: boolean;
+}
 
 export interface Pending {
-  authId: string; kind: "login" | "ssh"; name: string; os: string; clientVersion: string; address: string; tags: string[];
-  destination: string; localUser: string; createdAt: string; expiration: string;
+  authId: string;
+  kind: "login" | "ssh";
+  name: string;
+  os: string;
+  clientVersion: string;
+  address: string;
+  tags: string[];
+  destination: string;
+  localUser: string;
+  createdAt: string;
+  expiration: string;
 }
 
 export interface Member {
-  id: number; address: string; role: string; term: number | null; applied: number | null; lag: number | null; clients: number | null;
-  version: string; secret: string; healthy: boolean; problems: { kind: string; text: string }[];
+  id: number;
+  address: string;
+  role: string;
+  term: number | null;
+  applied: number | null;
+  lag: number | null;
+  clients: number | null;
+  version: string;
+  secret: string;
+  healthy: boolean;
+  problems: { kind: string; text: string }[];
   round_trips?: { to: number; microseconds: number }[];
 }
 
 export interface ClusterStatus {
-  cluster_id: string; answered_by: number; leader: number | null; has_quorum: boolean; failures_tolerated: number;
-  members: Member[]; warnings: string[]; writes_refused: string | null; outside: string | null;
+  cluster_id: string;
+  answered_by: number;
+  leader: number | null;
+  has_quorum: boolean;
+  failures_tolerated: number;
+  members: Member[];
+  warnings: string[];
+  writes_refused: string | null;
+  outside: string | null;
   backup: { interval_seconds: number; last: Backup | null; failures?: { replica: number; reason: string }[] } | null;
-  client_access?: ClientAccess | null; preferred_leader?: number | null; unstable?: string | null;
-  server_url: string; has_tls: boolean; certificate_end: string | null; nodes: number; nodes_online: number; pending: number;
+  client_access?: ClientAccess | null;
+  preferred_leader?: number | null;
+  unstable?: string | null;
+  server_url: string;
+  has_tls: boolean;
+  certificate_end: string | null;
+  nodes: number;
+  nodes_online: number;
+  pending: number;
   urls: { id: number; url: string }[];
 }
 
 export interface ClientAccess {
-  server_url: string; virtual_ip: string | null; virtual_ip_holder: number | null; virtual_ip_candidates: number[]; virtual_ip_problems: string[];
-  single_point_of_failure: string | null; depends_on: number[];
+  server_url: string;
+  virtual_ip: string | null;
+  virtual_ip_holder: number | null;
+  virtual_ip_candidates: number[];
+  virtual_ip_problems: string[];
+  single_point_of_failure: string | null;
+  depends_on: number[];
 }
 
-export interface ClusterEvent { time: string; kind: string; replica: number | null; text: string; observed_by: number; ongoing: boolean; replicated: boolean }
+export interface ClusterEvent {
+  time: string;
+  kind: string;
+  replica: number | null;
+  text: string;
+  observed_by: number;
+  ongoing: boolean;
+  replicated: boolean;
+}
 
-export interface ClusterEvents { faults: ClusterEvent[]; events: ClusterEvent[] }
+export interface ClusterEvents {
+  faults: ClusterEvent[];
+  events: ClusterEvent[];
+}
 
 export interface Setting {
-  key: string; section: string; type: "boolean" | "text" | "number" | "duration" | "choice" | "list" | "yaml"; choices?: string[];
-  description: string; default: string; value: unknown; display: string; source: "cluster" | "file" | "environment" | "default";
-  overridden: string | null; secret: boolean;
+  key: string;
+  section: string;
+  type: "boolean" | "text" | "number" | "duration" | "choice" | "list" | "yaml";
+  choices?: string[];
+  description: string;
+  default: string;
+  value: unknown;
+  display: string;
+  source: "cluster" | "file" | "environment" | "default";
+  overridden: string | null;
+  secret: boolean;
   /** Whether the session may change it. */
   editable: boolean;
 }
 
-export interface Settings { version: number; settings: Setting[]; warnings: string[] }
+export interface Settings {
+  version: number;
+  settings: Setting[];
+  warnings: string[];
+}
 
-export interface Backup { replica: number; time: string; age_seconds: number; size: number; path: string }
+export interface Backup {
+  replica: number;
+  time: string;
+  age_seconds: number;
+  size: number;
+  path: string;
+}
 
-export interface Invitation { id: string; created: string; expiration: string; replaces: number | null; replica: number | null; address: string | null }
+export interface Invitation {
+  id: string;
+  created: string;
+  expiration: string;
+  replaces: number | null;
+  replica: number | null;
+  address: string | null;
+}
 
 export interface NetworkSettings {
-  answered_by: number; settings: { key: string; values: string[]; from: "cluster" | "file" }[];
-  relays: { id: number; code: string; name: string; from: "cluster" | "file"; replica: number | null; relays: string[] }[];
+  answered_by: number;
+  settings: { key: string; values: string[]; from: "cluster" | "file" }[];
+  relays: {
+    id: number;
+    code: string;
+    name: string;
+    from: "cluster" | "file";
+    replica: number | null;
+    relays: string[];
+  }[];
   differences: { replica: number; text: string }[];
 }
 
@@ -77,9 +204,23 @@ export interface Dns {
   nameservers: { domain: string; address: string; useWithExitNode: boolean; source: string }[];
 }
 
-export interface OauthClient { id: string; keyType: string; description?: string; scopes?: string[]; tags?: string[] }
+export interface OauthClient {
+  id: string;
+  keyType: string;
+  description?: string;
+  scopes?: string[];
+  tags?: string[];
+}
 
-export interface Session { id: string; owner: string; role: string; isLink: boolean; isOutage?: boolean; createdAt: string; expiration: string }
+export interface Session {
+  id: string;
+  owner: string;
+  role: string;
+  isLink: boolean;
+  isOutage?: boolean;
+  createdAt: string;
+  expiration: string;
+}
 
 /** The result of a check of the connection. */
 export interface Reachability {
@@ -91,28 +232,75 @@ export interface Reachability {
 }
 
 export interface AuthKey {
-  id: string; key: string; reusable: boolean; preapproved?: boolean; ephemeral: boolean; used: boolean; expiration: string | null;
-  createdAt: string; aclTags: string[]; user: User | null;
+  id: string;
+  key: string;
+  reusable: boolean;
+  preapproved?: boolean;
+  ephemeral: boolean;
+  used: boolean;
+  expiration: string | null;
+  createdAt: string;
+  aclTags: string[];
+  user: User | null;
 }
 
-export interface ApiKey { id: string; prefix: string; role: string; owner: string; user?: string; expiration: string | null; lastSeen: string | null }
+export interface ApiKey {
+  id: string;
+  prefix: string;
+  role: string;
+  owner: string;
+  user?: string;
+  expiration: string | null;
+  lastSeen: string | null;
+}
 
-export interface AuditRecord { id: string; time: string; by: string; from: string; action: string; subject: string; detail: string }
+export interface AuditRecord {
+  id: string;
+  time: string;
+  by: string;
+  from: string;
+  action: string;
+  subject: string;
+  detail: string;
+}
 
-export interface Place { name: string; line: number; column: number; text: string }
+export interface Place {
+  name: string;
+  line: number;
+  column: number;
+  text: string;
+}
 
 export interface AccessExplanation {
-  verdict: "allowed" | "partly" | "denied"; asked: number; allowed: number; rules: { rule: Place }[];
-  nearMisses: { rule: Place; why: string }[]; notes: string[];
+  verdict: "allowed" | "partly" | "denied";
+  asked: number;
+  allowed: number;
+  rules: { rule: Place }[];
+  nearMisses: { rule: Place; why: string }[];
+  notes: string[];
 }
 
-export interface PolicyTests { passed: number; failed: number; tests: { line: number; source: string; expected: string; what: string; passed: boolean; fault: string }[] }
+export interface PolicyTests {
+  passed: number;
+  failed: number;
+  tests: { line: number; source: string; expected: string; what: string; passed: boolean; fault: string }[];
+}
 
 export interface PolicyComparison {
-  changes: { change: "lost" | "gained"; text: string }[]; more: number; losingMachines: number; gainingMachines: number; complete: boolean;
+  changes: { change: "lost" | "gained"; text: string }[];
+  more: number;
+  losingMachines: number;
+  gainingMachines: number;
+  complete: boolean;
 }
 
-export interface PolicyVersion { version: string; author: string; updatedAt: string; summary: string; inForce: boolean }
+export interface PolicyVersion {
+  version: string;
+  author: string;
+  updatedAt: string;
+  summary: string;
+  inForce: boolean;
+}
 
 /** What every page is given. */
 export interface App {

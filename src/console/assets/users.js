@@ -11,49 +11,147 @@ export default async function people(app) {
     /** @type {Map<string | undefined, number>} */
     const counts = new Map();
     for (const { tags, user } of nodes) if (!tags.length) counts.set(user?.id, (counts.get(user?.id) ?? 0) + 1);
-    show(place, table(["Name", "Person", "Role and groups", "Machines", "Created", ""], users.map((/** @type {import("./types").User} */ user) => [
-      user.name, [user.displayName, user.email].filter(Boolean).join(", "), roleAndGroups(access.get(user.id)), String(counts.get(user.id) ?? 0), when(user.createdAt),
-      app.canWrite && h("div", { class: "actions" },
-        !user.provider && writeButton("Role", () => form(`Role of ${user.name}`, [{
-          name: "role", label: "Role", options: ["member", "auditor", "network-admin", "admin"], value: access.get(user.id)?.role ?? "member", hint: "Policies name it like autogroup:admin.",
-        }], "Save", async (values) => { await ask("PUT", `/roles/${user.id}`, values); await draw(); })),
-        writeButton("Rename", () => form(`Rename ${user.name}`, [{ name: "name", label: "New name", value: user.name, hint: "Policies that name this user have to be changed, too.", required: true }],
-          "Rename", async ({ name }) => { await ask("POST", `/user/${user.id}/rename/${encodeURIComponent(name ?? "")}`); await draw(); })),
-        user.disabled ? writeButton("Enable", async () => {
-          await ask("POST", `/user/${user.id}/enable`);
-          notify(`${user.name} is enabled.`);
-          await draw();
-        }) : writeButton("Disable", async () => {
-          const text = "Their machines, auth keys and console sessions lose access, as do the API keys that they created in the console. Tagged machines are not affected.";
-          if (await confirm({ title: `Disable ${user.name}?`, text, action: `Disable ${user.name}` })) {
-            await ask("POST", `/user/${user.id}/disable`);
-            notify(`${user.name} is disabled.`);
-            await draw();
-          }
-        }),
-        writeButton("Delete", async () => {
-          if (await confirm({ title: `Delete ${user.name}?`, text: "The user's keys are deleted, too. A user who still has machines cannot be deleted.", action: `Delete ${user.name}` })) {
-            await ask("DELETE", `/user/${user.id}`);
-            notify(`${user.name} is deleted.`);
-            await draw();
-          }
-        }, { class: "danger" })),
-    ]), "There are no users yet. Machines without tags belong to users."));
+    show(
+      place,
+      table(
+        ["Name", "Person", "Role and groups", "Machines", "Created", ""],
+        users.map((/** @type {import("./types").User} */ user) => [
+          user.name,
+          [user.displayName, user.email].filter(Boolean).join(", "),
+          roleAndGroups(access.get(user.id)),
+          String(counts.get(user.id) ?? 0),
+          when(user.createdAt),
+          app.canWrite &&
+            h(
+              "div",
+              { class: "actions" },
+              !user.provider &&
+                writeButton("Role", () =>
+                  form(
+                    `Role of ${user.name}`,
+                    [
+                      {
+                        name: "role",
+                        label: "Role",
+                        options: ["member", "auditor", "network-admin", "admin"],
+                        value: access.get(user.id)?.role ?? "member",
+                        hint: "Policies name it like autogroup:admin.",
+                      },
+                    ],
+                    "Save",
+                    async (values) => {
+                      await ask("PUT", `/roles/${user.id}`, values);
+                      await draw();
+                    },
+                  ),
+                ),
+              writeButton("Rename", () =>
+                form(
+                  `Rename ${user.name}`,
+                  [
+                    {
+                      name: "name",
+                      label: "New name",
+                      value: user.name,
+                      hint: "Policies that name this user have to be changed, too.",
+                      required: true,
+                    },
+                  ],
+                  "Rename",
+                  async ({ name }) => {
+                    await ask("POST", `/user/${user.id}/rename/${encodeURIComponent(name ?? "")}`);
+                    await draw();
+                  },
+                ),
+              ),
+              user.disabled
+                ? writeButton("Enable", async () => {
+                    await ask("POST", `/user/${user.id}/enable`);
+                    notify(`${user.name} is enabled.`);
+                    await draw();
+                  })
+                : writeButton("Disable", async () => {
+                    const text =
+                      "Their machines, auth keys and console sessions lose access, as do the API keys that they created in the console. Tagged machines are not affected.";
+                    if (await confirm({ title: `Disable ${user.name}?`, text, action: `Disable ${user.name}` })) {
+                      await ask("POST", `/user/${user.id}/disable`);
+                      notify(`${user.name} is disabled.`);
+                      await draw();
+                    }
+                  }),
+              writeButton(
+                "Delete",
+                async () => {
+                  if (
+                    await confirm({
+                      title: `Delete ${user.name}?`,
+                      text: "The user's keys are deleted, too. A user who still has machines cannot be deleted.",
+                      action: `Delete ${user.name}`,
+                    })
+                  ) {
+                    await ask("DELETE", `/user/${user.id}`);
+                    notify(`${user.name} is deleted.`);
+                    await draw();
+                  }
+                },
+                { class: "danger" },
+              ),
+            ),
+        ]),
+        "There are no users yet. Machines without tags belong to users.",
+      ),
+    );
   };
   await draw();
-  app.onLeave(onChange((change) => { if (change.kinds.includes("user")) draw().catch(() => {}); }));
-  return h("div", {}, h("h1", {}, "Users"),
-    app.canWrite && writeButton("Create a user", () => form("Create a user", [
-      { name: "name", label: "Name", hint: "As commands and the policy call this person: alice", required: true },
-      { name: "displayName", label: "Full name" }, { name: "email", label: "E-mail address", type: "email" },
-    ], "Create", async (values) => { await ask("POST", "/user", values); await draw(); }), { class: "main" }),
-    place);
+  app.onLeave(
+    onChange((change) => {
+      if (change.kinds.includes("user")) draw().catch(() => {});
+    }),
+  );
+  return h(
+    "div",
+    {},
+    h("h1", {}, "Users"),
+    app.canWrite &&
+      writeButton(
+        "Create a user",
+        () =>
+          form(
+            "Create a user",
+            [
+              {
+                name: "name",
+                label: "Name",
+                hint: "As commands and the policy call this person: alice",
+                required: true,
+              },
+              { name: "displayName", label: "Full name" },
+              { name: "email", label: "E-mail address", type: "email" },
+            ],
+            "Create",
+            async (values) => {
+              await ask("POST", "/user", values);
+              await draw();
+            },
+          ),
+        { class: "main" },
+      ),
+    place,
+  );
 }
 
 /** @param {import("./types").UserRole | undefined} user */
 function roleAndGroups(user) {
-  const disabled = user?.disabled && h("div", {}, badge(user.disabledByAdmin ? "disabled by an admin" : "disabled by the identity provider", "bad"));
-  return user && [user.role, disabled, user.loginDeadline && h("div", {}, badge("must log in again", "warn"), " deadline: ", when(user.loginDeadline)),
-    user.groups.map((group) => h("div", {}, h("code", {}, group))),
-    user.refreshedAt && h("div", { class: "soft" }, "refreshed ", when(user.refreshedAt))];
+  const disabled =
+    user?.disabled &&
+    h("div", {}, badge(user.disabledByAdmin ? "disabled by an admin" : "disabled by the identity provider", "bad"));
+  return (
+    user && [
+      user.role,
+      disabled,
+      user.loginDeadline && h("div", {}, badge("must log in again", "warn"), " deadline: ", when(user.loginDeadline)),
+      user.groups.map((group) => h("div", {}, h("code", {}, group))),
+      user.refreshedAt && h("div", { class: "soft" }, "refreshed ", when(user.refreshedAt)),
+    ]
+  );
 }
