@@ -1,4 +1,53 @@
-//! Quorumscale.
+//! Quorumscale: a control server for Tailscale clients that keeps working when a machine dies.
+//!
+//! An edge ([`control`] for clients, [`api`] for admins) parses a request into a [`state::Command`]. [`cluster`]
+//! replicates the command with Raft and applies it to [`state`] on every replica. The resulting [`state::Change`]s go to
+//! [`netmap`], which updates the clients that are connected to this replica. Nothing else writes to the state or to a
+//! client's stream.
+//!
+//! # Crates
+//!
+//! Each crate is in `src/NAME`, and its `lib.rs` describes its modules. From the bottom up:
+//!
+//! | Crate | Purpose | Builds on |
+//! |---|---|---|
+//! | `util` | Batching, supervised tasks, secrets in memory, an HTTP client | |
+//! | [`tailcfg`] | The types of Tailscale's client protocol | |
+//! | `http2` | The HTTP/2 server inside Noise connections | |
+//! | [`state`] | The replicated state and the commands that change it; no I/O | `tailcfg` |
+//! | [`policy`] | The access policy: which nodes can reach which; no I/O | `state` |
+//! | [`limits`] | Rate and connection limits for unauthenticated clients | `state` |
+//! | [`client_messages`] | The warnings that clients show to their users | `policy` |
+//! | [`dns`] | The clients' DNS configuration, and the tailnet's name server | `limits` |
+//! | [`cluster`] | Raft, storage, peers and backups; the only user of openraft and RocksDB | `limits` |
+//! | [`netmap`] | Renders network maps and streams them to clients | `cluster`, `policy`, `dns` |
+//! | [`web`] | Client addresses, host checks, request IDs and HTML for every listener | `cluster` |
+//! | [`control`] | The client protocol: Noise, registration and map requests | `netmap`, `web`, `http2` |
+//! | [`derp`] | The relay, STUN and relay maps | `web` |
+//! | [`console`] | The web console's files, which call the API from the browser | `web` |
+//! | [`swarm`] | A load generator that simulates many clients | `control` |
+//! | [`config`] | Loads and validates the configuration | `derp`, `dns`, `policy` |
+//! | [`import`] | Imports Headscale's data | `config` |
+//! | `client_access` | The virtual IP address | `config` |
+//! | [`settings`] | Tailnet-wide settings that the cluster stores | `client_access` |
+//! | [`api`] | The admin REST API | `settings`, `web` |
+//! | [`oidc`] | Login through identity providers | `api` |
+//! | `pages` | Login, client setup and health pages | `oidc` |
+//!
+//! This crate adds [`server`], which starts and stops the parts, and [`cli`]. Two more crates are only for tests:
+//! `testing` has shared helpers, and `simulation` runs whole clusters deterministically.
+//!
+//! # Where to look
+//!
+//! | Question | Start at |
+//! |---|---|
+//! | What may a role do? | `src/api/auth/permission.rs` |
+//! | Where does device approval block access? | `src/state/node_access.rs` |
+//! | How do an identity provider's groups reach the policy? | `src/oidc/user_access.rs` |
+//! | How is a Raft snapshot installed? | `src/cluster/store/state_machine.rs` |
+//! | How does a policy change reach an open stream? | `src/netmap/distribute.rs` |
+//!
+//! `docs/contributing/architecture.md` explains the design.
 
 mod allocator;
 #[doc(hidden)]
