@@ -2,23 +2,19 @@
 //! changes to subscribers, and wakes tasks that wait for a log index.
 
 use super::state_hash_history::StateHashHistory;
+use super::subscription::Subscribers;
 use arc_swap::ArcSwap;
 use quorumscale_state::{Batch, Change, ReplicaId, State, StateHash};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::sync::{broadcast, oneshot, watch};
-
-/// How many batches a slow subscriber may be behind before it has to read the whole view again. A
-/// batch has few changes and shares the structure of its view, so this takes some megabytes at
-/// most.
-const BATCHES_KEPT: usize = 1024;
+use tokio::sync::{oneshot, watch};
 
 /// The latest view, and notifications about newer ones. There is one writer and any number of
 /// readers.
 pub(super) struct Feed {
     view: ArcSwap<State>,
-    batches: broadcast::Sender<Arc<Batch>>,
+    subscribers: Subscribers,
     applied: watch::Sender<u64>,
     removed: ArcSwap<BTreeSet<ReplicaId>>,
     marks: IndexWaiters,
@@ -54,7 +50,7 @@ impl Feed {
             #[cfg(test)]
             injected_fault: Mutex::default(),
             view: ArcSwap::from_pointee(state),
-            batches: broadcast::Sender::new(BATCHES_KEPT),
+            subscribers: Subscribers::new(),
             applied: watch::Sender::new(applied),
             removed: ArcSwap::from_pointee(removed),
             marks: IndexWaiters { lowest: AtomicU64::new(u64::MAX), waiting: Mutex::default() },
@@ -94,9 +90,8 @@ impl Feed {
         self.view.load().server_keys().map(|keys| keys.cluster_id.clone())
     }
 
-    /// Subscribes to the batches from now on.
-    pub fn subscribe(&self) -> broadcast::Receiver<Arc<Batch>> {
-        self.batches.subscribe()
+    pub fn subscribers(&self) -> &Subscribers {
+        &self.subscribers
     }
 
     /// Returns a receiver for the applied index: the view contains the log up to there.
@@ -118,22 +113,17 @@ impl Feed {
             self.removed.store(Arc::new(removed.clone()));
         }
         if !changes.is_empty() {
-            // An error means that there are no subscribers.
-            let _ = self.batches.send(Arc::new(Batch { index, view, changes }));
+            self.subscribers.send_batch(Arc::new(Batch { index, view, changes }));
         }
         self.applied.send_replace(index);
     }
 
-    /// Publishes a state that a snapshot has replaced. Makes all subscribers lag, so that they read
-    /// the whole view again.
+    /// Publishes a state that a snapshot has replaced. Subscribers have to reread the view.
     pub fn replace(&self, index: u64, view: Arc<State>, removed: BTreeSet<ReplicaId>) {
         self.history.restart(index, view.state_hash().clone());
         self.view.store(view.clone());
         self.removed.store(Arc::new(removed));
-        let nothing = Arc::new(Batch { index, view, changes: Vec::new() });
-        for _ in 0..=BATCHES_KEPT {
-            let _ = self.batches.send(nothing.clone());
-        }
+        self.subscribers.send_resync(index, view);
         self.applied.send_replace(index);
     }
 }
@@ -164,15 +154,17 @@ impl IndexWaiters {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::sync::broadcast::error::TryRecvError;
+    use crate::FeedEvent;
 
     #[test]
-    fn a_replaced_view_makes_every_subscriber_look_again() {
+    fn replaced_view_sends_one_resync() {
         let feed = Feed::new(State::default(), 0, BTreeSet::new());
-        let mut receiver = feed.subscribe();
+        let mut receiver = feed.subscribers().subscribe();
         feed.publish(1, Arc::default(), vec![Change::SettingsChanged], &BTreeSet::new());
         feed.replace(9, Arc::default(), BTreeSet::new());
-        assert!(matches!(receiver.try_recv(), Err(TryRecvError::Lagged(_))));
+        assert!(matches!(receiver.try_recv(), Some(FeedEvent::Batch(batch)) if batch.index == 1));
+        assert!(matches!(receiver.try_recv(), Some(FeedEvent::Resync)));
+        assert!(receiver.try_recv().is_none());
         assert_eq!(*feed.applied().borrow(), 9);
     }
 
@@ -199,9 +191,9 @@ mod tests {
     #[test]
     fn what_changes_nothing_is_applied_without_a_batch() {
         let feed = Feed::new(State::default(), 3, BTreeSet::new());
-        let mut receiver = feed.subscribe();
+        let mut receiver = feed.subscribers().subscribe();
         feed.publish(4, Arc::default(), Vec::new(), &BTreeSet::new());
-        assert!(matches!(receiver.try_recv(), Err(TryRecvError::Empty)));
+        assert!(receiver.try_recv().is_none());
         assert_eq!(*feed.applied().borrow(), 4);
     }
 }

@@ -56,6 +56,7 @@ mod start;
 mod state_hash_history;
 mod status;
 mod store;
+mod subscription;
 #[cfg(any(test, feature = "testing"))]
 mod test_cluster;
 #[cfg(test)]
@@ -79,6 +80,7 @@ pub use status::{
     ClusterStatus, MemberStatus, PeerContact, Problem, ProblemKind, Rotation, RoundTrip, Verification, VerifiedReplica,
 };
 pub use store::{StoreError, has_data};
+pub use subscription::{FeedEvent, Subscription};
 
 use membership::MembershipChange;
 use quorumscale_state::{Batch, Command, Done, ReplicaId, State};
@@ -199,10 +201,15 @@ impl Cluster {
         self.replica.applied_everywhere(self.view().index(), time_limit).await;
     }
 
-    /// Subscribes to all batches of changes that are applied from now on. A receiver that lags has
-    /// to read the whole view again.
+    /// Subscribes to the changes that this replica applies from now on.
+    pub fn changes(&self) -> Subscription {
+        self.replica.feed.subscribers().subscribe()
+    }
+
+    /// Subscribes to the batches that this replica applies from now on. A receiver that lags has to reread the view.
+    #[deprecated(since = "0.3.0", note = "use `Cluster::changes`, which reports a resync explicitly")]
     pub fn subscribe(&self) -> broadcast::Receiver<Arc<Batch>> {
-        self.replica.feed.subscribe()
+        self.replica.feed.subscribers().subscribe_legacy()
     }
 
     /// Returns a receiver that has `true` while this replica is connected to a quorum. The value

@@ -572,12 +572,12 @@ async fn the_address_of_another_replica_is_noticed() {
 #[tokio::test]
 async fn in_memory_a_write_is_in_the_view_and_in_the_batches() {
     let cluster = Cluster::in_memory(settings());
-    let mut batches = cluster.subscribe();
+    let mut batches = cluster.changes();
     let before = cluster.view();
     cluster.write(user("alice")).await.unwrap();
     assert!(cluster.view().user_by_name("alice").is_some());
     assert!(before.user_by_name("alice").is_none());
-    let batch = batches.recv().await.unwrap();
+    let Some(FeedEvent::Batch(batch)) = batches.recv().await else { panic!("expected a batch") };
     assert!(batch.view.user_by_name("alice").is_some() && !batch.changes.is_empty());
     assert!(cluster.noise_key().is_some() && *cluster.quorum().borrow() && cluster.is_leader());
 }

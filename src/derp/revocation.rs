@@ -2,37 +2,32 @@
 
 use super::Relay;
 use super::authorize::is_client;
-use quorumscale_cluster::Cluster;
+use quorumscale_cluster::{Cluster, FeedEvent};
 use quorumscale_state::{Change, NodeId};
-use tokio::sync::broadcast::error::RecvError;
 
 /// Returns a task that closes the connections of nodes that are deleted, expired, unapproved or disabled, and those of a
 /// node's previous key. It runs until the relay or the cluster stops.
 pub fn disconnect_revoked(relay: Relay, cluster: Cluster) -> impl Future<Output = ()> {
-    let mut batches = cluster.subscribe();
+    let mut batches = cluster.changes();
     let mut before = cluster.view();
     async move {
         // Without the state just before a batch, the keys of its nodes are unknown and every client is checked.
         let mut missed_batches = true;
-        while let Some(received) = relay.inner.stopping.run_until_cancelled(batches.recv()).await {
-            let batch = match received {
-                Ok(batch) => batch,
-                Err(RecvError::Lagged(_)) => {
-                    missed_batches = true;
-                    continue;
-                }
-                Err(RecvError::Closed) => return,
-            };
+        while let Some(Some(event)) = relay.inner.stopping.run_until_cancelled(batches.recv()).await {
             let registry = &relay.inner.registry;
-            let keys: Vec<_> = if std::mem::take(&mut missed_batches) {
-                registry.all().iter().map(|client| client.key).collect()
-            } else {
-                let changed = batch.changes.iter().filter_map(may_lose_access);
-                changed.filter_map(|id| Some(before.node(id)?.node_key)).collect()
+            let keys: Vec<_> = match &event {
+                FeedEvent::Batch(batch) if !missed_batches => {
+                    let changed = batch.changes.iter().filter_map(may_lose_access);
+                    changed.filter_map(|id| Some(before.node(id)?.node_key)).collect()
+                }
+                _ => registry.all().iter().map(|client| client.key).collect(),
             };
             let current = cluster.view();
             keys.iter().filter(|key| !is_client(&current, key)).for_each(|key| registry.disconnect(key));
-            before = batch.view.clone();
+            missed_batches = matches!(event, FeedEvent::Resync);
+            if let FeedEvent::Batch(batch) = event {
+                before = batch.view.clone();
+            }
         }
     }
 }

@@ -6,11 +6,11 @@ use super::meters::METERS;
 use super::propagation_timer::PropagationTimer;
 use super::registry::StreamId;
 use super::render::profile;
+use quorumscale_cluster::{FeedEvent, Subscription};
 use quorumscale_policy::{PolicyView, ViewDiff};
 use quorumscale_state::{Batch, Change, NodeChange, NodeId, SessionId, State, UserId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::sync::broadcast::{self, error::RecvError, error::TryRecvError};
 
 /// Mailboxes that are filled before other tasks may run.
 const MAILBOXES_PER_YIELD: usize = 256;
@@ -28,11 +28,11 @@ impl Distributed {
 }
 
 /// Runs until the cluster stops.
-pub(super) async fn follow(inner: Arc<Inner>, mut batches: broadcast::Receiver<Arc<Batch>>) {
+pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription) {
     let mut last = Distributed::of(&inner, inner.cluster.view());
     loop {
         match batches.recv().await {
-            Ok(first) => match collect(&inner, first, &mut batches).await {
+            Some(FeedEvent::Batch(first)) => match collect(&inner, first, &mut batches).await {
                 Some(collected) => {
                     for changes in collected {
                         last = distribute(&inner, changes, last).await;
@@ -40,27 +40,25 @@ pub(super) async fn follow(inner: Arc<Inner>, mut batches: broadcast::Receiver<A
                 }
                 None => last = resend_everything(&inner).await,
             },
-            Err(RecvError::Lagged(_)) => last = resend_everything(&inner).await,
-            Err(RecvError::Closed) => return inner.end_all(StreamEnd::Stopping),
+            Some(FeedEvent::Resync) => last = resend_everything(&inner).await,
+            None => return inner.end_all(StreamEnd::Stopping),
         }
     }
 }
 
 /// A batch and, in a reconnect storm, those that follow it until the next round. `None`: some were lost.
-async fn collect(
-    inner: &Inner,
-    first: Arc<Batch>,
-    batches: &mut broadcast::Receiver<Arc<Batch>>,
-) -> Option<Vec<ChangeSet>> {
+async fn collect(inner: &Inner, first: Arc<Batch>, batches: &mut Subscription) -> Option<Vec<ChangeSet>> {
     let mut collected = vec![ChangeSet::new(inner, first)];
     while inner.updates.collect().await {
         loop {
             match (batches.try_recv(), collected.last_mut()) {
-                (Ok(next), Some(last)) if can_be_merged(&last.batch) && can_be_merged(&next) => last.add(inner, next),
-                (Ok(next), _) => collected.push(ChangeSet::new(inner, next)),
-                (Err(TryRecvError::Lagged(_)), _) => return None,
+                (Some(FeedEvent::Batch(next)), Some(last)) if can_be_merged(&last.batch) && can_be_merged(&next) => {
+                    last.add(inner, next)
+                }
+                (Some(FeedEvent::Batch(next)), _) => collected.push(ChangeSet::new(inner, next)),
+                (Some(FeedEvent::Resync), _) => return None,
                 // If it is closed, the next call of `recv` says so.
-                (Err(TryRecvError::Empty | TryRecvError::Closed), _) => break,
+                (None, _) => break,
             }
         }
         // Other changes do not wait: the older a state is, the more it costs to apply the policy to it.

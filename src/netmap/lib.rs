@@ -186,7 +186,7 @@ impl Hub {
         });
         let mut tasks = JoinSet::new();
         tasks.spawn(supervised(async move { updates.run().await }));
-        tasks.spawn(supervised(distribute::follow(inner.clone(), cluster.subscribe())));
+        tasks.spawn(supervised(distribute::follow(inner.clone(), cluster.changes())));
         tasks.spawn(supervised(follow(inner.clone(), environment.derp_map, |changes| changes.derp_map = true)));
         tasks.spawn(supervised(follow(inner.clone(), environment.dns, |changes| {
             (changes.dns, changes.rules) = (true, true)

@@ -6,18 +6,17 @@
 //! until then.
 
 use ipnet::IpNet;
-use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
+use quorumscale_cluster::{Cluster, FeedEvent, RequestContext, Unavailable, WriteError};
 use quorumscale_policy::CompiledPolicies;
 use quorumscale_state::{Batch, Change, Command, Node, NodeId, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tokio::sync::broadcast::error::RecvError;
 use tokio_util::sync::CancellationToken;
 
 /// Approves routes while this replica leads, until `stop`.
 pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>, stop: CancellationToken) {
     let mut leadership = cluster.leadership();
-    let mut batches = cluster.subscribe();
+    let mut batches = cluster.changes();
     let mut before = cluster.view();
     if cluster.is_leader() {
         approve_routes_of(&cluster, &policies, announcing(&before)).await;
@@ -25,16 +24,16 @@ pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>, stop: Cancel
     loop {
         let nodes = tokio::select! {
             batch = batches.recv() => match batch {
-                Ok(batch) => {
+                Some(FeedEvent::Batch(batch)) => {
                     let nodes = touched(&before, &batch);
                     before = batch.view.clone();
                     nodes
                 }
-                Err(RecvError::Lagged(_)) => {
+                Some(FeedEvent::Resync) => {
                     before = cluster.view();
                     announcing(&before)
                 }
-                Err(RecvError::Closed) => return,
+                None => return,
             },
             changed = leadership.changed() => match changed {
                 Ok(()) => announcing(&cluster.view()),
@@ -163,7 +162,7 @@ mod tests {
     }
 
     async fn approved(cluster: &Cluster) -> Vec<String> {
-        let mut batches = cluster.subscribe();
+        let mut batches = cluster.changes();
         loop {
             let view = cluster.view();
             let routes = view.nodes().next().map(|node| node.approved_routes.clone()).unwrap_or_default();

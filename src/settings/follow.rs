@@ -5,7 +5,6 @@ use quorumscale_config::settings::SettingValues;
 use quorumscale_config::{Config, LiveConfig};
 use quorumscale_state::State;
 use std::sync::Arc;
-use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::watch;
 
 /// The topic of the note in `cluster status`.
@@ -14,14 +13,14 @@ const NOTE: &str = "settings";
 impl TailnetSettings {
     /// Returns the current configuration, and a task that keeps it current and never returns.
     pub fn follow(&self) -> (LiveConfig, impl Future<Output = ()> + Send + use<>) {
-        let (settings, mut batches) = (self.clone(), self.cluster.subscribe());
+        let (settings, mut batches) = (self.clone(), self.cluster.changes());
         let (sender, receiver) = watch::channel(self.file.clone());
         let identity = |view: &State| (view.settings_version(), view.settings().cloned());
         let view = self.cluster.view();
         let mut published = identity(&view);
         self.publish(&view, &sender);
         let task = async move {
-            while !matches!(batches.recv().await, Err(RecvError::Closed)) {
+            while batches.recv().await.is_some() {
                 let view = settings.cluster.view();
                 if identity(&view) != published {
                     published = identity(&view);

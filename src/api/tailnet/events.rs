@@ -8,11 +8,12 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Extension, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use quorumscale_cluster::{Cluster, FeedEvent, Subscription};
 use quorumscale_state::{Actor, Batch, Change, NodeId, Origin, Owner, State as View, UserId};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::{broadcast, mpsc};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// Changes of this time are one event: a person cannot read faster.
@@ -70,7 +71,7 @@ pub async fn watch(
     principal: Principal,
 ) -> Result<Response, ApiError> {
     let permit = streams.acquire(origin.actor)?;
-    let changes = options.cluster.subscribe();
+    let changes = options.cluster.changes();
     let reader = Reader::new(&options.cluster.view(), principal.member());
     let (send, events) = mpsc::channel::<Result<Bytes, std::convert::Infallible>>(1);
     let leaving = options.cluster.leaving();
@@ -79,7 +80,7 @@ pub async fn watch(
         tokio::select! {
             () = leaving.cancelled() => {}
             () = send.closed() => {}
-            () = send_events(reader, changes, send.clone()) => {}
+            () = send_events(&options.cluster, reader, changes, send.clone()) => {}
         }
     });
     let body = Body::from_stream(tokio_stream::wrappers::ReceiverStream::new(events));
@@ -94,8 +95,9 @@ pub async fn watch(
 
 /// Until the reader is gone.
 async fn send_events(
+    cluster: &Cluster,
     mut reader: Reader,
-    mut changes: broadcast::Receiver<Arc<Batch>>,
+    mut changes: Subscription,
     events: mpsc::Sender<Result<Bytes, std::convert::Infallible>>,
 ) {
     let mut event = Event::default();
@@ -107,18 +109,18 @@ async fn send_events(
         event = Event::default();
         match timeout(KEEP_ALIVE, changes.recv()).await {
             Err(_) => continue,
-            Ok(Err(broadcast::error::RecvError::Closed)) => return,
-            Ok(Err(broadcast::error::RecvError::Lagged(_))) => event.add_all(),
-            Ok(Ok(batch)) => event.add(&batch, &mut reader),
+            Ok(None) => return,
+            Ok(Some(FeedEvent::Resync)) => event.resync(&cluster.view(), &mut reader),
+            Ok(Some(FeedEvent::Batch(batch))) => event.add(&batch, &mut reader),
         }
         let end = Instant::now() + COLLECT;
         loop {
             tokio::select! {
                 () = sleep_until(end) => break,
                 more = changes.recv() => match more {
-                    Ok(batch) => event.add(&batch, &mut reader),
-                    Err(broadcast::error::RecvError::Lagged(_)) => event.add_all(),
-                    Err(broadcast::error::RecvError::Closed) => return,
+                    Some(FeedEvent::Batch(batch)) => event.add(&batch, &mut reader),
+                    Some(FeedEvent::Resync) => event.resync(&cluster.view(), &mut reader),
+                    None => return,
                 },
             }
         }
@@ -193,6 +195,13 @@ impl Event {
             self.many = true;
             self.nodes.clear();
         }
+    }
+
+    /// Continues from `view` after changes were skipped.
+    fn resync(&mut self, view: &View, reader: &mut Reader) {
+        self.index = view.index();
+        reader.follow(view);
+        self.add_all();
     }
 
     /// Changes were missed.

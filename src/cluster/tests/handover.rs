@@ -382,10 +382,10 @@ fn pending_login(created: Time, deadline: Time) -> quorumscale_state::PendingLog
 
 /// Collects all changes that one replica applies from now on.
 fn count(cluster: &Cluster) -> Arc<std::sync::Mutex<Vec<Change>>> {
-    let (seen, mut batches) = (Arc::<std::sync::Mutex<Vec<Change>>>::default(), cluster.subscribe());
+    let (seen, mut batches) = (Arc::<std::sync::Mutex<Vec<Change>>>::default(), cluster.changes());
     let sink = seen.clone();
     tokio::spawn(async move {
-        while let Ok(batch) = batches.recv().await {
+        while let Some(FeedEvent::Batch(batch)) = batches.recv().await {
             sink.lock().unwrap().extend(batch.changes.iter().cloned());
         }
     });

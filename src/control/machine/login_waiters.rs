@@ -1,16 +1,15 @@
 //! Waiting for somebody's verdict about a pending login or an SSH session (docs/contributing/protocol.md, "Logins that wait for a
 //! person" and "SSH checks").
 
-use quorumscale_cluster::Cluster;
-use quorumscale_state::{AuthId, Batch, Change, LoginDecision, SshVerdict, State};
+use quorumscale_cluster::{Cluster, FeedEvent, Subscription};
+use quorumscale_state::{AuthId, Change, LoginDecision, SshVerdict, State};
 use quorumscale_util::supervisor::supervised;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::broadcast::error::RecvError;
-use tokio::sync::{Notify, broadcast};
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// How often a waiter looks by itself, beside being woken.
@@ -33,7 +32,7 @@ impl LoginWaiters {
     /// Starts to follow; ends by itself when the result is dropped.
     pub fn follow(cluster: &Cluster) -> Arc<Self> {
         let logins = Arc::new(Self { waiting: Mutex::default() });
-        tokio::spawn(supervised(wake(Arc::downgrade(&logins), cluster.subscribe())));
+        tokio::spawn(supervised(wake(Arc::downgrade(&logins), cluster.changes())));
         logins
     }
 
@@ -113,20 +112,20 @@ impl Drop for Waiter<'_> {
     }
 }
 
-async fn wake(logins: Weak<LoginWaiters>, mut changes: broadcast::Receiver<Arc<Batch>>) {
+async fn wake(logins: Weak<LoginWaiters>, mut changes: Subscription) {
     loop {
         let next = timeout(POLL_INTERVAL, changes.recv()).await;
         let Some(logins) = logins.upgrade() else { return };
         match next {
-            Ok(Ok(batch)) => {
+            Ok(Some(FeedEvent::Batch(batch))) => {
                 for change in &batch.changes {
                     if let Change::LoginDecided(id) = change {
                         logins.wake_one(id);
                     }
                 }
             }
-            Ok(Err(RecvError::Lagged(_))) => logins.wake_all(),
-            Ok(Err(RecvError::Closed)) => return logins.wake_all(),
+            Ok(Some(FeedEvent::Resync)) => logins.wake_all(),
+            Ok(None) => return logins.wake_all(),
             Err(_) => {}
         }
     }
@@ -135,16 +134,19 @@ async fn wake(logins: Weak<LoginWaiters>, mut changes: broadcast::Receiver<Arc<B
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorumscale_state::Batch;
+    use tokio::sync::broadcast;
 
-    fn decided(id: &AuthId) -> Arc<Batch> {
-        Arc::new(Batch { index: 1, view: Arc::default(), changes: vec![Change::LoginDecided(id.clone())] })
+    fn decided(id: &AuthId) -> FeedEvent {
+        let changes = vec![Change::LoginDecided(id.clone())];
+        FeedEvent::Batch(Arc::new(Batch { index: 1, view: Arc::default(), changes }))
     }
 
     #[tokio::test]
     async fn a_verdict_wakes_those_who_wait_for_it_and_nobody_else() {
         let logins = Arc::new(LoginWaiters { waiting: Mutex::default() });
         let (sender, receiver) = broadcast::channel(4);
-        tokio::spawn(wake(Arc::downgrade(&logins), receiver));
+        tokio::spawn(wake(Arc::downgrade(&logins), receiver.into()));
         let (one, other) = (AuthId::generate(), AuthId::generate());
         let (first, second, stranger) = (logins.enter(&one), logins.enter(&one), logins.enter(&other));
         let (first, second) = (first.notify.notified(), second.notify.notified());
@@ -164,7 +166,7 @@ mod tests {
         for _ in 0..3 {
             sender.send(decided(&AuthId::generate())).unwrap();
         }
-        tokio::spawn(wake(Arc::downgrade(&logins), receiver));
+        tokio::spawn(wake(Arc::downgrade(&logins), receiver.into()));
         timeout(POLL_INTERVAL, woken).await.unwrap();
     }
 

@@ -1,0 +1,116 @@
+//! Delivers applied changes to subscribers.
+
+use quorumscale_state::{Batch, State};
+use std::sync::{Arc, OnceLock};
+use tokio::sync::broadcast::{self, error::RecvError, error::TryRecvError};
+
+/// How many batches a slow subscriber may be behind before it has to reread the view. A batch has few changes and
+/// shares the structure of its view, so this takes a few megabytes at most.
+const BATCHES_KEPT: usize = 1024;
+
+/// A subscription to the changes that this replica applies: see [`Cluster::changes`](crate::Cluster::changes).
+pub struct Subscription(broadcast::Receiver<FeedEvent>);
+
+/// An event in a [`Subscription`].
+#[derive(Clone, Debug)]
+pub enum FeedEvent {
+    /// The next changes, with the view that they lead to.
+    Batch(Arc<Batch>),
+    /// Changes were skipped, because the subscriber fell behind or a snapshot replaced the state. The subscriber must
+    /// reread [`Cluster::view`](crate::Cluster::view), which may already contain the batches that follow.
+    Resync,
+}
+
+impl Subscription {
+    /// Waits for the next event, or returns `None` when the replica is gone. This is cancel safe.
+    pub async fn recv(&mut self) -> Option<FeedEvent> {
+        match self.0.recv().await {
+            Ok(event) => Some(event),
+            Err(RecvError::Lagged(_)) => Some(FeedEvent::Resync),
+            Err(RecvError::Closed) => None,
+        }
+    }
+
+    /// Returns the next event if one is waiting.
+    pub fn try_recv(&mut self) -> Option<FeedEvent> {
+        match self.0.try_recv() {
+            Ok(event) => Some(event),
+            Err(TryRecvError::Lagged(_)) => Some(FeedEvent::Resync),
+            Err(TryRecvError::Empty | TryRecvError::Closed) => None,
+        }
+    }
+}
+
+impl From<broadcast::Receiver<FeedEvent>> for Subscription {
+    fn from(receiver: broadcast::Receiver<FeedEvent>) -> Self {
+        Self(receiver)
+    }
+}
+
+/// The sending side of all subscriptions. A send only fails if there are no subscribers, so errors are ignored.
+pub(crate) struct Subscribers {
+    events: broadcast::Sender<FeedEvent>,
+    /// Only exists after a call of the deprecated `Cluster::subscribe`.
+    legacy: OnceLock<broadcast::Sender<Arc<Batch>>>,
+}
+
+impl Subscribers {
+    pub fn new() -> Self {
+        Self { events: broadcast::Sender::new(BATCHES_KEPT), legacy: OnceLock::new() }
+    }
+
+    pub fn subscribe(&self) -> Subscription {
+        self.events.subscribe().into()
+    }
+
+    pub fn subscribe_legacy(&self) -> broadcast::Receiver<Arc<Batch>> {
+        self.legacy.get_or_init(|| broadcast::Sender::new(BATCHES_KEPT)).subscribe()
+    }
+
+    pub fn send_batch(&self, batch: Arc<Batch>) {
+        if let Some(legacy) = self.legacy.get() {
+            let _ = legacy.send(batch.clone());
+        }
+        let _ = self.events.send(FeedEvent::Batch(batch));
+    }
+
+    /// Announces that a snapshot has replaced the state with `view`.
+    pub fn send_resync(&self, index: u64, view: Arc<State>) {
+        let _ = self.events.send(FeedEvent::Resync);
+        // Legacy receivers only reread the view after `RecvError::Lagged`, which only an overflow can produce.
+        if let Some(legacy) = self.legacy.get() {
+            let empty = Arc::new(Batch { index, view, changes: Vec::new() });
+            for _ in 0..=BATCHES_KEPT {
+                let _ = legacy.send(empty.clone());
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn batch(index: u64) -> Arc<Batch> {
+        Arc::new(Batch { index, view: Arc::default(), changes: Vec::new() })
+    }
+
+    #[test]
+    fn slow_subscriber_gets_a_resync() {
+        let subscribers = Subscribers::new();
+        let mut subscription = subscribers.subscribe();
+        (0..=BATCHES_KEPT as u64).for_each(|index| subscribers.send_batch(batch(index)));
+        assert!(matches!(subscription.try_recv(), Some(FeedEvent::Resync)));
+        assert!(matches!(subscription.try_recv(), Some(FeedEvent::Batch(batch)) if batch.index == 1));
+    }
+
+    #[test]
+    fn legacy_receiver_lags_on_resync() {
+        let subscribers = Subscribers::new();
+        let mut receiver = subscribers.subscribe_legacy();
+        subscribers.send_batch(batch(1));
+        assert_eq!(receiver.try_recv().unwrap().index, 1);
+        subscribers.send_resync(9, Arc::default());
+        assert!(matches!(receiver.try_recv(), Err(TryRecvError::Lagged(_))));
+    }
+}
