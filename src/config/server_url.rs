@@ -1,4 +1,8 @@
 //! `server_url`: the URL that clients know the server by.
+//!
+//! This URL is stored, compared between replicas and shown to clients, so it is parsed without
+//! normalization. The `url` crate would rewrite hosts and accept malformed URLs, and `http::Uri`
+//! would reject some URLs that existing configurations may contain.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -145,6 +149,41 @@ mod tests {
         assert_eq!(refused("https://a:99999"), ServerUrlError::Port);
         assert_eq!(refused("https://a:0"), ServerUrlError::Port);
         assert_eq!(refused("https://a/headscale"), ServerUrlError::Path);
+    }
+
+    #[test]
+    fn urls_are_not_normalized() {
+        for (text, host, port) in [
+            ("HTTPS://Example.com:443", "example.com", 443),
+            ("http://example.com:080", "example.com", 80),
+            ("https://example.com.", "example.com.", 443),
+            ("https://bücher.example", "bücher.example", 443),
+            ("https://ex%61mple.com", "ex%61mple.com", 443),
+            ("http://127.1", "127.1", 80),
+            ("http://010.0.0.1", "010.0.0.1", 80),
+            ("https://vpn.123", "vpn.123", 443),
+            ("http://[0:0:0:0:0:0:0:1]", "0:0:0:0:0:0:0:1", 80),
+        ] {
+            let url: ServerUrl = text.parse().unwrap();
+            assert_eq!((url.as_str(), url.host(), url.port()), (text, host, port));
+        }
+    }
+
+    #[test]
+    fn malformed_urls_are_not_repaired() {
+        for (text, error) in [
+            ("https:example.com", ServerUrlError::Scheme),
+            (" https://example.com", ServerUrlError::Scheme),
+            ("https:///example.com", ServerUrlError::Path),
+            ("https://example.com/.", ServerUrlError::Path),
+            ("https://example.com#", ServerUrlError::Path),
+            ("https://@example.com", ServerUrlError::Path),
+            ("https://example.com:", ServerUrlError::Port),
+            ("https://example.com:https", ServerUrlError::Port),
+            ("https://[example.com]", ServerUrlError::Host),
+        ] {
+            assert_eq!(text.parse::<ServerUrl>(), Err(error), "{text}");
+        }
     }
 
     #[test]

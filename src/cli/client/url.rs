@@ -82,6 +82,19 @@ mod tests {
     }
 
     #[test]
+    fn addresses_are_not_normalized() {
+        for (address, host, authority, path) in [
+            ("https://Example.com:443", "Example.com", "Example.com:443", "/api"),
+            ("http://127.1:8080", "127.1", "127.1:8080", "/api"),
+            ("https://example.com/a/../b", "example.com", "example.com", "/a/../b/api"),
+        ] {
+            let url = parse(address).unwrap();
+            assert_eq!((&*url.base, &*url.host, &*url.authority), (address, host, authority));
+            assert_eq!(url.with_path("/api"), path);
+        }
+    }
+
+    #[test]
     fn what_is_no_server_is_refused() {
         for address in ["ftp://a", "http://", "https://a b", "http://a?x=1", "http://me@a"] {
             assert!(parse(address).is_err(), "{address}");
