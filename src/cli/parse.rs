@@ -6,7 +6,7 @@ use super::error::Error;
 use super::{go_format, help};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, ArgMatches, Command, CommandFactory, FromArgMatches};
-use quorumscale_config::suggestion::distance;
+use quorumscale_config::edit_distance;
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -161,7 +161,7 @@ fn explain(error: &clap::Error, command: &Command, words: &[String], program: &s
 
 fn unknown_command(name: &str, command: &Command, program: &str) -> String {
     let typed = name.to_lowercase();
-    let is_near = |known: &&str| distance(&typed, known) <= 2 || known.starts_with(&typed);
+    let is_near = |known: &&str| edit_distance(&typed, known) <= 2 || known.starts_with(&typed);
     let near: String = command
         .get_subcommands()
         .filter(|sub| !sub.is_hide_set())

@@ -1,9 +1,9 @@
-//! Configuration: Headscale's keys, and this server's own beside them.
+//! Loads and validates the configuration: Headscale's keys and this server's additional ones.
 //!
-//! [`load()`] finds the file, lays the environment over it, checks everything
-//! and gives a [`Config`] in which every value is parsed and every default is
-//! filled in; all problems are reported together. [`load_client`] reads the
-//! few keys that the command line needs to reach a server, and checks no other.
+//! [`load()`] finds the file, applies the environment, and returns a [`Config`] in which every value
+//! is parsed and every default is filled in. It reports all problems together. [`load_client`] reads
+//! and validates only the keys that the CLI needs to reach a server. [`NewReplica`] generates the file
+//! for `setup` and `join`, and [`load_headscale`] reads Headscale's file for an import.
 //!
 //! A value comes from, in this order: `QUORUMSCALE_KEY` in the environment,
 //! `HEADSCALE_KEY` (the key in upper case, dots as `_`, lists separated by
@@ -11,7 +11,7 @@
 //! file. Tailnet-wide keys are defined in [`settings`], and a value that is stored in the cluster overrides all of
 //! these. The other keys are in `keys.rs`.
 //!
-//! Nothing here does more than read files: no socket, no key, no directory is made.
+//! This crate only reads files. It never opens a socket, generates a key or creates a directory.
 
 #![forbid(unsafe_code)]
 
@@ -27,7 +27,7 @@ mod oidc;
 mod package_paths;
 mod reader;
 mod reference;
-pub mod suggestion;
+mod suggestion;
 mod tree;
 
 pub mod duration;
@@ -48,6 +48,7 @@ pub use oidc::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
 pub use reference::reference;
 pub use server_url::{ServerUrl, ServerUrlError};
 pub use settings::is_tailnet_wide;
+pub use suggestion::edit_distance;
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use quorumscale_client_messages::MessageSettings;

@@ -69,7 +69,7 @@ pub struct NewReplica {
 pub fn shared(file: Option<&Path>) -> Result<String, LoadError> {
     let Some(file) = file else { return Ok(String::new()) };
     let parsed = Value::parse(&load::read(file)?);
-    let parsed = parsed.map_err(|problem| LoadError::Parse { file: file.to_owned(), problem })?;
+    let parsed = parsed.map_err(|error| LoadError::Parse { file: file.to_owned(), problem: error.to_string() })?;
     let Value::Map(mut map) = parsed else { return Ok(String::new()) };
     OWN.iter().for_each(|path| remove(&mut map, path));
     Ok(render(&map))
@@ -112,7 +112,7 @@ impl NewReplica {
 
     /// The file of a replica that joins. `shared` is what [`shared`] made of that of the member at `member`.
     pub fn joining_file(&self, command: &str, shared: &str, member: Option<IpAddr>) -> Result<String, String> {
-        let mut map = match Value::parse(shared)? {
+        let mut map = match Value::parse(shared).map_err(|error| error.to_string())? {
             Value::Map(map) if !map.is_empty() => map,
             _ => return Ok(self.first_file(command)),
         };

@@ -30,9 +30,17 @@ pub(super) struct Reader {
     /// What each key that was asked for has to be, in words: the reference says so.
     kinds: BTreeMap<String, String>,
     notes: Vec<Notice>,
-    /// The warnings about values that are ignored.
-    ignored: Vec<String>,
+    ignored: Vec<IgnoredValue>,
     problems: Vec<String>,
+}
+
+/// An invalid value that a file may contain, but that the cluster refuses to store.
+#[derive(Clone)]
+pub(super) struct IgnoredValue {
+    /// The error for an attempt to store the value.
+    pub(super) problem: String,
+    /// The warning for a file that contains the value.
+    pub(super) warning: String,
 }
 
 #[derive(Clone)]
@@ -72,7 +80,8 @@ impl Reader {
                 true => Value::parse_json(&text).or_else(|problem| Value::parse(&text).map_err(|_| problem)),
                 false => Value::parse(&text),
             };
-            let document = document.map_err(|problem| LoadError::Parse { file: file.clone(), problem })?;
+            let document =
+                document.map_err(|error| LoadError::Parse { file: file.clone(), problem: error.to_string() })?;
             match document {
                 Value::Map(entries) => reader.take(String::new(), entries),
                 Value::Nothing => {}
@@ -98,7 +107,8 @@ impl Reader {
         let result = read(self);
         self.values = outer;
         let notes = self.notes[notes..].iter_mut().map(|(Notice::Info(text) | Notice::Warning(text))| text);
-        for text in self.problems[problems..].iter_mut().chain(&mut self.ignored[ignored..]).chain(notes) {
+        let ignored = self.ignored[ignored..].iter_mut().flat_map(|value| [&mut value.problem, &mut value.warning]);
+        for text in self.problems[problems..].iter_mut().chain(ignored).chain(notes) {
             *text = text.replacen(&format!("{section}."), &format!("{path}."), 1);
         }
         result
@@ -169,7 +179,7 @@ impl Reader {
         if known.iter().any(|known| known == name) {
             return;
         }
-        let near = known.iter().find(|known| suggestion::distance(name, known) <= 2);
+        let near = known.iter().find(|known| suggestion::edit_distance(name, known) <= 2);
         if let Some(near) = near {
             self.warn(format!("unknown variable {full_name} has no effect: did you mean HEADSCALE_{near}?"));
         }
@@ -244,11 +254,22 @@ impl Reader {
 
     /// Reports a value that is ignored. A file with such a value loads, as in Headscale, but the cluster refuses to store it.
     pub(super) fn leave_out(&mut self, text: String) {
-        self.ignored.push(text.clone());
-        self.warn(text);
+        self.leave_out_with_warning(text.clone(), text);
     }
 
-    pub(super) fn ignored(&self) -> &[String] {
+    /// Like [`Reader::leave_out`], with a separate warning that only applies to files.
+    pub(super) fn leave_out_with_warning(&mut self, problem: String, warning: String) {
+        self.warn(warning.clone());
+        self.ignored.push(IgnoredValue { problem, warning });
+    }
+
+    /// Reports an invalid list item that is ignored.
+    pub(super) fn leave_out_item(&mut self, problem: String) {
+        let warning = format!("{problem}, and is left out");
+        self.leave_out_with_warning(problem, warning);
+    }
+
+    pub(super) fn ignored(&self) -> &[IgnoredValue] {
         &self.ignored
     }
 

@@ -1,18 +1,18 @@
-//! The known word that was probably meant.
+//! Suggests a known word for a misspelled one.
 
 /// The candidate with the smallest edit distance to `word`, if it is near
 /// enough to be a slip: at most a third of the letters differ.
 pub(super) fn nearest<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let furthest = word.chars().count().div_ceil(3).min(6);
     candidates
-        .map(|candidate| (distance(word, candidate), candidate))
+        .map(|candidate| (edit_distance(word, candidate), candidate))
         .filter(|(distance, _)| *distance <= furthest)
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, candidate)| candidate)
 }
 
-/// How many letters have to be put in, taken out or replaced (Levenshtein).
-pub fn distance(a: &str, b: &str) -> usize {
+/// Returns the Levenshtein distance between two strings, in characters.
+pub fn edit_distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
     let mut row: Vec<usize> = (0..=b.len()).collect();
     for (i, x) in a.chars().enumerate() {
@@ -32,9 +32,9 @@ mod tests {
 
     #[test]
     fn distances_are_counted_in_letters() {
-        assert_eq!(distance("", "abc"), 3);
-        assert_eq!(distance("kitten", "sitting"), 3);
-        assert_eq!(distance("server_url", "server_url"), 0);
+        assert_eq!(edit_distance("", "abc"), 3);
+        assert_eq!(edit_distance("kitten", "sitting"), 3);
+        assert_eq!(edit_distance("server_url", "server_url"), 0);
     }
 
     #[test]

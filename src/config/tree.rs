@@ -16,9 +16,22 @@ pub(super) enum Value {
     Map(Vec<(String, Value)>),
 }
 
+/// Why a document could not be parsed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum SyntaxError {
+    /// The YAML parser's message, including the position.
+    #[error("{0}")]
+    Yaml(String),
+    /// The JSON parser's message, including the position.
+    #[error("{0}")]
+    Json(String),
+    #[error("{0:?} is there twice")]
+    DuplicateKey(String),
+}
+
 impl Value {
     /// Parses a whole document.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(super) fn parse(text: &str) -> Result<Self, SyntaxError> {
         // A file of comments alone has no document to parse.
         if text.lines().all(|line| line.trim().is_empty() || line.trim_start().starts_with('#')) {
             return Ok(Value::Map(Vec::new()));
@@ -30,31 +43,32 @@ impl Value {
         };
         // What it says by itself is for programmers: which of its options they could set.
         serde_saphyr::from_str_with_options(text, options)
-            .map_err(|error| error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
+            .map_err(|error| SyntaxError::Yaml(error.render_with_formatter(&serde_saphyr::UserMessageFormatter)))
     }
 
     /// Parses JSON that may have comments, and commas behind the last items.
-    pub(super) fn parse_json(text: &str) -> Result<Self, String> {
+    pub(super) fn parse_json(text: &str) -> Result<Self, SyntaxError> {
         let options = ParseOptions { allow_comments: true, allow_trailing_commas: true, ..Default::default() };
-        let parsed = parse_to_ast(text, &CollectOptions::default(), &options).map_err(|error| error.to_string())?;
+        let parsed = parse_to_ast(text, &CollectOptions::default(), &options)
+            .map_err(|error| SyntaxError::Json(error.to_string()))?;
         parsed.value.map_or(Ok(Value::Map(Vec::new())), |value| Self::of_json(&value))
     }
 
-    fn of_json(value: &ast::Value<'_>) -> Result<Self, String> {
+    fn of_json(value: &ast::Value<'_>) -> Result<Self, SyntaxError> {
         Ok(match value {
             ast::Value::NullKeyword(_) => Value::Nothing,
             ast::Value::StringLit(text) => Value::Text(text.value.clone().into_owned()),
             ast::Value::NumberLit(number) => Value::Text(number.value.into()),
             ast::Value::BooleanLit(truth) => Value::Text(truth.value.to_string()),
             ast::Value::Array(array) => {
-                Value::List(array.elements.iter().map(Self::of_json).collect::<Result<_, String>>()?)
+                Value::List(array.elements.iter().map(Self::of_json).collect::<Result<_, SyntaxError>>()?)
             }
             ast::Value::Object(object) => {
                 let mut entries: Vec<(String, Value)> = Vec::new();
                 for property in &object.properties {
                     let name = property.name.as_str();
                     if entries.iter().any(|(known, _)| known == name) {
-                        return Err(format!("{name:?} is there twice"));
+                        return Err(SyntaxError::DuplicateKey(name.into()));
                     }
                     entries.push((name.to_owned(), Self::of_json(&property.value)?));
                 }
@@ -221,7 +235,7 @@ mod tests {
         let list = Value::List(vec![text("1"), text("x"), Value::Nothing]);
         assert_eq!(Value::parse_json(json), Ok(Value::Map(vec![("a".into(), list), ("b".into(), text("true"))])));
         assert_eq!(Value::parse_json("// nothing"), Ok(Value::Map(Vec::new())));
-        assert_eq!(Value::parse_json("{\"a\": 1, \"a\": 2}"), Err("\"a\" is there twice".into()));
+        assert_eq!(Value::parse_json("{\"a\": 1, \"a\": 2}").unwrap_err().to_string(), "\"a\" is there twice");
         assert!(Value::parse_json("{\"a\": }").is_err());
     }
 
@@ -232,9 +246,9 @@ mod tests {
 
     #[test]
     fn a_key_that_is_given_twice_is_an_error_with_its_place() {
-        let error = Value::parse("a: 1\nb: 2\na: 3\n").unwrap_err();
+        let error = Value::parse("a: 1\nb: 2\na: 3\n").unwrap_err().to_string();
         assert!(error.contains("line 3") && !error.contains("Options"), "{error}");
-        let error = Value::parse("a: 1\n---\nb: 2\n").unwrap_err();
+        let error = Value::parse("a: 1\n---\nb: 2\n").unwrap_err().to_string();
         assert!(error.contains("single YAML document") && !error.contains("from_str"), "{error}");
     }
 }

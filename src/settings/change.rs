@@ -1,8 +1,10 @@
 //! Validates and writes changes.
 
-use super::{TailnetSettings, advice, core_record};
+use super::{TailnetSettings, advice, core_record, core_settings};
 use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
-use quorumscale_config::settings::{Importable, Resolved, Setting, SettingValues};
+use quorumscale_config::settings::{
+    ImportNote, Importable, InvalidValue, Resolved, Setting, SettingValues, SkipReason, UnknownSetting,
+};
 use quorumscale_config::{Config, LoadError};
 use quorumscale_state::{Command, CoreChange, Refused, SettingsEdit, State};
 use serde_json::Value;
@@ -18,12 +20,33 @@ pub struct Changes(BTreeMap<&'static str, (&'static Setting, Option<Value>)>);
 /// Why nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum ChangeError {
-    #[error("{}", .0.join("; "))]
-    Invalid(Vec<String>),
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
+    Invalid(Vec<ChangeProblem>),
     #[error(transparent)]
     File(#[from] LoadError),
     #[error(transparent)]
     Write(#[from] WriteError),
+}
+
+/// One reason why a change is rejected.
+#[derive(Debug, thiserror::Error)]
+pub enum ChangeProblem {
+    #[error(transparent)]
+    UnknownSetting(#[from] UnknownSetting),
+    #[error(transparent)]
+    InvalidValue(#[from] InvalidValue),
+    #[error("{0} is given twice: remove one")]
+    Duplicate(&'static str),
+    /// A problem that validation reports for the resulting configuration.
+    #[error("{0}")]
+    Configuration(String),
+    #[error("dns.base_domain cannot be removed: to turn off MagicDNS, set only dns.magic_dns to false")]
+    BaseDomainRemoved,
+    #[error("clients need a relay, and this replica has none of its own: keep derp.urls or derp.map")]
+    LastRelayRemoved,
+    /// Other changes were applied first on every attempt.
+    #[error("the settings keep changing: try again")]
+    Contention,
 }
 
 impl From<Unavailable> for ChangeError {
@@ -65,11 +88,11 @@ impl Changes {
         if problems.is_empty() { Ok(changes) } else { Err(ChangeError::Invalid(problems)) }
     }
 
-    fn add(&mut self, key: &str, value: &Value) -> Result<(), String> {
-        let setting = Setting::named(key).map_err(|error| error.to_string())?;
-        let value = (!value.is_null()).then(|| setting.parse(value)).transpose().map_err(|error| error.to_string())?;
+    fn add(&mut self, key: &str, value: &Value) -> Result<(), ChangeProblem> {
+        let setting = Setting::named(key)?;
+        let value = (!value.is_null()).then(|| setting.parse(value)).transpose()?;
         match self.0.insert(setting.key, (setting, value)) {
-            Some(_) => Err(format!("{} is given twice: remove one", setting.key)),
+            Some(_) => Err(ChangeProblem::Duplicate(setting.key)),
             None => Ok(()),
         }
     }
@@ -99,12 +122,12 @@ impl TailnetSettings {
             }
             return Ok(warnings);
         }
-        Err(ChangeError::Invalid(vec!["the settings keep changing: try again".into()]))
+        Err(ChangeError::Invalid(vec![ChangeProblem::Contention]))
     }
 
     /// Points out the settings of the core record for which "unset" copies this replica's file.
     fn values_from_file(&self, changes: &Changes) -> Vec<String> {
-        let core = core_record::values(&core_record::of_config(&self.file));
+        let core = core_record::values(&core_settings(&self.file));
         let unset = changes.0.values().filter(|(setting, value)| value.is_none() && core.contains_key(setting.key));
         let describe = |(setting, _): &(&Setting, _)| {
             let shown = setting.display(&self.file.source.value(setting)?.0);
@@ -119,12 +142,12 @@ impl TailnetSettings {
 
     fn plan(&self, view: &State, changes: &Changes) -> Result<Plan, ChangeError> {
         let current = self.stored(view);
-        let file_core = core_record::values(&core_record::of_config(&self.file));
+        let file_core = core_record::values(&core_settings(&self.file));
         let (mut next, mut values) = (current.clone(), BTreeMap::new());
         for (&key, (setting, value)) in &changes.0 {
             let known = current.get(key).cloned().or_else(|| self.importable_value(setting));
             let value = value.clone().map(|value| setting.unredact(value, known.as_ref())).transpose();
-            let value = value.map_err(|error| ChangeError::Invalid(vec![error.to_string()]))?;
+            let value = value.map_err(|error| ChangeError::Invalid(vec![error.into()]))?;
             // The record always has a value, so unsetting one of its fields goes back to this replica's file.
             match value.as_ref().or(file_core.get(key)) {
                 Some(value) => next.insert(key, value.clone()),
@@ -142,8 +165,7 @@ impl TailnetSettings {
             return Err(ChangeError::Invalid(problems));
         }
         let core = view.settings().filter(|_| file_core.keys().any(|key| next.get(key) != current.get(key)));
-        let core =
-            core.map(|record| CoreChange { before: (**record).clone(), after: core_record::of_config(&after.config) });
+        let core = core.map(|record| CoreChange { before: (**record).clone(), after: core_settings(&after.config) });
         let edit = SettingsEdit { version: view.settings_version(), values, core: core.map(Box::new) };
         Ok(Plan { edit: Some(edit).filter(|edit| !edit.values.is_empty()), before, after })
     }
@@ -160,7 +182,11 @@ impl TailnetSettings {
         let mut stored = self.stored(&view);
         let Importable { values, mut notes } = file.importable_settings();
         let changes = select_imports(values, &view, &stored, &mut notes);
-        notes.retain(|note| note.starts_with("Skipped") || changes.settings().any(|it| note.starts_with(it.key)));
+        notes.retain(|note| match note {
+            ImportNote::Skipped(_) => true,
+            ImportNote::FileCopied { key, .. } => changes.0.contains_key(key),
+        });
+        let mut notes: Vec<_> = notes.iter().map(ToString::to_string).collect();
         match dry_run {
             true => drop(self.plan(&view, &changes)?),
             false => notes.extend(self.change(context, &changes).await?),
@@ -171,16 +197,13 @@ impl TailnetSettings {
     }
 }
 
-fn select_imports(values: SettingValues, view: &State, stored: &SettingValues, notes: &mut Vec<String>) -> Changes {
+fn select_imports(values: SettingValues, view: &State, stored: &SettingValues, notes: &mut Vec<ImportNote>) -> Changes {
     let mut changes = Changes::default();
     for (setting, value) in values.into_iter().filter_map(|(key, value)| Some((Setting::find(key)?, value))) {
         match stored.get(setting.key) {
             // Replicas can have their own URLs, and sharing one replica's address would make it a single point of failure.
             _ if setting.key == "server_url" => {}
-            Some(current) if *current != value => notes.push(format!(
-                "Skipped {0}: the cluster has another value. Run \"quorumscale settings set {0} VALUE\" to change it",
-                setting.key
-            )),
+            Some(current) if *current != value => notes.push(ImportNote::Skipped(SkipReason::Conflict(setting.key))),
             Some(_) if view.stored_setting(setting.key).is_some() => {}
             Some(_) | None => drop(changes.0.insert(setting.key, (setting, Some(value)))),
         }
@@ -189,20 +212,18 @@ fn select_imports(values: SettingValues, view: &State, stored: &SettingValues, n
 }
 
 /// Returns what is wrong with a change. A problem that existed before must not block unrelated changes.
-fn new_problems(before: &Resolved, after: &Resolved) -> Vec<String> {
-    let mut problems = new_items(&before.problems, &after.problems);
-    let reword = |text: &String| text.replace(", and is left out", "").replace("a record is left out: ", "");
-    problems.extend(new_items(&before.ignored, &after.ignored).iter().map(reword));
+fn new_problems(before: &Resolved, after: &Resolved) -> Vec<ChangeProblem> {
+    let (invalid, ignored) = (new_items(&before.problems, &after.problems), new_items(&before.ignored, &after.ignored));
+    let mut problems: Vec<_> = invalid.into_iter().chain(ignored).map(ChangeProblem::Configuration).collect();
     if after.config.dns.base_domain.is_empty() && !before.config.dns.base_domain.is_empty() {
-        problems
-            .push("dns.base_domain cannot be removed: to turn off MagicDNS, set only dns.magic_dns to false".into());
+        problems.push(ChangeProblem::BaseDomainRemoved);
     }
     let has_relay = |config: &Config| {
         let derp = &config.derp;
         derp.server.is_some() || !derp.urls.is_empty() || !derp.paths.is_empty() || derp.map.is_some()
     };
     if has_relay(&before.config) && !has_relay(&after.config) {
-        problems.push("clients need a relay, and this replica has none of its own: keep derp.urls or derp.map".into());
+        problems.push(ChangeProblem::LastRelayRemoved);
     }
     problems
 }

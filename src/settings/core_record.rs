@@ -7,8 +7,9 @@ use quorumscale_config::settings::{Setting, SettingValues};
 use quorumscale_state::Settings;
 use serde_json::Value;
 
-/// Returns the record that a configuration describes.
-pub fn of_config(config: &Config) -> Settings {
+/// Returns the replicated record of core settings for a configuration. A new cluster starts with the
+/// record of its first replica.
+pub fn core_settings(config: &Config) -> Settings {
     Settings {
         prefix_v4: config.prefixes.v4,
         prefix_v6: config.prefixes.v6,

@@ -30,7 +30,7 @@ impl TailnetSettings {
 
     pub(super) fn summarize_file(&self) -> FileSettings {
         // These are compared with the cluster's record instead.
-        let core = core_record::values(&core_record::of_config(&self.file));
+        let core = core_record::values(&core_record::core_settings(&self.file));
         let summarize = |ComparedValue { key, setting, label, content, optional }| {
             // The fingerprint is keyed, so that a short secret cannot be guessed from it.
             let fingerprint =
@@ -44,7 +44,7 @@ impl TailnetSettings {
     /// Returns a warning for each value in this file that the cluster's record overrides, unless an admin has set it.
     pub fn ignored_file_values(&self, view: &State) -> Vec<String> {
         let Some(record) = view.settings() else { return Vec::new() };
-        let own = core_record::values(&core_record::of_config(&self.file));
+        let own = core_record::values(&core_record::core_settings(&self.file));
         let ignored = |(key, in_cluster)| {
             let (setting, here) = (Setting::find(key)?, own.get(key).filter(|here| **here != in_cluster)?);
             self.file.source.value(setting).filter(|_| view.stored_setting(key).is_none())?;

@@ -1,6 +1,6 @@
 //! Tailnet-wide settings: stores them in the cluster, and lays them over this replica's file.
 //!
-//! [`config::settings`](quorumscale_config::settings) defines the settings. A change is validated against the configuration
+//! [`quorumscale_config::settings`] defines the settings. A change is validated against the configuration
 //! that would result from it (`change`), and written as one command. Every replica then builds its configuration again
 //! and publishes it as a [`LiveConfig`](quorumscale_config::LiveConfig) (`follow`).
 
@@ -15,9 +15,8 @@ mod initial;
 #[cfg(test)]
 mod tests;
 
-pub use change::{ChangeError, Changes, Imported};
-#[doc(hidden)]
-pub use core_record::of_config as core_settings;
+pub use change::{ChangeError, ChangeProblem, Changes, Imported};
+pub use core_record::core_settings;
 pub use follow::restart_on_change;
 pub use initial::INITIAL_SETTINGS;
 

@@ -38,9 +38,9 @@ impl World {
         self.settings.resolve(&self.settings.stored(&self.view())).config
     }
 
-    async fn set(&self, values: Value) -> Result<Vec<String>, String> {
-        let changes = Changes::parse(values.as_object().unwrap().clone()).map_err(|error| error.to_string())?;
-        self.settings.change(&RequestContext::default(), &changes).await.map_err(|error| error.to_string())
+    async fn set(&self, values: Value) -> Result<Vec<String>, ChangeError> {
+        let changes = Changes::parse(values.as_object().unwrap().clone())?;
+        self.settings.change(&RequestContext::default(), &changes).await
     }
 
     async fn import(&self) -> Imported {
@@ -117,7 +117,7 @@ async fn invalid_values_change_nothing() {
         ("oidc.allowed_users", json!("a".repeat(300_000)), "256 KiB"),
         ("cluster.backup.directory", json!("backups"), "absolute path"),
     ] {
-        let error = world.set(json!({key: value, "taildrop.enabled": false})).await.unwrap_err();
+        let error = world.set(json!({key: value, "taildrop.enabled": false})).await.unwrap_err().to_string();
         assert!(error.contains(expected), "{key}: {error}");
         assert_eq!(world.view().settings_version(), 0, "{key}");
     }
@@ -180,7 +180,7 @@ async fn core_record_follows_the_settings() {
     assert_eq!((record.prefix_v4, record.prefix_v6), ("100.80.0.0/16".parse().ok(), None));
     assert_eq!((record.node_expiry.as_secs() / 86_400, record.base_domain.as_str()), (90, "corp.test"));
     assert_eq!(world.settings.ignored_file_values(&world.view()), [""; 0]);
-    assert!(world.set(json!({"prefixes.v4": ""})).await.unwrap_err().contains("minimum one prefix"));
+    assert!(world.set(json!({"prefixes.v4": ""})).await.unwrap_err().to_string().contains("minimum one prefix"));
 
     assert!(world.set(json!({"node.expiry": null})).await.unwrap()[0].contains("30d on all replicas"));
     assert_eq!(world.current("node.expiry").0, Some(json!("30d")));
@@ -281,7 +281,7 @@ async fn concurrent_changes_are_all_applied() {
     let world = World::new("");
     let (a, b) =
         tokio::join!(world.set(json!({"node.expiry": "1d"})), world.set(json!({"prefixes.allocation": "random"})));
-    assert_eq!((a, b), (Ok(Vec::new()), Ok(Vec::new())));
+    assert_eq!((a.unwrap(), b.unwrap()), (Vec::new(), Vec::new()));
     assert_eq!(
         (world.current("node.expiry").0, world.current("prefixes.allocation").0),
         (Some(json!("1d")), Some(json!("random")))

@@ -109,17 +109,17 @@ fn s3_part<T: FromStr<Err = InvalidS3Location>>(reader: &mut Reader, key: &str) 
 
 #[cfg(test)]
 mod tests {
-    use crate::{Environment, load};
+    use crate::{Environment, LoadError, load};
     use quorumscale_cluster::backup::{BackupSchedule, KeySource};
 
     const S3: &str = "url: 's3://backups/vpn', access_key_id: id, secret_access_key: hunter2";
 
-    fn schedule(section: &str) -> Result<Option<BackupSchedule>, String> {
+    fn schedule(section: &str) -> Result<Option<BackupSchedule>, LoadError> {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("config.yaml");
         std::fs::write(&path, format!("cluster: {{backup: {{{section}}}}}")).unwrap();
         let environment = Environment { env: Default::default(), directories: Vec::new(), root: false, package: None };
-        load(Some(&path), &environment).map(|loaded| loaded.config.cluster.backup).map_err(|error| error.to_string())
+        load(Some(&path), &environment).map(|loaded| loaded.config.cluster.backup)
     }
 
     #[test]
@@ -144,7 +144,7 @@ mod tests {
             ("s3: {region: 'eu west'}".into(), "region \"eu west\": must be a region name"),
         ];
         for (section, expected) in cases {
-            let error = schedule(&section).unwrap_err();
+            let error = schedule(&section).unwrap_err().to_string();
             assert!(error.contains(expected) && !error.contains("hunter2"), "{section}: {error}");
         }
     }

@@ -64,7 +64,7 @@ fn urls(reader: &mut Reader) -> Vec<String> {
         rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && !rest.contains(' '))
     });
     // Headscale leaves such a URL out and starts, so this does too.
-    bad.iter().for_each(|url| reader.leave_out(format!("derp.urls {url:?} is not a URL, and is left out")));
+    bad.iter().for_each(|url| reader.leave_out_item(format!("derp.urls {url:?} is not a URL")));
     good
 }
 

@@ -196,7 +196,7 @@ fn reader_list(reader: &mut Reader, key: &str) -> Vec<String> {
 fn servers(reader: &mut Reader, key: &str, list: impl Fn(&mut Reader, &str) -> Vec<String>) -> Vec<String> {
     let (good, bad): (Vec<_>, Vec<_>) = list(reader, key).into_iter().partition(|server| is_server(server));
     for server in bad {
-        reader.leave_out(format!("{key} {server:?} is neither an IP address nor an https:// URL, and is left out"));
+        reader.leave_out_item(format!("{key} {server:?} is neither an IP address nor an https:// URL"));
     }
     for (server, fault) in good.iter().filter_map(|server| Some((server, doh_fault(server)?))) {
         reader.leave_out(format!("{key} {server:?}: {fault}"));
@@ -265,7 +265,7 @@ fn extra_record(reader: &mut Reader, key: &str, item: &Value) -> Option<ExtraRec
         _ => None,
     };
     let (Some(name), Some(value)) = (get("name"), get("value")) else {
-        reader.leave_out(format!("{key}: a record is left out: {:?} has no name, or no value", item.display()));
+        leave_out_record(reader, key, format!("{:?} has no name, or no value", item.display()));
         return None;
     };
     let kind = get("type").unwrap_or_default().to_ascii_uppercase();
@@ -275,10 +275,14 @@ fn extra_record(reader: &mut Reader, key: &str, item: &Value) -> Option<ExtraRec
         Ok(()) => Some(record),
         // Clients pass over it, too.
         Err(fault) => {
-            reader.leave_out(format!("{key}: a record is left out: {fault}"));
+            leave_out_record(reader, key, fault);
             None
         }
     }
+}
+
+fn leave_out_record(reader: &mut Reader, key: &str, fault: impl std::fmt::Display) {
+    reader.leave_out_with_warning(format!("{key}: {fault}"), format!("{key}: a record is left out: {fault}"));
 }
 
 /// What names end in, written in the ways that clients take: `corp.example`, `.corp.example`, `*.corp.example`, or
@@ -290,7 +294,7 @@ fn suffix(reader: &mut Reader, key: &str, text: &str) -> Option<String> {
     if domain.is_empty() || is_domain(domain.strip_prefix("*.").unwrap_or(domain)) {
         return Some(domain.to_owned());
     }
-    reader.leave_out(format!("{key} {text:?} is not a domain, such as corp.example, and is left out"));
+    reader.leave_out_item(format!("{key} {text:?} is not a domain, such as corp.example"));
     None
 }
 

@@ -1,10 +1,11 @@
 //! Reads the tailnet-wide values of a file, and the files that it refers to, to import or compare them.
 
-use super::{Kind, Setting, SettingValues};
+use super::{InvalidValue, Kind, Setting, SettingValues};
 use crate::{ClientSecret, Config, Oidc, PolicySource};
 use quorumscale_util::text_file;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
+use std::{fmt, io};
 
 /// A file that is larger is not a valid source of any setting.
 const MAX_FILE: u64 = 4 << 20;
@@ -15,8 +16,44 @@ const MAX_SHOWN: usize = 48;
 #[derive(Debug, Default)]
 pub struct Importable {
     pub values: SettingValues,
-    /// What is left out or behaves differently afterwards.
-    pub notes: Vec<String>,
+    pub notes: Vec<ImportNote>,
+}
+
+/// A value that is not imported, or that behaves differently afterward.
+#[derive(Debug)]
+pub enum ImportNote {
+    Skipped(SkipReason),
+    /// The setting gets the content of a file instead of its path.
+    FileCopied {
+        key: &'static str,
+        path: PathBuf,
+    },
+}
+
+impl fmt::Display for ImportNote {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Skipped(reason) => write!(f, "Skipped {reason}"),
+            Self::FileCopied { key, path } => {
+                write!(f, "{key} gets the current content of {}, and will not follow that file", path.display())
+            }
+        }
+    }
+}
+
+/// Why a value is not imported.
+#[derive(Debug, thiserror::Error)]
+pub enum SkipReason {
+    #[error(transparent)]
+    Invalid(#[from] InvalidValue),
+    #[error("{key} {}: {error}", path.display())]
+    Unreadable { key: &'static str, path: PathBuf, error: io::Error },
+    #[error("oidc.providers: {}: {error}", path.display())]
+    UnreadableClientSecret { path: PathBuf, error: io::Error },
+    #[error("{key}: it names several files. Merge them, and run \"settings set {setting} --file FILE\"")]
+    SeveralFiles { key: &'static str, setting: &'static str },
+    #[error("{0}: the cluster has another value. Run \"quorumscale settings set {0} VALUE\" to change it")]
+    Conflict(&'static str),
 }
 
 /// A value that should be the same on all replicas.
@@ -44,17 +81,15 @@ impl Config {
         let mut found = Importable::default();
         for setting in Setting::all() {
             let value = self.portable_value(setting, &mut found.notes);
-            match value
-                .and_then(|value| value.map(|value| setting.parse(&value).map_err(|e| e.to_string())).transpose())
-            {
+            match value.and_then(|value| Ok(value.map(|value| setting.parse(&value)).transpose()?)) {
                 Ok(value) => found.values.extend(value.map(|value| (setting.key, value))),
-                Err(reason) => found.notes.push(format!("Skipped {reason}")),
+                Err(reason) => found.notes.push(ImportNote::Skipped(reason)),
             }
         }
         found
     }
 
-    fn portable_value(&self, setting: &Setting, notes: &mut Vec<String>) -> Result<Option<Value>, String> {
+    fn portable_value(&self, setting: &Setting, notes: &mut Vec<ImportNote>) -> Result<Option<Value>, SkipReason> {
         let given = self
             .source
             .value(setting)
@@ -62,20 +97,11 @@ impl Config {
             .filter(|value| setting.kind == Kind::Text || value != "");
         match (&self.referenced_files(setting)[..], setting.replaces) {
             ([path], Some(key)) => {
-                let content = read(path).map_err(|reason| format!("{key} {}: {reason}", path.display()))?;
-                notes.push(format!(
-                    "{} gets the current content of {}, and will not follow that file",
-                    setting.key,
-                    path.display()
-                ));
+                let content = read(path).map_err(|error| SkipReason::Unreadable { key, path: path.clone(), error })?;
+                notes.push(ImportNote::FileCopied { key: setting.key, path: path.clone() });
                 return Ok(Some(content.into()));
             }
-            ([_, _, ..], Some(key)) => {
-                return Err(format!(
-                    "{key}: it names several files. Merge them, and run \"settings set {} --file FILE\"",
-                    setting.key
-                ));
-            }
+            ([_, _, ..], Some(key)) => return Err(SkipReason::SeveralFiles { key, setting: setting.key }),
             _ => {}
         }
         match (setting.kind, given) {
@@ -87,10 +113,10 @@ impl Config {
         }
     }
 
-    fn with_client_secrets(&self, mut providers: Value) -> Result<Value, String> {
+    fn with_client_secrets(&self, mut providers: Value) -> Result<Value, SkipReason> {
         for (name, section) in providers.as_object_mut().into_iter().flatten() {
             let Some((path, section)) = self.client_secret_file(name).zip(section.as_object_mut()) else { continue };
-            let secret = read(&path).map_err(|reason| format!("oidc.providers: {}: {reason}", path.display()))?;
+            let secret = read(&path).map_err(|error| SkipReason::UnreadableClientSecret { path, error })?;
             section.retain(|key, _| !key.to_ascii_lowercase().starts_with("client_secret"));
             section.insert("client_secret".into(), secret.trim().into());
         }
@@ -171,10 +197,11 @@ fn of_files(key: &'static str, setting: Option<&'static str>, paths: &[PathBuf])
     ComparedValue { key, setting, label: label.into(), content: content.map(|texts| texts.join("\n")), optional: false }
 }
 
-fn read(path: &Path) -> Result<String, String> {
-    let metadata = std::fs::metadata(path).map_err(|error| error.to_string())?;
+fn read(path: &Path) -> io::Result<String> {
+    let metadata = std::fs::metadata(path)?;
     if !metadata.is_file() || metadata.len() > MAX_FILE {
-        return Err(format!("must be a regular file of at most {} MiB", MAX_FILE >> 20));
+        let message = format!("must be a regular file of at most {} MiB", MAX_FILE >> 20);
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
     }
-    text_file::read(path).map_err(|error| error.to_string())
+    text_file::read(path)
 }

@@ -9,7 +9,7 @@ mod source;
 mod value;
 
 pub use catalog::SECTIONS;
-pub use files::{ComparedValue, Importable};
+pub use files::{ComparedValue, ImportNote, Importable, SkipReason};
 pub use source::{Resolved, Source, ValueSource};
 pub use value::{InvalidValue, REDACTED};
 

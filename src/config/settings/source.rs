@@ -37,7 +37,7 @@ pub struct Resolved {
     pub config: Config,
     /// The problems that would prevent a replica from starting.
     pub problems: Vec<String>,
-    /// The values that a file may contain, but that are ignored.
+    /// The problems with values that are ignored in a file, and that the cluster refuses to store.
     pub ignored: Vec<String>,
     pub warnings: Vec<String>,
 }
@@ -96,10 +96,11 @@ impl Source {
         let ignored = reader.ignored().to_vec();
         let (notes, problems) = reader.finish();
         let warnings = notes.into_iter().filter_map(|note| match note {
-            Notice::Warning(text) if !ignored.contains(&text) => Some(text),
+            Notice::Warning(text) if !ignored.iter().any(|value| value.warning == text) => Some(text),
             Notice::Warning(_) | Notice::Info(_) => None,
         });
-        Resolved { config, problems, warnings: warnings.collect(), ignored }
+        let warnings = warnings.collect();
+        Resolved { config, problems, warnings, ignored: ignored.into_iter().map(|value| value.problem).collect() }
     }
 
     /// Returns the keys that `stored` overrides and that the file is valid without. A file has to be valid on its own,
@@ -128,8 +129,8 @@ impl Source {
     /// Returns what a joining replica copies from this file, as YAML. `current` is the configuration with `stored`.
     pub fn for_joining_replica(&self, stored: &SettingValues, current: &Config) -> Result<String, LoadError> {
         let file = self.file().map(Path::to_owned).unwrap_or_default();
-        let mut shared =
-            Tree::parse(&new_replica::shared(self.file())?).map_err(|problem| LoadError::Parse { file, problem })?;
+        let mut shared = Tree::parse(&new_replica::shared(self.file())?)
+            .map_err(|error| LoadError::Parse { file, problem: error.to_string() })?;
         let redundant = self.redundant_keys(stored);
         shared.retain(&|key| !redundant.contains(key) && key != "cluster.virtual_ip_interface");
         if let Tree::Map(entries) = &mut shared {

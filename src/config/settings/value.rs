@@ -2,7 +2,7 @@
 
 use super::{Kind, Setting};
 use crate::duration;
-use crate::tree::Value as Tree;
+use crate::tree::{SyntaxError, Value as Tree};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -19,7 +19,47 @@ const MAX_SHOWN: usize = 80;
 pub struct InvalidValue {
     key: &'static str,
     shown: String,
-    reason: String,
+    reason: Reason,
+}
+
+/// Why a value does not fit its setting.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+enum Reason {
+    #[error("must not be larger than {} KiB", MAX_BYTES >> 10)]
+    TooLarge,
+    #[error("must not contain control characters")]
+    ControlCharacters,
+    #[error("must be a single value, not a list or a map")]
+    NotScalar,
+    #[error("must be true or false")]
+    NotBoolean,
+    #[error("must be a whole number, at least 1")]
+    NotPositiveInteger,
+    #[error("must be a duration with a unit, such as 30s, 15m, 12h or 90d")]
+    NotDuration,
+    #[error("must be one of {}", .0.join(", "))]
+    NotOneOf(Vec<&'static str>),
+    #[error("must be an absolute path, such as /var/lib/quorumscale/backups")]
+    RelativePath,
+    #[error("must be a list, such as \"one,two\" or [\"one\", \"two\"]")]
+    NotList,
+    #[error("is empty: use [] or {{}}, or unset it")]
+    EmptyStructure,
+    #[error("must be YAML or JSON: {0}")]
+    Syntax(#[from] SyntaxError),
+    #[error("must be a list or a map, in YAML or JSON")]
+    NotStructure,
+    /// Omits the parser's message, which can quote secrets.
+    #[error("must be a YAML or JSON map from names to sections with the keys of oidc")]
+    NotProviderMap,
+    #[error("{}", NO_FILES)]
+    SecretInFile,
+    #[error("the client secret of {provider:?} {}", NO_FILES)]
+    ClientSecretInFile { provider: String },
+    #[error("remove only_start_if_oidc_is_available from {provider:?}: no replica could start to change it again")]
+    BlocksStartup { provider: String },
+    #[error("stands for the current secret, but none is stored: enter the secret itself")]
+    NoStoredSecret,
 }
 
 impl Setting {
@@ -31,9 +71,9 @@ impl Setting {
         })
     }
 
-    fn convert(&self, value: &Value) -> Result<Value, String> {
+    fn convert(&self, value: &Value) -> Result<Value, Reason> {
         if value.to_string().len() > MAX_BYTES {
-            return Err(format!("must not be larger than {} KiB", MAX_BYTES >> 10));
+            return Err(Reason::TooLarge);
         }
         let converted = match self.kind {
             Kind::Boolean => boolean(&scalar(value)?)?.into(),
@@ -50,7 +90,7 @@ impl Setting {
             Kind::RelayMap => return Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned).into()),
         };
         if has_control_characters(&converted) {
-            return Err("must not contain control characters".into());
+            return Err(Reason::ControlCharacters);
         }
         Ok(converted)
     }
@@ -82,11 +122,7 @@ impl Setting {
 
     /// Puts the current secrets back into a value that was read, edited and sent back.
     pub fn unredact(&self, mut value: Value, current: Option<&Value>) -> Result<Value, InvalidValue> {
-        let missing = || InvalidValue {
-            key: self.key,
-            shown: REDACTED.into(),
-            reason: "stands for the current secret, but none is stored: enter the secret itself".into(),
-        };
+        let missing = || InvalidValue { key: self.key, shown: REDACTED.into(), reason: Reason::NoStoredSecret };
         match self.kind {
             Kind::Secret if value == REDACTED => value = current.cloned().ok_or_else(missing)?,
             Kind::Providers => {
@@ -113,25 +149,25 @@ fn one_line(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), |text| text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
-fn scalar(value: &Value) -> Result<String, String> {
+fn scalar(value: &Value) -> Result<String, Reason> {
     match value {
         Value::String(text) => Ok(text.trim_start_matches('\u{feff}').trim().to_owned()),
         Value::Bool(_) | Value::Number(_) => Ok(value.to_string()),
-        Value::Null | Value::Array(_) | Value::Object(_) => Err("must be a single value, not a list or a map".into()),
+        Value::Null | Value::Array(_) | Value::Object(_) => Err(Reason::NotScalar),
     }
 }
 
-fn boolean(text: &str) -> Result<bool, String> {
-    crate::reader::parse_boolean(text).ok_or_else(|| "must be true or false".into())
+fn boolean(text: &str) -> Result<bool, Reason> {
+    crate::reader::parse_boolean(text).ok_or(Reason::NotBoolean)
 }
 
-fn number(text: &str) -> Result<u32, String> {
-    text.parse().ok().filter(|number| *number > 0).ok_or_else(|| "must be a whole number, at least 1".into())
+fn number(text: &str) -> Result<u32, Reason> {
+    text.parse().ok().filter(|number| *number > 0).ok_or(Reason::NotPositiveInteger)
 }
 
-fn period(text: &str) -> Result<Duration, String> {
+fn period(text: &str) -> Result<Duration, Reason> {
     let parsed = duration::go(text).or_else(|_| duration::prometheus(text));
-    parsed.map_err(|_| "must be a duration with a unit, such as 30s, 15m, 12h or 90d".into())
+    parsed.map_err(|_| Reason::NotDuration)
 }
 
 /// Formats a duration without trailing zero units: `24h` instead of `24h0m0s`.
@@ -145,62 +181,57 @@ fn expiry(period: Duration) -> String {
     if period.is_zero() { "0".into() } else { duration::display_prometheus(period) }
 }
 
-fn choice(choices: &[&'static str], text: &str) -> Result<&'static str, String> {
+fn choice(choices: &[&'static str], text: &str) -> Result<&'static str, Reason> {
     let found = choices.iter().copied().find(|choice| choice.eq_ignore_ascii_case(text));
-    found.ok_or_else(|| format!("must be one of {}", choices.join(", ")))
+    found.ok_or_else(|| Reason::NotOneOf(choices.to_vec()))
 }
 
 /// Callers of the API must not be able to make a replica read one of its files and send the content elsewhere.
 const NO_FILES: &str = "must be the secret itself: a setting in the cluster cannot refer to a file";
 
-fn secret(text: String) -> Result<String, String> {
-    if text.starts_with("file:") { Err(NO_FILES.into()) } else { Ok(text) }
+fn secret(text: String) -> Result<String, Reason> {
+    if text.starts_with("file:") { Err(Reason::SecretInFile) } else { Ok(text) }
 }
 
-fn directory(text: String) -> Result<String, String> {
+fn directory(text: String) -> Result<String, Reason> {
     let is_valid = text.is_empty() || text.starts_with('/');
-    if is_valid { Ok(text) } else { Err("must be an absolute path, such as /var/lib/quorumscale/backups".into()) }
+    if is_valid { Ok(text) } else { Err(Reason::RelativePath) }
 }
 
 /// Splits text at line breaks if it has any, and otherwise at commas. Group names can contain spaces.
-fn list(value: &Value) -> Result<Value, String> {
+fn list(value: &Value) -> Result<Value, Reason> {
     let items = match value.as_str().map(str::trim) {
         Some(text) if text.starts_with('[') || text.starts_with("- ") => structure(value)?,
         Some(text) if text.contains(['\n', '\r']) => text.split(['\n', '\r']).collect(),
         Some(text) => text.split(',').collect(),
         None => value.clone(),
     };
-    let not_a_list = || "must be a list, such as \"one,two\" or [\"one\", \"two\"]".to_owned();
-    let items = items.as_array().ok_or_else(not_a_list)?.iter().map(scalar).collect::<Result<Vec<_>, _>>();
-    Ok(items.map_err(|_| not_a_list())?.into_iter().filter(|item| !item.is_empty()).collect())
+    let items = items.as_array().ok_or(Reason::NotList)?.iter().map(scalar).collect::<Result<Vec<_>, _>>();
+    Ok(items.map_err(|_| Reason::NotList)?.into_iter().filter(|item| !item.is_empty()).collect())
 }
 
-fn structure(value: &Value) -> Result<Value, String> {
+fn structure(value: &Value) -> Result<Value, Reason> {
     let tree = match value {
-        Value::String(text) if text.trim().is_empty() => return Err("is empty: use [] or {}, or unset it".into()),
-        Value::String(text) => Tree::parse(text).map_err(|error| format!("must be YAML or JSON: {error}"))?,
+        Value::String(text) if text.trim().is_empty() => return Err(Reason::EmptyStructure),
+        Value::String(text) => Tree::parse(text)?,
         other => Tree::from_json(other),
     };
     match tree {
         Tree::List(_) | Tree::Map(_) => Ok(tree.to_json()),
-        Tree::Nothing | Tree::Text(_) => Err("must be a list or a map, in YAML or JSON".into()),
+        Tree::Nothing | Tree::Text(_) => Err(Reason::NotStructure),
     }
 }
 
-fn providers(value: &Value) -> Result<Value, String> {
-    // A parser's message can quote the text, which has secrets.
-    let invalid = || "must be a YAML or JSON map from names to sections with the keys of oidc".to_owned();
-    let Ok(Value::Object(mut all)) = structure(value) else { return Err(invalid()) };
+fn providers(value: &Value) -> Result<Value, Reason> {
+    let Ok(Value::Object(mut all)) = structure(value) else { return Err(Reason::NotProviderMap) };
     for (name, section) in &mut all {
-        let entries = std::mem::take(section.as_object_mut().ok_or_else(invalid)?);
+        let entries = std::mem::take(section.as_object_mut().ok_or(Reason::NotProviderMap)?);
         *section = entries.into_iter().map(|(key, value)| (key.to_lowercase(), value)).collect();
         if !section["client_secret_path"].is_null() || one_line(&section["client_secret"]).starts_with("file:") {
-            return Err(format!("the client secret of {name:?} {NO_FILES}"));
+            return Err(Reason::ClientSecretInFile { provider: name.clone() });
         }
         if !section["only_start_if_oidc_is_available"].is_null() {
-            return Err(format!(
-                "remove only_start_if_oidc_is_available from {name:?}: no replica could start to change it again"
-            ));
+            return Err(Reason::BlocksStartup { provider: name.clone() });
         }
     }
     Ok(all.into())
