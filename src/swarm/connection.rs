@@ -64,9 +64,9 @@ impl Server {
     /// Resolves a URL and requests the server's key.
     pub async fn find(url: &str) -> Result<Self, UnfitServer> {
         let (authority, address) = Self::resolve(url).await?;
-        let unreachable = |why: String| UnfitServer::Unreachable { url: url.into(), why };
         let asked = tokio::time::timeout(WITHIN, ask_key(address, &authority));
-        let key = asked.await.unwrap_or_else(|_| Err("no answer".into())).map_err(unreachable)?;
+        let key = asked.await.unwrap_or(Err(ProbeError::Timeout));
+        let key = key.map_err(|error| UnfitServer::Unreachable { url: url.into(), why: error.to_string() })?;
         Ok(Self { address, authority, key })
     }
 
@@ -82,8 +82,27 @@ impl Server {
     }
 }
 
+/// Why a plain HTTP request to a server failed.
+#[derive(Debug, thiserror::Error)]
+enum ProbeError {
+    #[error(transparent)]
+    Connect(#[from] io::Error),
+    #[error(transparent)]
+    Request(#[from] http::Error),
+    #[error(transparent)]
+    Http(#[from] hyper::Error),
+    #[error("{0}")]
+    Body(Box<dyn std::error::Error + Send + Sync>),
+    #[error("GET /key: {0}")]
+    KeyStatus(http::StatusCode),
+    #[error("GET /key: {0}")]
+    InvalidKey(serde_json::Error),
+    #[error("no answer")]
+    Timeout,
+}
+
 /// Requests the server's key with `GET /key`.
-async fn ask_key(address: SocketAddr, authority: &str) -> Result<MachineKey, String> {
+async fn ask_key(address: SocketAddr, authority: &str) -> Result<MachineKey, ProbeError> {
     #[derive(serde::Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Keys {
@@ -91,23 +110,21 @@ async fn ask_key(address: SocketAddr, authority: &str) -> Result<MachineKey, Str
     }
     let (status, body) = get(address, authority, &format!("/key?v={VERSION}")).await?;
     if !status.is_success() {
-        return Err(format!("GET /key: {status}"));
+        return Err(ProbeError::KeyStatus(status));
     }
-    serde_json::from_slice(&body).map(|keys: Keys| keys.public_key).map_err(|error| format!("GET /key: {error}"))
+    serde_json::from_slice(&body).map(|keys: Keys| keys.public_key).map_err(ProbeError::InvalidKey)
 }
 
 /// Sends a GET on a new connection.
-async fn get(address: SocketAddr, authority: &str, path: &str) -> Result<(http::StatusCode, Bytes), String> {
-    let text = |error: &dyn std::fmt::Display| error.to_string();
-    let tcp = TcpStream::connect(address).await.map_err(|e| text(&e))?;
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(TokioIo::new(tcp)).await.map_err(|e| text(&e))?;
+async fn get(address: SocketAddr, authority: &str, path: &str) -> Result<(http::StatusCode, Bytes), ProbeError> {
+    let tcp = TcpStream::connect(address).await?;
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(tcp)).await?;
     let mut connections = tokio::task::JoinSet::new();
     connections.spawn(connection);
     let request = http::Request::get(path).header("Host", authority).body(Full::<Bytes>::default());
-    let response = sender.send_request(request.map_err(|e| text(&e))?).await.map_err(|e| text(&e))?;
+    let response = sender.send_request(request?).await?;
     let status = response.status();
-    let body = Limited::new(response.into_body(), MAX_HEAD).collect().await.map_err(|e| text(&e))?;
+    let body = Limited::new(response.into_body(), MAX_HEAD).collect().await.map_err(ProbeError::Body)?;
     Ok((status, body.to_bytes()))
 }
 

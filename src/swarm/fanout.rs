@@ -1,6 +1,7 @@
 //! The fan-out phase: measures the time from a change of one node until all other nodes have
 //! received it.
 
+use super::connection::ConnectionError;
 use super::node::Node;
 use super::quantiles::Quantiles;
 use super::report::{Fanout, Kind};
@@ -86,17 +87,26 @@ pub(super) struct ChangeDelivery {
     pub missing: usize,
 }
 
+/// Why a change could not be made.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ChangeError {
+    #[error(transparent)]
+    Connection(#[from] ConnectionError),
+    #[error("a node was never told its own id")]
+    UnknownNodeId,
+}
+
 /// Changes a node's endpoint, and waits until all other live nodes have received it.
 pub(super) async fn announce(
     swarm: &Arc<Swarm>,
     node: &Arc<Node>,
     time_limit: Duration,
-) -> Result<ChangeDelivery, String> {
+) -> Result<ChangeDelivery, ChangeError> {
     let token = node.choose_endpoint();
     spread(swarm, node, &[token], time_limit, node.report(swarm)).await
 }
 
-async fn change_relay(swarm: &Arc<Swarm>, node: &Arc<Node>) -> Result<ChangeDelivery, String> {
+async fn change_relay(swarm: &Arc<Swarm>, node: &Arc<Node>) -> Result<ChangeDelivery, ChangeError> {
     let id = known(node)?;
     let relay = node.choose_relay();
     // The change arrives as a patch, or as the complete node, whose JSON has the name before the
@@ -106,12 +116,11 @@ async fn change_relay(swarm: &Arc<Swarm>, node: &Arc<Node>) -> Result<ChangeDeli
 }
 
 /// Lets a new node open its first stream. The other nodes know everything else about it already.
-async fn come_online(swarm: &Arc<Swarm>) -> Result<ChangeDelivery, String> {
+async fn come_online(swarm: &Arc<Swarm>) -> Result<ChangeDelivery, ChangeError> {
     let node = Node::new(swarm.nodes().len(), &swarm.plan);
-    let text = |error: super::connection::ConnectionError| error.to_string();
-    node.register(swarm).await.map_err(text)?;
-    node.report(swarm).await.map_err(text)?;
-    node.look_up(swarm).await.map_err(text)?;
+    node.register(swarm).await?;
+    node.report(swarm).await?;
+    node.look_up(swarm).await?;
     let id = known(&node)?;
     swarm.add(node.clone());
     tokio::time::sleep(QUIET).await;
@@ -123,9 +132,9 @@ async fn come_online(swarm: &Arc<Swarm>) -> Result<ChangeDelivery, String> {
     spread(swarm, &node, &tokens, TIMEOUT, come).await
 }
 
-fn known(node: &Node) -> Result<u64, String> {
+fn known(node: &Node) -> Result<u64, ChangeError> {
     match node.id.load(Ordering::Relaxed) {
-        0 => Err("a node was never told its own id".into()),
+        0 => Err(ChangeError::UnknownNodeId),
         id => Ok(id),
     }
 }
@@ -136,12 +145,12 @@ async fn spread(
     node: &Node,
     tokens: &[String],
     time_limit: Duration,
-    change: impl Future<Output = Result<(), super::connection::ConnectionError>>,
-) -> Result<ChangeDelivery, String> {
+    change: impl Future<Output = Result<(), ConnectionError>>,
+) -> Result<ChangeDelivery, ChangeError> {
     let watch = Arc::new(TokenWatch::new(swarm, tokens, node.number));
     swarm.watch.store(Some(watch.clone()));
     let told = async {
-        change.await.map_err(|error| error.to_string())?;
+        change.await?;
         watch.wait(time_limit).await;
         Ok(ChangeDelivery { latencies: watch.latencies(), missing: watch.missing() })
     };
@@ -159,7 +168,7 @@ struct Rounds {
 }
 
 impl Rounds {
-    fn add(&mut self, swarm: &Swarm, told: Result<ChangeDelivery, String>) {
+    fn add(&mut self, swarm: &Swarm, told: Result<ChangeDelivery, ChangeError>) {
         match told {
             Ok(told) => {
                 self.last.extend(told.latencies.iter().max());

@@ -6,6 +6,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use std::cell::RefCell;
 use zstd::bulk::Decompressor;
+use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
 
 /// The largest message that is accepted. The full map of 100,000 nodes that all see each other is
 /// smaller.
@@ -91,7 +92,7 @@ fn decoded(message: &[u8], read: impl FnOnce(&[u8])) -> std::io::Result<()> {
             match decoder.zstd.decompress_to_buffer(message, &mut decoder.plain) {
                 Ok(_) => break,
                 Err(error) if decoder.plain.capacity() >= LONGEST => return Err(error),
-                Err(error) if !error.to_string().contains("too small") => return Err(error),
+                Err(error) if !is_buffer_too_small(&error) => return Err(error),
                 Err(_) => {
                     decoder.plain.clear();
                     decoder.plain.reserve(decoder.plain.capacity() * 2);
@@ -101,6 +102,11 @@ fn decoded(message: &[u8], read: impl FnOnce(&[u8])) -> std::io::Result<()> {
         read(&decoder.plain);
         Ok(())
     })
+}
+
+fn is_buffer_too_small(error: &std::io::Error) -> bool {
+    let error = error.get_ref().and_then(|error| error.downcast_ref::<zstd::Error>());
+    error.is_some_and(|error| error.is(ZSTD_ErrorCode::ZSTD_error_dstSize_tooSmall))
 }
 
 #[cfg(test)]

@@ -1,7 +1,9 @@
 //! A load driver: simulates many nodes, which speak the clients' protocol, and
 //! measures how fast a server serves them. `quorumscale debug swarm` and `make bench` run it.
 //!
-//! The driver depends on nothing of the server except its protocol. [`run`] runs the phases in
+//! The driver shares only the protocol types and the Noise handshake with the server.
+//!
+//! [`run`] runs the phases in
 //! order: `join` and `connect`, the cost of changes (`fanout`, `flap`), a `storm`, and a `restart`.
 //! At the end the nodes log out. The module `connection` is a Noise connection with HTTP/2 inside,
 //! `dialer` opens its socket, `frames` reads the messages of a map stream, `node` is a client that

@@ -13,6 +13,30 @@ use std::collections::BTreeSet;
 /// in plain text, and how many of them become the prefix here.
 const OLD: (usize, usize) = (48, 12);
 
+/// Why a credential is not imported.
+#[derive(Debug, thiserror::Error)]
+enum SkipReason {
+    #[error("it is revoked")]
+    Revoked,
+    #[error("it has no hash")]
+    NoHash,
+    #[error("it has no prefix")]
+    NoPrefix,
+    #[error("it has neither a hash nor a text")]
+    NoSecret,
+    #[error("its user is deleted")]
+    DeletedUser,
+    #[error("it belongs neither to a user nor to tags")]
+    NoOwner,
+    #[error("it has the tag {}", .0.join(", and the tag "))]
+    InvalidTags(Vec<String>),
+    #[error(transparent)]
+    InvalidValue(ValueError),
+}
+
+/// A credential to import, or the ID of a skipped one along with the reason.
+type Decision<T, Id> = Result<T, (Id, SkipReason)>;
+
 /// Returns the pre-authenticated keys, including used and expired ones: a node that reconnects with
 /// its old keys may send such a key.
 pub fn pre_auth_keys(
@@ -41,11 +65,11 @@ pub fn api_keys(database: &Database, report: &mut ImportReport) -> Result<Vec<Ap
         owned += usize::from(row.reference("user_id")?.is_some());
         let (id, prefix) = (row.number()?, row.text("prefix")?);
         if row.time("revoked")?.is_some() {
-            return Ok(Err(format!("API key {id} stays behind: it is revoked")));
+            return Ok(Err((id, SkipReason::Revoked)));
         }
-        let Some(hash) = hash(row)? else { return Ok(Err(format!("API key {id} stays behind: it has no hash"))) };
+        let Some(hash) = hash(row)? else { return Ok(Err((id, SkipReason::NoHash))) };
         if prefix.is_empty() {
-            return Ok(Err(format!("API key {id} stays behind: it has no prefix")));
+            return Ok(Err((id, SkipReason::NoPrefix)));
         }
         let created = row.time("created_at")?.unwrap_or_default();
         let expiration = row.end("expiration")?;
@@ -56,7 +80,7 @@ pub fn api_keys(database: &Database, report: &mut ImportReport) -> Result<Vec<Ap
     for row in rows {
         match row {
             Ok(key) => keys.push(key),
-            Err(why) => report.note(why),
+            Err((id, why)) => report.note(format!("API key {id} stays behind: {why}")),
         }
     }
     if owned > 0 {
@@ -79,7 +103,7 @@ pub fn oauth_clients(
     for row in rows {
         match row {
             Ok(client) => clients.push(client),
-            Err(why) => report.note(why),
+            Err((id, why)) => report.note(format!("OAuth client {id} stays behind: {why}")),
         }
     }
     let tokens = database.count("oauth_access_tokens");
@@ -89,17 +113,17 @@ pub fn oauth_clients(
     Ok(clients)
 }
 
-fn oauth_client(row: &Row, users: &BTreeSet<UserId>) -> Result<Result<OauthClient, String>, ValueError> {
+fn oauth_client(row: &Row, users: &BTreeSet<UserId>) -> Result<Decision<OauthClient, String>, ValueError> {
     let id = row.text("client_id")?;
-    let stays = |why: &str| Ok(Err(format!("OAuth client {id} stays behind: {why}")));
+    let stays = |why| Ok(Err((id.clone(), why)));
     if row.time("revoked")?.is_some() {
-        return stays("it is revoked");
+        return stays(SkipReason::Revoked);
     }
-    let Some(hash) = row.parsed("secret_hash")?.map(KeyHash::Slow) else { return stays("it has no hash") };
+    let Some(hash) = row.parsed("secret_hash")?.map(KeyHash::Slow) else { return stays(SkipReason::NoHash) };
     let (scopes, tags) = match (row.list::<Scope>("scopes"), row.tags()) {
         (Ok(scopes), Ok(Ok(tags))) => (scopes, tags),
-        (_, Ok(Err(faults))) => return stays(&no_tags(&faults)),
-        (Err(error), _) | (_, Err(error)) => return stays(&error.to_string()),
+        (_, Ok(Err(faults))) => return stays(SkipReason::InvalidTags(faults)),
+        (Err(error), _) | (_, Err(error)) => return stays(SkipReason::InvalidValue(error)),
     };
     Ok(Ok(OauthClient {
         hash,
@@ -119,25 +143,19 @@ fn note(row: &Row, users: &BTreeSet<UserId>) -> Result<KeyNote, ValueError> {
     Ok(KeyNote { creator, description: on_one_line.take(KeyNote::MAX_DESCRIPTION).collect() })
 }
 
-fn no_tags(faults: &[String]) -> String {
-    format!("it has the tag {}", faults.join(", and the tag "))
-}
-
-type KeyAction = Result<PreAuthKey, (u64, String)>;
-
-fn pre_auth_key(row: &Row, users: &BTreeSet<UserId>) -> Result<KeyAction, ValueError> {
+fn pre_auth_key(row: &Row, users: &BTreeSet<UserId>) -> Result<Decision<PreAuthKey, u64>, ValueError> {
     let id = row.number()?;
-    let stays = |why: &str| Ok(Err((id, why.to_owned())));
+    let stays = |why| Ok(Err((id, why)));
     let tags = match row.tags() {
         Ok(Ok(tags)) => tags,
-        Ok(Err(faults)) => return stays(&no_tags(&faults)),
-        Err(error) => return stays(&error.to_string()),
+        Ok(Err(faults)) => return stays(SkipReason::InvalidTags(faults)),
+        Err(error) => return stays(SkipReason::InvalidValue(error)),
     };
     let owner = match row.reference("user_id")?.map(UserId) {
         _ if !tags.is_empty() => Owner::Tags(tags),
         Some(user) if users.contains(&user) => Owner::User(user),
-        Some(_) => return stays("its user is deleted"),
-        None => return stays("it belongs neither to a user nor to tags"),
+        Some(_) => return stays(SkipReason::DeletedUser),
+        None => return stays(SkipReason::NoOwner),
     };
     let note = match owner {
         // The user owns the key, so its creator is not stored separately.
@@ -152,7 +170,7 @@ fn pre_auth_key(row: &Row, users: &BTreeSet<UserId>) -> Result<KeyAction, ValueE
             prefix = shown.to_owned();
             KeyHash::from(SecretHash::of(secret))
         }
-        _ => return stays("it has neither a hash nor a text"),
+        _ => return stays(SkipReason::NoSecret),
     };
     Ok(Ok(PreAuthKey {
         id: AuthKeyId(id),
