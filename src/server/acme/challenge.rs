@@ -75,16 +75,24 @@ fn find(
     challenges.into_iter().find(|(id, challenge)| is_it(id, challenge)).map(|(_, challenge)| challenge.clone())
 }
 
+/// Why the certificate for a TLS-ALPN-01 challenge could not be created.
+#[derive(Debug, thiserror::Error)]
+enum ProofError {
+    #[error(transparent)]
+    Generate(#[from] rcgen::Error),
+    #[error(transparent)]
+    LoadKey(#[from] rustls::Error),
+}
+
 /// Creates a certificate that contains the answer, and is only used for the CA (RFC 8737, section
 /// 3).
-fn proof(name: &str, answer: &str) -> Result<CertifiedKey, String> {
-    let text = |error: rcgen::Error| error.to_string();
-    let mut params = CertificateParams::new([name.to_owned()]).map_err(text)?;
+fn proof(name: &str, answer: &str) -> Result<CertifiedKey, ProofError> {
+    let mut params = CertificateParams::new([name.to_owned()])?;
     params.custom_extensions.push(CustomExtension::new_acme_identifier(&Sha256::digest(answer.as_bytes())));
-    let key = KeyPair::generate().map_err(text)?;
-    let certificate = params.self_signed(&key).map_err(text)?;
-    let key = PrivateKeyDer::try_from(key.serialize_der())?;
-    let key = rustls::crypto::ring::sign::any_supported_type(&key).map_err(|error| error.to_string())?;
+    let key = KeyPair::generate()?;
+    let certificate = params.self_signed(&key)?;
+    let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
+    let key = rustls::crypto::ring::sign::any_supported_type(&key)?;
     // `from_der` cannot be used, because it refuses certificates with an unknown critical
     // extension.
     Ok(CertifiedKey::new(vec![certificate.der().clone()], key))

@@ -207,12 +207,20 @@ fn trouble(id: &CertificateId, known: &Certificate) -> Option<String> {
     Some(format!("{what}: {}. The next attempt is at {next}, or at once on SIGHUP", trouble.reason))
 }
 
+/// Why a certificate cannot be served.
+#[derive(Debug, thiserror::Error)]
+enum UnusableCertificate {
+    #[error(transparent)]
+    Invalid(#[from] quorumscale_derp::CertificateError),
+    #[error("the certificate has no end")]
+    NoExpiry,
+}
+
 /// Returns the certificate for connections, and when it expires.
-fn open(id: &CertificateId, chain: &str, key: &[u8]) -> Result<(CertifiedKey, Time), String> {
+fn open(id: &CertificateId, chain: &str, key: &[u8]) -> Result<(CertifiedKey, Time), UnusableCertificate> {
     let origin = Path::new(&id.host_name);
-    let certificate =
-        quorumscale_derp::Certificate::from_pem(origin, chain.as_bytes(), key).map_err(|error| error.to_string())?;
-    let key = certificate.certified_key().map_err(|error| error.to_string())?;
-    let end = key.cert.first().and_then(|first| not_after(first)).ok_or("the certificate has no end")?;
+    let certificate = quorumscale_derp::Certificate::from_pem(origin, chain.as_bytes(), key)?;
+    let key = certificate.certified_key()?;
+    let end = key.cert.first().and_then(|first| not_after(first)).ok_or(UnusableCertificate::NoExpiry)?;
     Ok((key, end))
 }

@@ -4,12 +4,12 @@
 //! can continue. Accounts are found by their key, and orders by their URL.
 
 use super::certificate_cache;
-use super::renewal_info::certificate_name;
+use super::renewal_info::certificate_identifier;
 use super::schedule::renewal;
 use super::transport::AcmeHttp;
 use instant_acme::{
-    Account, AccountBuilder, AuthorizationStatus, CertificateIdentifier, ChallengeStatus, ChallengeType,
-    ExternalAccountKey, Identifier, Key, NewAccount, NewOrder, Order, OrderStatus, Problem, RetryPolicy,
+    Account, AccountBuilder, AuthorizationStatus, ChallengeStatus, ChallengeType, ExternalAccountKey, Identifier, Key,
+    NewAccount, NewOrder, Order, OrderStatus, Problem, RetryPolicy,
 };
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_config::{Acme, AcmeChallenge, ExternalAccount};
@@ -42,8 +42,8 @@ const EVERYWHERE: Duration = Duration::from_secs(5);
 #[derive(Debug, thiserror::Error)]
 pub enum OrderError {
     /// The CA received no request, or its answer could not be stored.
-    #[error("{0}")]
-    Here(String),
+    #[error(transparent)]
+    Here(#[from] LocalError),
     #[error("{reason}")]
     Ca {
         reason: String,
@@ -54,9 +54,22 @@ pub enum OrderError {
     },
 }
 
+/// A failure in this cluster rather than at the CA.
+#[derive(Debug, thiserror::Error)]
+pub enum LocalError {
+    #[error(transparent)]
+    Write(WriteError),
+    #[error(transparent)]
+    AccountKey(Box<instant_acme::Error>),
+    #[error(transparent)]
+    SigningRequest(rcgen::Error),
+    #[error("the cluster's keys do not open")]
+    ClusterKeys,
+}
+
 impl From<WriteError> for OrderError {
     fn from(error: WriteError) -> Self {
-        Self::Here(error.to_string())
+        LocalError::Write(error).into()
     }
 }
 
@@ -102,7 +115,7 @@ impl OrderAttempt<'_> {
         }
         let chain = order.poll_certificate(&POLLING).await.map_err(|error| self.explain(error))?;
         // Only a usable certificate is stored.
-        let (_, not_after) = super::open(self.id, &chain, &key).map_err(over)?;
+        let (_, not_after) = super::open(self.id, &chain, &key).map_err(|error| over(error.to_string()))?;
         Ok(self.issued(chain, kept.key, not_after))
     }
 
@@ -111,7 +124,7 @@ impl OrderAttempt<'_> {
         if let Some(sealed) = &known.account_key {
             return self.open(ACCOUNT_KEY, sealed);
         }
-        let (_, key) = Key::generate_pkcs8().map_err(|error| OrderError::Here(error.to_string()))?;
+        let (_, key) = Key::generate_pkcs8().map_err(|error| LocalError::AccountKey(error.into()))?;
         let key = Sensitive::new(key.secret_pkcs8_der().to_vec());
         self.write(CertificateStep::Account(self.seal(ACCOUNT_KEY, &key)?)).await?;
         Ok(key)
@@ -169,7 +182,7 @@ impl OrderAttempt<'_> {
             tracing::info!(name = self.id.host_name, "going on with the order of a certificate");
             return Ok((order, kept.clone()));
         }
-        let key = KeyPair::generate().map_err(|error| OrderError::Here(error.to_string()))?;
+        let key = KeyPair::generate().map_err(LocalError::SigningRequest)?;
         let key = self.seal(CERTIFICATE_KEY, Sensitive::new(key.serialize_pem()).as_bytes())?;
         let names = [Identifier::Dns(self.id.host_name.clone())];
         let order = self.place(account, &names, known).await.map_err(|error| self.explain(error))?;
@@ -189,9 +202,7 @@ impl OrderAttempt<'_> {
         names: &[Identifier],
         known: &Certificate,
     ) -> Result<Order, instant_acme::Error> {
-        let name = known.issued.as_ref().and_then(|issued| certificate_name(&issued.chain));
-        if let Some((authority, serial)) = name.as_deref().and_then(|name| name.split_once('.')) {
-            let replaced = CertificateIdentifier { authority_key_identifier: authority.into(), serial: serial.into() };
+        if let Some(replaced) = known.issued.as_ref().and_then(|issued| certificate_identifier(&issued.chain)) {
             match account.new_order(&NewOrder::new(names).replaces(replaced)).await {
                 Err(instant_acme::Error::Api(problem)) if passes(&problem) => return Err(problem.into()),
                 Err(error) => tracing::debug!(%error, "the CA takes no order that replaces a certificate"),
@@ -253,11 +264,10 @@ impl OrderAttempt<'_> {
 
     /// Returns the certificate signing request.
     fn request(&self, key: &[u8]) -> Result<Vec<u8>, OrderError> {
-        let here = |error: rcgen::Error| OrderError::Here(error.to_string());
-        let key = KeyPair::from_pem(&String::from_utf8_lossy(key)).map_err(here)?;
-        let mut params = CertificateParams::new([self.id.host_name.clone()]).map_err(here)?;
+        let key = KeyPair::from_pem(&String::from_utf8_lossy(key)).map_err(LocalError::SigningRequest)?;
+        let mut params = CertificateParams::new([self.id.host_name.clone()]).map_err(LocalError::SigningRequest)?;
         params.distinguished_name = DistinguishedName::new();
-        Ok(params.serialize_request(&key).map_err(here)?.der().to_vec())
+        Ok(params.serialize_request(&key).map_err(LocalError::SigningRequest)?.der().to_vec())
     }
 
     /// Returns the certificate for the state. `key` is encrypted.
@@ -271,11 +281,11 @@ impl OrderAttempt<'_> {
     }
 
     fn seal(&self, purpose: &str, plain: &[u8]) -> Result<String, OrderError> {
-        self.cluster.seal(purpose, plain).ok_or_else(|| OrderError::Here("the cluster's keys do not open".into()))
+        self.cluster.seal(purpose, plain).ok_or(OrderError::Here(LocalError::ClusterKeys))
     }
 
     fn open(&self, purpose: &'static str, sealed: &str) -> Result<Sensitive<Vec<u8>>, OrderError> {
-        self.cluster.unseal(purpose, sealed).ok_or_else(|| OrderError::Here("the cluster's keys do not open".into()))
+        self.cluster.unseal(purpose, sealed).ok_or(OrderError::Here(LocalError::ClusterKeys))
     }
 
     // ---- Errors and their remedies ----

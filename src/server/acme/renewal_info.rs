@@ -1,14 +1,15 @@
 //! Asks the CA when a certificate should be renewed (RFC 9773). A CA can request an early renewal,
 //! for example before it revokes certificates.
+//!
+//! The request does not go through `instant_acme::Account::renewal_info`, which needs an account and
+//! rejects responses without `Retry-After`. A certificate imported from Headscale has no account yet.
 
-use super::super::certificate_expiry::elements;
 use super::transport::{LIMITS, retry_after};
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode};
+use instant_acme::CertificateIdentifier;
 use quorumscale_state::{IssuedCertificate, Time};
-use quorumscale_util::http_client::HttpClient;
+use quorumscale_util::http_client::{HttpClient, HttpError};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use serde::Deserialize;
@@ -90,54 +91,46 @@ impl Window {
     }
 }
 
+/// Why the CA's recommendation could not be fetched.
+#[derive(Debug, thiserror::Error)]
+enum FetchError {
+    #[error("{url:?} is no URL: {error}")]
+    InvalidUrl { url: String, error: http::Error },
+    #[error(transparent)]
+    Http(#[from] HttpError),
+    #[error("{url}: the server answers {status}")]
+    Status { url: String, status: StatusCode },
+    #[error("{url}: {error}")]
+    InvalidResponse { url: String, error: serde_json::Error },
+}
+
 /// Returns the recommended window, and how long to wait before asking again. Returns `None` if the
 /// CA gives no recommendations, or the certificate has no identifier for the request.
-async fn ask(directory: &str, chain: &str) -> Result<Option<(Window, Duration)>, String> {
+async fn ask(directory: &str, chain: &str) -> Result<Option<(Window, Duration)>, FetchError> {
     let http = HttpClient::new(LIMITS);
     let (_, Directory { renewal_info }) = get(&http, directory).await?;
-    let (Some(url), Some(name)) = (renewal_info, certificate_name(chain)) else { return Ok(None) };
-    let (headers, info): (_, RenewalInfoResponse) =
-        get(&http, &format!("{}/{name}", url.trim_end_matches('/'))).await?;
+    let (Some(url), Some(id)) = (renewal_info, certificate_identifier(chain)) else { return Ok(None) };
+    let (headers, info): (_, RenewalInfoResponse) = get(&http, &format!("{}/{id}", url.trim_end_matches('/'))).await?;
     // The limits are those of section 4.3.2.
     let pause = retry_after(&headers).unwrap_or(HOUR * 6).clamp(Duration::from_secs(60), DAY);
     Ok(Some((info.suggested_window, pause)))
 }
 
-async fn get<T: DeserializeOwned>(http: &HttpClient, url: &str) -> Result<(HeaderMap, T), String> {
-    let request = Request::get(url).body(Bytes::new()).map_err(|error| format!("{url:?} is no URL: {error}"))?;
-    let (head, body) = http.send(request).await.map_err(|error| error.to_string())?.into_parts();
+async fn get<T: DeserializeOwned>(http: &HttpClient, url: &str) -> Result<(HeaderMap, T), FetchError> {
+    let request =
+        Request::get(url).body(Bytes::new()).map_err(|error| FetchError::InvalidUrl { url: url.into(), error })?;
+    let (head, body) = http.send(request).await?.into_parts();
     if head.status != StatusCode::OK {
-        return Err(format!("{url}: the server answers {}", head.status));
+        return Err(FetchError::Status { url: url.into(), status: head.status });
     }
-    let read = serde_json::from_slice(&body).map_err(|error| format!("{url}: {error}"))?;
+    let read = serde_json::from_slice(&body).map_err(|error| FetchError::InvalidResponse { url: url.into(), error })?;
     Ok((head.headers, read))
 }
 
-/// Returns the identifier of the first certificate in a chain, or `None` if it has none.
-pub fn certificate_name(chain: &str) -> Option<String> {
-    name(&CertificateDer::from_pem_slice(chain.as_bytes()).ok()?)
-}
-
-/// Returns the certificate's identifier for such requests (section 4.1): the key identifier of the
-/// issuer, and the serial number.
-fn name(certificate: &[u8]) -> Option<String> {
-    const EXTENSIONS: u8 = 0xa3;
-    const KEY_IDENTIFIER: u8 = 0x80;
-    /// The object identifier 2.5.29.35, authorityKeyIdentifier.
-    const AUTHORITY: &[u8] = &[0x55, 0x1d, 0x23];
-    const INTEGER: u8 = 0x02;
-
-    let (_, certificate) = elements(certificate).next()?;
-    let (_, content) = elements(certificate).next()?;
-    let (_, serial) = elements(content).find(|(tag, _)| *tag == INTEGER)?;
-    let (_, extensions) = elements(content).find(|(tag, _)| *tag == EXTENSIONS)?;
-    let (_, extensions) = elements(extensions).next()?;
-    let is_authority = |extension: &&[u8]| elements(extension).next().is_some_and(|(_, id)| id == AUTHORITY);
-    let authority = elements(extensions).map(|(_, extension)| extension).find(is_authority)?;
-    let (_, value) = elements(authority).last()?;
-    let (_, value) = elements(value).next()?;
-    let (_, key) = elements(value).find(|(tag, _)| *tag == KEY_IDENTIFIER)?;
-    Some(format!("{}.{}", URL_SAFE_NO_PAD.encode(key), URL_SAFE_NO_PAD.encode(serial)))
+/// Returns the identifier of the first certificate in a chain (section 4.1), or `None` if it has no
+/// authority key identifier.
+pub fn certificate_identifier(chain: &str) -> Option<CertificateIdentifier<'static>> {
+    CertificateIdentifier::try_from(&CertificateDer::from_pem_slice(chain.as_bytes()).ok()?).ok()
 }
 
 #[cfg(test)]
@@ -146,6 +139,8 @@ pub(super) mod tests {
     use axum::extract::Path;
     use axum::routing::get;
     use axum::{Json, Router};
+    use base64::Engine;
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
     use serde_json::json;
 
     /// The identifier in the RFC's example (section 4.1). The certificate below has the same issuer
@@ -217,10 +212,15 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_certificate_that_nobody_else_signed_has_no_name() {
+    fn self_signed_and_truncated_certificates_have_no_identifier() {
         let own = rcgen::generate_simple_self_signed(["vpn.example.com".to_owned()]).unwrap();
-        let der = own.cert.der();
-        assert_eq!(name(der), None);
-        assert!((0..der.len()).all(|length| name(&der[..length]).is_none()));
+        assert_eq!(certificate_identifier(&own.cert.pem()), None);
+        let der = CertificateDer::from_pem_slice(certificate().as_bytes()).unwrap();
+        let identifier = |der: &[u8]| {
+            let body = base64::engine::general_purpose::STANDARD.encode(der);
+            certificate_identifier(&format!("-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----\n"))
+        };
+        assert_eq!(identifier(&der).unwrap().to_string(), EXAMPLE);
+        assert!((0..der.len()).all(|length| identifier(&der[..length]).is_none()));
     }
 }
