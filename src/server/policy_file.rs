@@ -7,9 +7,9 @@
 //! reports if the file differs from the policy in force.
 
 use super::StartError;
-use quorumscale_cluster::{Cluster, WriteError};
+use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_policy::{Policy, PolicyError};
-use quorumscale_state::{Command, Origin, SecretHash, State};
+use quorumscale_state::{Command, Origin, Refused, SecretHash, State};
 use quorumscale_util::text_file;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -32,12 +32,12 @@ pub async fn check_first(path: &Path, state: &State) -> Result<(), StartError> {
     if state.policy().is_some() {
         return Ok(());
     }
-    let wrong = |reason: String| {
+    let wrong = |reason: &dyn std::fmt::Display| {
         let reason = format!("{reason}; without a policy everybody would reach everybody, so mend the file first");
         StartError::new(format!("policy.path {:?}", path.display().to_string()), reason)
     };
-    let text = read(path).await.map_err(wrong)?;
-    Policy::check_first(&text, state).map(drop).map_err(|error| wrong(error.to_string()))
+    let text = read(path).await.map_err(|error| wrong(&error))?;
+    Policy::check_first(&text, state).map(drop).map_err(|error| wrong(&error))
 }
 
 /// Watches the file until `stop`. `reload` is notified on SIGHUP. `memory` is a file in the data
@@ -67,12 +67,42 @@ struct PolicyFileWatcher {
     memory: PathBuf,
 }
 
-/// Why a text was not put in force.
-enum PolicyFileError {
-    /// The text is invalid. It may become valid without a change, for example when a user is
-    /// created.
-    Bad(String),
-    Later(String),
+/// Why the file could not be read.
+#[derive(Debug, thiserror::Error)]
+enum ReadError {
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error("it has {size} bytes; at most {} are read", MAX_POLICY_BYTES)]
+    TooLarge { size: u64 },
+}
+
+/// Why the file's text was not applied.
+#[derive(Debug, thiserror::Error)]
+enum ProposeError {
+    /// The text may become valid without a change, for example when a user is created.
+    #[error(transparent)]
+    Invalid(#[from] PolicyError),
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
+    #[error("the cluster is not set up yet")]
+    NotInitialized,
+    #[error(transparent)]
+    ValidationTask(#[from] tokio::task::JoinError),
+    #[error(transparent)]
+    Refused(Refused),
+    #[error(transparent)]
+    Write(WriteError),
+}
+
+impl ProposeError {
+    /// Returns true if the failure is unrelated to the file's content.
+    fn is_temporary(&self) -> bool {
+        match self {
+            Self::Invalid(_) => false,
+            Self::Refused(refused) => refused.is_temporary(),
+            Self::Unavailable(_) | Self::NotInitialized | Self::ValidationTask(_) | Self::Write(_) => true,
+        }
+    }
 }
 
 impl PolicyFileWatcher {
@@ -92,11 +122,11 @@ impl PolicyFileWatcher {
                 self.remember(&hash).await;
                 self.note(None)
             }
-            Err(PolicyFileError::Bad(reason)) => self.note(Some(format!("the policy file is not valid: {reason}"))),
-            Err(PolicyFileError::Later(reason)) => {
+            Err(reason) if reason.is_temporary() => {
                 tracing::debug!(%reason, "the policy file will be proposed again");
                 self.note(None)
             }
+            Err(reason) => self.note(Some(format!("the policy file is not valid: {reason}"))),
         }
     }
 
@@ -123,16 +153,14 @@ impl PolicyFileWatcher {
         None
     }
 
-    async fn propose(&self, text: String) -> Result<(), PolicyFileError> {
-        let view = self.cluster.linearizable().await.map_err(|error| PolicyFileError::Later(error.to_string()))?;
+    async fn propose(&self, text: String) -> Result<(), ProposeError> {
+        let view = self.cluster.linearizable().await?;
         if view.settings().is_none() {
-            return Err(PolicyFileError::Later("the cluster is not set up yet".into()));
+            return Err(ProposeError::NotInitialized);
         }
         let (path, checked) = (self.path.clone(), text.clone());
         // Running the policy's tests can take seconds.
-        let validated = tokio::task::spawn_blocking(move || validate(&path, &checked, &view)).await;
-        let validated = validated.map_err(|error| PolicyFileError::Later(error.to_string()))?;
-        validated.map_err(|error| PolicyFileError::Bad(error.to_string()))?;
+        tokio::task::spawn_blocking(move || validate(&path, &checked, &view)).await??;
         let author = format!("file {} on replica {}", self.path.display(), self.cluster.id());
         let origin = Origin::new(author.clone(), format!("replica {}", self.cluster.id()));
         let command = Command::PutPolicy { text, author, expected_version: None, restores: None };
@@ -141,11 +169,8 @@ impl PolicyFileWatcher {
                 tracing::info!(path = %self.path.display(), "the policy file is in force on all replicas");
                 Ok(())
             }
-            Err(WriteError::Refused(refused)) if refused.is_temporary() => {
-                Err(PolicyFileError::Later(refused.to_string()))
-            }
-            Err(WriteError::Refused(refused)) => Err(PolicyFileError::Bad(refused.to_string())),
-            Err(error) => Err(PolicyFileError::Later(error.to_string())),
+            Err(WriteError::Refused(refused)) => Err(ProposeError::Refused(refused)),
+            Err(error) => Err(ProposeError::Write(error)),
         }
     }
 
@@ -171,13 +196,13 @@ fn validate(path: &Path, text: &str, state: &State) -> Result<(), PolicyError> {
     }
 }
 
-async fn read(path: &Path) -> Result<String, String> {
-    let size = tokio::fs::metadata(path).await.map_err(|e| e.to_string())?.len();
+async fn read(path: &Path) -> Result<String, ReadError> {
+    let size = tokio::fs::metadata(path).await?.len();
     if size > MAX_POLICY_BYTES {
-        return Err(format!("it has {size} bytes; at most {MAX_POLICY_BYTES} are read"));
+        return Err(ReadError::TooLarge { size });
     }
-    let bytes = tokio::fs::read(path).await.map_err(|e| e.to_string())?;
-    text_file::decode(bytes).map_err(|e| e.to_string())
+    let bytes = tokio::fs::read(path).await?;
+    Ok(text_file::decode(bytes)?)
 }
 
 #[cfg(test)]

@@ -64,7 +64,7 @@ pub fn pages(inside: &DebugContext) -> Vec<Page> {
         let handler = get(async move |headers: HeaderMap, Query(query): Query<HashMap<String, String>>| {
             match NodeQuery::of(&inside.cluster.view(), &query) {
                 Ok(asked) => make(&inside, &asked).answer(&headers),
-                Err(unknown) => (StatusCode::NOT_FOUND, unknown).into_response(),
+                Err(unknown) => unknown.into_response(),
             }
         });
         Page { path, title, handler }
@@ -73,7 +73,7 @@ pub fn pages(inside: &DebugContext) -> Vec<Page> {
     let ping = get(async move |headers: HeaderMap, Query(query): Query<HashMap<String, String>>| {
         match NodeQuery::of(&pinged.cluster.view(), &query) {
             Ok(asked) => ping(&pinged, &asked, &headers).await,
-            Err(unknown) => (StatusCode::NOT_FOUND, unknown).into_response(),
+            Err(unknown) => unknown.into_response(),
         }
     });
     vec![
@@ -116,15 +116,26 @@ struct NodeQuery {
     is_named: bool,
 }
 
+/// The `node` parameter matches no node.
+#[derive(Debug, thiserror::Error)]
+#[error("no node has the id, the address or the name {0:?}")]
+struct UnknownNode(String);
+
+impl IntoResponse for UnknownNode {
+    fn into_response(self) -> Response {
+        (StatusCode::NOT_FOUND, format!("{self}\n")).into_response()
+    }
+}
+
 impl NodeQuery {
-    fn of(view: &State, query: &HashMap<String, String>) -> Result<Self, String> {
+    fn of(view: &State, query: &HashMap<String, String>) -> Result<Self, UnknownNode> {
         let Some(name) = query.get("node") else {
             return Ok(Self { nodes: view.nodes().take(SHOWN_NODES).cloned().collect(), is_named: false });
         };
         let by_id = name.parse::<NodeId>().ok().and_then(|id| view.node(id));
         let by_ip = || name.parse().ok().and_then(|ip| view.node_by_ip(ip));
         let node = by_id.or_else(by_ip).or_else(|| view.node_by_name(name));
-        let node = node.ok_or_else(|| format!("no node has the id, the address or the name {name:?}\n"))?;
+        let node = node.ok_or_else(|| UnknownNode(name.clone()))?;
         Ok(Self { nodes: vec![node.clone()], is_named: true })
     }
 
