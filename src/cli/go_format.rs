@@ -2,55 +2,69 @@
 //! Headscale.
 
 use std::io;
+use std::num::{IntErrorKind, ParseIntError};
+
+/// Why a flag's value could not be parsed, in the words of Go's standard library.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum ParseError {
+    #[error("strconv.{function}: parsing {text:?}: invalid syntax")]
+    Syntax { function: &'static str, text: String },
+    #[error("strconv.{function}: parsing {text:?}: value out of range")]
+    Range { function: &'static str, text: String },
+    #[error("parse error on line 1, column {column}: bare \" in non-quoted-field")]
+    BareQuote { column: usize },
+    #[error("parse error on line 1, column {column}: extraneous or missing \" in quoted-field")]
+    UnbalancedQuote { column: usize },
+    #[error("parsing time {0:?} as \"2006-01-02T15:04:05Z07:00\": cannot parse {0:?} as \"2006\"")]
+    Year(String),
+    #[error("parsing time {0:?} as \"2006-01-02T15:04:05Z07:00\": it is not like 2027-01-02T03:04:05Z")]
+    Time(String),
+}
 
 /// Parses an unsigned number in a flag.
-pub(super) fn uint(text: &str) -> Result<u64, String> {
+pub(super) fn uint(text: &str) -> Result<u64, ParseError> {
     text.parse().map_err(|error| number_error("ParseUint", text, &error))
 }
 
 /// Parses a number in a flag.
-pub(super) fn int(text: &str) -> Result<i64, String> {
+pub(super) fn int(text: &str) -> Result<i64, ParseError> {
     text.parse().map_err(|error| number_error("ParseInt", text, &error))
 }
 
 /// Parses a boolean in a flag.
-pub(super) fn boolean(text: &str) -> Result<bool, String> {
+pub(super) fn boolean(text: &str) -> Result<bool, ParseError> {
     match text {
         "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(true),
         "0" | "f" | "F" | "FALSE" | "false" | "False" => Ok(false),
-        _ => Err(format!("strconv.ParseBool: parsing {text:?}: invalid syntax")),
+        _ => Err(ParseError::Syntax { function: "ParseBool", text: text.into() }),
     }
 }
 
-fn number_error(function: &str, text: &str, error: &std::num::ParseIntError) -> String {
-    use std::num::IntErrorKind::{NegOverflow, PosOverflow};
-    let why = match error.kind() {
-        PosOverflow | NegOverflow => "value out of range",
-        _ => "invalid syntax",
-    };
-    format!("strconv.{function}: parsing {text:?}: {why}")
+fn number_error(function: &'static str, text: &str, error: &ParseIntError) -> ParseError {
+    match error.kind() {
+        IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => ParseError::Range { function, text: text.into() },
+        _ => ParseError::Syntax { function, text: text.into() },
+    }
 }
 
 /// Parses the values of a flag with several values. In Go, they are a line of CSV: `a,b`, or
 /// `"a","b,c"`, where two quotes within quotes stand for one.
-pub(super) fn strings(text: &str) -> Result<Vec<String>, String> {
-    const QUOTED: &str = "extraneous or missing \" in quoted-field";
-    let wrong = |column: usize, what: &str| format!("parse error on line 1, column {column}: {what}");
+pub(super) fn strings(text: &str) -> Result<Vec<String>, ParseError> {
     let (mut values, mut rest) = (Vec::new(), Some(text).filter(|text| !text.is_empty()));
     while let Some(field) = rest {
         let (value, behind) = if let Some(quoted) = field.strip_prefix('"') {
-            unquoted(quoted).ok_or_else(|| wrong(text.len() + 1, QUOTED))?
+            unquoted(quoted).ok_or(ParseError::UnbalancedQuote { column: text.len() + 1 })?
         } else {
             let (value, behind) = field.split_at(field.find(',').unwrap_or(field.len()));
             if let Some(quote) = value.find('"') {
-                return Err(wrong(text.len() - field.len() + quote + 1, "bare \" in non-quoted-field"));
+                return Err(ParseError::BareQuote { column: text.len() - field.len() + quote + 1 });
             }
             (value.to_owned(), behind)
         };
         values.push(value);
         rest = behind.strip_prefix(',');
         if rest.is_none() && !behind.is_empty() {
-            return Err(wrong(text.len() - behind.len(), QUOTED));
+            return Err(ParseError::UnbalancedQuote { column: text.len() - behind.len() });
         }
     }
     Ok(values)
@@ -81,21 +95,14 @@ pub(super) fn open_error(path: &std::path::Path, error: &io::Error) -> String {
 }
 
 /// Parses an RFC 3339 time.
-pub(super) fn time(text: &str) -> Result<jiff::Timestamp, String> {
+pub(super) fn time(text: &str) -> Result<jiff::Timestamp, ParseError> {
     let year_is_digits = text.len() >= 4 && text.bytes().take(4).all(|b| b.is_ascii_digit());
     let has_both_parts = text.as_bytes().get(10).is_some_and(|b| matches!(b, b'T' | b't'));
     match text.parse() {
         Ok(time) if has_both_parts => Ok(time),
-        _ => {
-            let why =
-                if year_is_digits { "it is not like 2027-01-02T03:04:05Z".into() } else { cannot_parse_year(text) };
-            Err(format!("parsing time {text:?} as \"2006-01-02T15:04:05Z07:00\": {why}"))
-        }
+        _ if year_is_digits => Err(ParseError::Time(text.into())),
+        _ => Err(ParseError::Year(text.into())),
     }
-}
-
-fn cannot_parse_year(text: &str) -> String {
-    format!("cannot parse {text:?} as \"2006\"")
 }
 
 /// Formats a time of the API for tables. An invalid time is returned unchanged.
@@ -112,11 +119,12 @@ mod tests {
 
     #[test]
     fn numbers_are_refused_in_gos_words() {
-        assert_eq!(uint("alice"), Err("strconv.ParseUint: parsing \"alice\": invalid syntax".into()));
-        assert_eq!(uint("-1"), Err("strconv.ParseUint: parsing \"-1\": invalid syntax".into()));
+        let message = |text| uint(text).unwrap_err().to_string();
+        assert_eq!(message("alice"), "strconv.ParseUint: parsing \"alice\": invalid syntax");
+        assert_eq!(message("-1"), "strconv.ParseUint: parsing \"-1\": invalid syntax");
         assert_eq!(
-            uint("99999999999999999999"),
-            Err("strconv.ParseUint: parsing \"99999999999999999999\": value out of range".into())
+            message("99999999999999999999"),
+            "strconv.ParseUint: parsing \"99999999999999999999\": value out of range"
         );
         assert_eq!(int("-1"), Ok(-1));
     }
@@ -140,7 +148,11 @@ mod tests {
             (r#""a"b"#, 3, "extraneous or missing \" in quoted-field"),
             (r#"a,"b"#, 5, "extraneous or missing \" in quoted-field"),
         ] {
-            assert_eq!(strings(text), Err(format!("parse error on line 1, column {column}: {what}")), "{text}");
+            assert_eq!(
+                strings(text).unwrap_err().to_string(),
+                format!("parse error on line 1, column {column}: {what}"),
+                "{text}"
+            );
         }
     }
 
@@ -149,7 +161,7 @@ mod tests {
         assert!(time("2027-01-02T03:04:05Z").is_ok());
         assert!(time("2027-01-02T03:04:05+02:00").is_ok());
         let error = "parsing time \"bogus\" as \"2006-01-02T15:04:05Z07:00\": cannot parse \"bogus\" as \"2006\"";
-        assert_eq!(time("bogus").unwrap_err(), error);
+        assert_eq!(time("bogus").unwrap_err().to_string(), error);
         assert!(time("2027-01-02").is_err());
     }
 

@@ -103,7 +103,7 @@ fn execute(args: Vec<OsString>, terminal: &mut Terminal, surroundings: Environme
         Ok(()) => 0,
         Err(Error::Shown) => 1,
         Err(error) => {
-            terminal.say(&output::error(format, &error.to_string()));
+            terminal.say(&output::error(format, &error));
             1
         }
     }

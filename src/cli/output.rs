@@ -60,10 +60,15 @@ pub(super) fn payload<T: Serialize>(format: Format, payload: &T) -> Result<Strin
 }
 
 /// Renders an error without a newline at its end.
-pub(super) fn error(format: Format, message: &str) -> String {
-    let object = serde_json::json!({ "error": message });
+pub(super) fn error(format: Format, error: &Error) -> String {
+    let mut object = serde_json::json!({ "error": error.to_string() });
+    let mut text = format!("Error: {error}");
+    if let Some(id) = error.request_id() {
+        object["requestId"] = id.to_string().into();
+        text += &format!("\nRequest ID: {id} (search the replicas' logs for it)");
+    }
     match format {
-        Format::Human => format!("Error: {message}"),
+        Format::Human => text,
         Format::Json => indented(&object).unwrap_or_default(),
         Format::JsonLine => object.to_string(),
         Format::Yaml => yaml::render(&object).trim_end().into(),
@@ -94,9 +99,9 @@ mod tests {
 
     #[test]
     fn errors_have_each_format() {
-        assert_eq!(error(Format::Human, "a: b"), "Error: a: b");
-        assert_eq!(error(Format::Json, "a: b"), "{\n\t\"error\": \"a: b\"\n}");
-        assert_eq!(error(Format::JsonLine, "a: b"), "{\"error\":\"a: b\"}");
-        assert_eq!(error(Format::Yaml, "a: b"), "error: 'a: b'");
+        assert_eq!(error(Format::Human, &Error::said("a: b")), "Error: a: b");
+        assert_eq!(error(Format::Json, &Error::said("a: b")), "{\n\t\"error\": \"a: b\"\n}");
+        assert_eq!(error(Format::JsonLine, &Error::said("a: b")), "{\"error\":\"a: b\"}");
+        assert_eq!(error(Format::Yaml, &Error::said("a: b")), "error: 'a: b'");
     }
 }

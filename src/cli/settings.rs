@@ -73,7 +73,7 @@ enum Command {
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     // Only Headscale's commands need its prefix "unexpected response status".
     perform(context, group.command).await.map_err(|error| match error {
-        Error::Api(text) => Error::said(text),
+        Error::Api(response) => Error::Rejected(response),
         other => other,
     })
 }
@@ -277,20 +277,22 @@ fn warn(context: &mut Context<'_>, warnings: &[String]) {
 mod tests {
     use super::*;
 
-    fn parse(words: &[&str]) -> Result<Value, String> {
-        parse_pairs(words.iter().map(ToString::to_string).collect()).map(Value::Object).map_err(|e| e.to_string())
+    fn parse(words: &[&str]) -> Result<Value, Error> {
+        parse_pairs(words.iter().map(ToString::to_string).collect()).map(Value::Object)
     }
 
     #[test]
     fn pairs_can_use_an_equals_sign() {
         let parsed = parse(&["Node.Expiry=90d", "oidc.client_secret", "a=b"]);
-        assert_eq!(parsed, Ok(json!({"node.expiry": "90d", "oidc.client_secret": "a=b"})));
+        assert_eq!(parsed.unwrap(), json!({"node.expiry": "90d", "oidc.client_secret": "a=b"}));
     }
 
     #[test]
     fn stray_words_are_explained_without_secrets() {
-        assert!(parse(&["node.expiry"]).unwrap_err().contains("a VALUE for node.expiry"));
-        assert!(parse(&["dns.nameservers.global", "1.1.1.1", "9.9.9.9"]).unwrap_err().contains("with commas"));
-        assert!(!parse(&["oidc.client_secret", "open", "sesame"]).unwrap_err().contains("sesame"));
+        assert!(parse(&["node.expiry"]).unwrap_err().to_string().contains("a VALUE for node.expiry"));
+        assert!(
+            parse(&["dns.nameservers.global", "1.1.1.1", "9.9.9.9"]).unwrap_err().to_string().contains("with commas")
+        );
+        assert!(!parse(&["oidc.client_secret", "open", "sesame"]).unwrap_err().to_string().contains("sesame"));
     }
 }

@@ -1,5 +1,6 @@
 //! Connections to a server, by the administrators' socket, TCP or TLS.
 
+use super::error::RequestError;
 use super::url::Url;
 use quorumscale_util::certificate_verifier::CertificateVerifier;
 use quorumscale_util::http_client::{client_config, roots_with, the_machines_roots};
@@ -33,41 +34,25 @@ pub(super) struct Connector {
     roots: Option<PathBuf>,
 }
 
-/// Why the socket cannot be used.
-pub(super) enum SocketError {
-    /// This user has no permission.
-    Denied(String),
-    /// Nothing listens there.
-    Silent(String),
-}
-
 impl Connector {
     pub(super) fn new(program: &str, insecure: bool, roots: Option<&Path>) -> Self {
         Self { program: program.into(), insecure, roots: roots.map(Path::to_owned) }
     }
 
     /// Connects to the socket. Retries until the timeout, because the server may just be starting.
-    pub(super) async fn socket(&self, path: &Path, timeout: Duration) -> Result<AnyStream, SocketError> {
+    pub(super) async fn socket(&self, path: &Path, timeout: Duration) -> Result<AnyStream, RequestError> {
         let deadline = Instant::now() + timeout;
         let mut wait = BACK_OFF.0;
         loop {
             match UnixStream::connect(path).await {
                 Ok(stream) => return Ok(Box::new(stream)),
                 Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-                    return Err(SocketError::Denied(format!(
-                        "connecting to {0}: unable to read/write to {0} socket {1:?}, do you have the correct permissions? \
-                         Run this as root or as a member of the group that owns the socket",
-                        self.program,
-                        path.display().to_string()
-                    )));
+                    let (program, path) = (self.program.clone(), path.display().to_string());
+                    return Err(RequestError::SocketDenied { program, path });
                 }
                 Err(error) if Instant::now() + wait >= deadline => {
-                    return Err(SocketError::Silent(format!(
-                        "context deadline exceeded (no server answers at the socket {:?}: {error}; is \"{} serve\" \
-                         running, with the same unix_socket?)",
-                        path.display().to_string(),
-                        self.program
-                    )));
+                    let (program, path) = (self.program.clone(), path.display().to_string());
+                    return Err(RequestError::SocketUnreachable { program, path, error });
                 }
                 Err(_) => tokio::time::sleep(wait).await,
             }
@@ -76,35 +61,31 @@ impl Connector {
     }
 
     /// Connects to a server. The timeout is short if there are `others`.
-    pub(super) async fn server(&self, url: &Url, others: bool) -> Result<AnyStream, String> {
+    pub(super) async fn server(&self, url: &Url, others: bool) -> Result<AnyStream, RequestError> {
         let connecting = TcpStream::connect((url.host.as_str(), url.port));
         let connected = match others {
             false => connecting.await,
             true => tokio::time::timeout(CONNECT, connecting).await.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into())),
         };
         let stream = connected.map_err(|error| {
-            // Existing scripts for Headscale may use this port.
-            let was_grpc = url.port == 50443 && error.kind() == ErrorKind::ConnectionRefused;
-            let hint = match was_grpc {
-                true => format!(
-                    "; 50443 was Headscale's gRPC port: name the server's URL, such as https://{}",
-                    url.authority.trim_end_matches(":50443")
-                ),
-                false => String::new(),
-            };
-            format!("connecting to {}: {error}{hint}", url.authority)
+            let authority = url.authority.clone();
+            match (url.port, error.kind()) {
+                (50443, ErrorKind::ConnectionRefused) => RequestError::GrpcPort { authority, error },
+                _ => RequestError::Connect { authority, error },
+            }
         })?;
         let _ = stream.set_nodelay(true);
         if !url.https {
             return Ok(Box::new(stream));
         }
-        let name = ServerName::try_from(url.host.clone()).map_err(|error| format!("{:?}: {error}", url.host))?;
+        let name = ServerName::try_from(url.host.clone())
+            .map_err(|error| RequestError::InvalidServerName { host: url.host.clone(), error })?;
         let tls = tokio_rustls::TlsConnector::from(Arc::new(self.tls()?)).connect(name, stream).await;
-        let stream = tls.map_err(|error| format!("speaking TLS with {}: {error}", url.authority))?;
+        let stream = tls.map_err(|error| RequestError::Tls { authority: url.authority.clone(), error })?;
         Ok(Box::new(stream))
     }
 
-    fn tls(&self) -> Result<ClientConfig, String> {
+    fn tls(&self) -> Result<ClientConfig, RequestError> {
         if self.insecure {
             let mut config = client_config(RootCertStore::empty());
             let verifier = CertificateVerifier::new(config.crypto_provider(), |_, _| Ok(()));
@@ -112,7 +93,7 @@ impl Connector {
             return Ok(config);
         }
         let roots = match &self.roots {
-            Some(path) => roots_with(path).map_err(|error| format!("SSL_CERT_FILE {}: {error}", path.display()))?,
+            Some(path) => roots_with(path).map_err(|error| RequestError::Roots { path: path.clone(), error })?,
             None => the_machines_roots(),
         };
         Ok(client_config(roots))

@@ -1,7 +1,7 @@
 //! Downloads responses of any size as a stream.
 
-use super::{ApiRequest, Client, NoResponse, Response, Target, broken, is_elsewhere, out_of_time, problem, url};
-use crate::cli::client::connect::{AnyStream, SocketError};
+use super::{ApiRequest, Client, ErrorResponse, NoResponse, RequestError, Response, Target, is_elsewhere, url};
+use crate::cli::client::connect::AnyStream;
 use crate::cli::error::Error;
 use bytes::Bytes;
 use http::{Method, Request, StatusCode};
@@ -23,12 +23,13 @@ pub(in crate::cli) struct Download {
 
 impl Download {
     /// Returns the next bytes, or `None` at the end.
-    pub(in crate::cli) async fn next(&mut self) -> Result<Option<Bytes>, String> {
+    pub(in crate::cli) async fn next(&mut self) -> Result<Option<Bytes>, RequestError> {
         loop {
-            let frame = tokio::time::timeout(self.time_limit, self.body.frame()).await.map_err(|_| out_of_time())?;
+            let frame =
+                tokio::time::timeout(self.time_limit, self.body.frame()).await.map_err(|_| RequestError::Timeout)?;
             let Some(frame) = frame else { return Ok(None) };
             // Other frames are trailers, which the server does not send.
-            if let Ok(data) = frame.map_err(|error| format!("reading the answer: {}", broken(error)))?.into_data() {
+            if let Ok(data) = frame.map_err(RequestError::StreamedBody)?.into_data() {
                 return Ok(Some(data));
             }
         }
@@ -51,9 +52,7 @@ impl Client {
             Target::Socket(socket) => {
                 let at = format!("http://local{path}");
                 let connect = async {
-                    let stream = self.connector.socket(socket, ask.timeout).await.map_err(|error| match error {
-                        SocketError::Denied(text) | SocketError::Silent(text) => text,
-                    })?;
+                    let stream = self.connector.socket(socket, ask.timeout).await?;
                     self.begin(stream, ask.request("local", path, None)?).await
                 };
                 done(self.in_time(connect).await.map_err(|why| ask.failed(&at, NoResponse::harmless(why)))?)
@@ -69,7 +68,10 @@ impl Client {
                     };
                     match self.in_time(connect).await {
                         Ok(Err(refusal)) if is_elsewhere(refusal.status) => {
-                            failures.push((url, NoResponse::harmless(problem(&refusal))));
+                            failures.push((
+                                url,
+                                NoResponse::harmless(RequestError::Unavailable(ErrorResponse::new(&refusal))),
+                            ));
                         }
                         Ok(answer) => return done(answer),
                         Err(why) => failures.push((url, NoResponse::harmless(why))),
@@ -80,8 +82,8 @@ impl Client {
         }
     }
 
-    async fn in_time<T>(&self, work: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-        tokio::time::timeout(self.timeout, work).await.unwrap_or_else(|_| Err(out_of_time()))
+    async fn in_time<T>(&self, work: impl Future<Output = Result<T, RequestError>>) -> Result<T, RequestError> {
+        tokio::time::timeout(self.timeout, work).await.unwrap_or(Err(RequestError::Timeout))
     }
 
     /// Returns the start of a successful response, or a complete error response.
@@ -89,23 +91,23 @@ impl Client {
         &self,
         stream: AnyStream,
         request: Request<Full<Bytes>>,
-    ) -> Result<Result<Download, Response>, String> {
+    ) -> Result<Result<Download, Response>, RequestError> {
         let (mut sender, connection) =
-            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
+            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(RequestError::Http)?;
         let connection = tokio::spawn(connection);
-        let (head, body) = sender.send_request(request).await.map_err(broken)?.into_parts();
+        let (head, body) = sender.send_request(request).await.map_err(RequestError::Http)?.into_parts();
         if head.status == StatusCode::OK {
             return Ok(Ok(Download { body, time_limit: self.timeout, connection }));
         }
         let body = Limited::new(body, MAX_REFUSAL).collect().await;
-        let body = body.map_err(|error| format!("reading the answer: {error}"))?.to_bytes();
+        let body = body.map_err(RequestError::Body)?.to_bytes();
         connection.abort();
-        Ok(Err(Response { status: head.status, body }))
+        Ok(Err(Response { status: head.status, headers: head.headers, body }))
     }
 }
 
 fn done(answer: Result<Download, Response>) -> Result<Download, Error> {
-    answer.map_err(|refusal| Error::Api(problem(&refusal)))
+    answer.map_err(|refusal| Error::Api(ErrorResponse::new(&refusal)))
 }
 
 /// Returns an error if one of the URLs would send data unencrypted over a network.

@@ -7,15 +7,15 @@
 
 mod connect;
 mod download;
+mod error;
 mod url;
 
 use super::error::Error;
 use bytes::Bytes;
 use connect::{AnyStream, Connector};
-use http::{HeaderValue, Method, Request, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper_util::rt::TokioIo;
-use quorumscale_api::types::{Problem, ProblemDetail};
 use quorumscale_config::CliConfig;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -23,6 +23,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::Instant;
 
+pub(super) use error::{ErrorResponse, RequestError};
 pub(super) use url::segment;
 
 /// The size limit of a response, enough for about 50,000 nodes in JSON.
@@ -58,19 +59,16 @@ struct ApiRequest<'a> {
 /// A server's response.
 struct Response {
     status: StatusCode,
+    headers: HeaderMap,
     body: Bytes,
 }
 
 /// Why there is no response from a server.
 struct NoResponse {
-    why: String,
+    why: RequestError,
     /// Whether the server may have received the request, and may still execute it.
     may_act: bool,
 }
-
-/// The hint for users who might repeat a change.
-const MAY_BE_DONE: &str = "it may still be done: look before you repeat it; \"cluster status\" says whether the \
-                           cluster can write";
 
 impl Client {
     /// Creates a client according to the configuration. `roots` is a file with certificates that
@@ -157,10 +155,10 @@ impl Client {
             Target::Servers { urls, authorization } => self.ask_servers(urls, authorization, &ask).await?,
         };
         if !answer.status.is_success() {
-            let said = problem(&answer);
+            let response = ErrorResponse::new(&answer);
             return Err(match path.starts_with("/api/v2") {
-                true => Error::Tailscale { status: answer.status.as_u16(), message: said },
-                false => Error::Api(said),
+                true => Error::Tailscale { status: answer.status.as_u16(), response },
+                false => Error::Api(response),
             });
         }
         let text = if answer.body.is_empty() { b"null" as &[u8] } else { &answer.body };
@@ -173,15 +171,17 @@ impl Client {
         let failed = |silence| ask.failed(&url, silence);
         let whole = async {
             let stream = self.connector.socket(socket, ask.timeout).await.map_err(|error| match error {
-                connect::SocketError::Denied(text) => Error::said(text),
-                connect::SocketError::Silent(text) => failed(NoResponse::harmless(text)),
+                RequestError::SocketDenied { .. } => Error::said(error.to_string()),
+                error => failed(NoResponse::harmless(error)),
             })?;
             let request = ask.request("local", ask.path, None).map_err(|why| failed(NoResponse::harmless(why)))?;
             exchange(stream, request).await.map_err(failed)
         };
         // The connection itself has the same timeout, and a better error message.
         let time_limit = ask.timeout + Duration::from_millis(100);
-        tokio::time::timeout(time_limit, whole).await.unwrap_or_else(|_| Err(failed(NoResponse::after(out_of_time()))))
+        tokio::time::timeout(time_limit, whole)
+            .await
+            .unwrap_or_else(|_| Err(failed(NoResponse::after(RequestError::Timeout))))
     }
 
     /// Tries each server in turn until one answers. Repeats this until the timeout, because the
@@ -198,7 +198,7 @@ impl Client {
             let mut refusal = None;
             for url in urls {
                 let attempt = self.ask_server(url, authorization, ask, urls.len() > 1);
-                let late = |_| Err(NoResponse::after(out_of_time()));
+                let late = |_| Err(NoResponse::after(RequestError::Timeout));
                 match tokio::time::timeout(ask.timeout, attempt).await.unwrap_or_else(late) {
                     Ok(answer) if is_elsewhere(answer.status) => refusal = Some(answer),
                     Ok(answer) => return Ok(answer),
@@ -233,7 +233,7 @@ impl ApiRequest<'_> {
         host: &str,
         path: &str,
         authorization: Option<&HeaderValue>,
-    ) -> Result<Request<Full<Bytes>>, String> {
+    ) -> Result<Request<Full<Bytes>>, RequestError> {
         let mut request = Request::builder()
             .method(self.method.clone())
             .uri(path)
@@ -249,7 +249,7 @@ impl ApiRequest<'_> {
         if self.body.is_some() {
             request = request.header(header::CONTENT_TYPE, "application/json");
         }
-        request.body(Full::new(self.body.clone().unwrap_or_default())).map_err(|error| error.to_string())
+        request.body(Full::new(self.body.clone().unwrap_or_default())).map_err(RequestError::InvalidRequest)
     }
 
     fn failed(&self, url: &str, silence: NoResponse) -> Error {
@@ -259,11 +259,8 @@ impl ApiRequest<'_> {
             Method::DELETE => "Delete",
             _ => "Post",
         };
-        let why = match self.may_be_done(&silence) {
-            true => format!("{}; {MAY_BE_DONE}", silence.why),
-            false => silence.why,
-        };
-        Error::Unreachable { doing: self.doing, method, url: url.into(), why }
+        let may_be_done = self.may_be_done(&silence);
+        Error::Unreachable { doing: self.doing, method, url: url.into(), why: Box::new(silence.why), may_be_done }
     }
 
     fn failed_everywhere(&self, mut failures: Vec<(&url::Url, NoResponse)>) -> Error {
@@ -272,12 +269,9 @@ impl ApiRequest<'_> {
         {
             return self.failed(&format!("{}{}", url.base, self.path), silence);
         }
-        let each: String = failures.iter().map(|(url, silence)| format!("\n  {}: {}", url.base, silence.why)).collect();
-        let hint = match failures.iter().any(|(_, silence)| self.may_be_done(silence)) {
-            true => format!("\n{MAY_BE_DONE}"),
-            false => String::new(),
-        };
-        Error::said(format!("{}: no server answered:{each}{hint}", self.doing))
+        let may_be_done = failures.iter().any(|(_, silence)| self.may_be_done(silence));
+        let failures = failures.into_iter().map(|(url, silence)| (url.base.clone(), silence.why)).collect();
+        Error::AllUnreachable { doing: self.doing, failures, may_be_done }
     }
 
     /// Returns whether the request was a change that the server may have made.
@@ -288,58 +282,29 @@ impl ApiRequest<'_> {
 
 impl NoResponse {
     /// Creates the error for a request that was not sent, or that changes nothing.
-    fn harmless(why: String) -> Self {
+    fn harmless(why: RequestError) -> Self {
         Self { why, may_act: false }
     }
 
     /// Creates the error for a request that was sent completely or partially.
-    fn after(why: String) -> Self {
+    fn after(why: RequestError) -> Self {
         Self { why, may_act: true }
     }
 }
 
 async fn exchange(stream: AnyStream, request: Request<Full<Bytes>>) -> Result<Response, NoResponse> {
     let begun = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
-    let (mut sender, connection) = begun.map_err(|error| NoResponse::harmless(broken(error)))?;
+    let (mut sender, connection) = begun.map_err(|error| NoResponse::harmless(RequestError::Http(error)))?;
     let connection = tokio::spawn(connection);
-    let response = sender.send_request(request).await.map_err(|error| NoResponse::after(broken(error)))?;
+    let response = sender.send_request(request).await.map_err(|error| NoResponse::after(RequestError::Http(error)))?;
     let (head, body) = response.into_parts();
     let body = Limited::new(body, MAX_ANSWER).collect().await;
-    let body = body.map_err(|error| NoResponse::after(format!("reading the answer: {error}")))?.to_bytes();
+    let body = body.map_err(|error| NoResponse::after(RequestError::Body(error)))?.to_bytes();
     connection.abort();
-    Ok(Response { status: head.status, body })
-}
-
-fn broken(error: hyper::Error) -> String {
-    let cause = std::error::Error::source(&error).map(|cause| format!(": {cause}")).unwrap_or_default();
-    format!("{error}{cause}")
+    Ok(Response { status: head.status, headers: head.headers, body })
 }
 
 /// Returns whether another server, or the same one later, may give a better response.
 fn is_elsewhere(status: StatusCode) -> bool {
     matches!(status, StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT)
-}
-
-/// Returns the text of an error response in the same format as Headscale's command line.
-fn problem(answer: &Response) -> String {
-    let problem: Problem = serde_json::from_slice(&answer.body).unwrap_or_default();
-    let texts = [&problem.detail, &problem.title, &problem.message];
-    let mut text = match texts.into_iter().find(|text| !text.is_empty()) {
-        Some(text) => text.clone(),
-        None => {
-            let reason = answer.status.canonical_reason().unwrap_or("unknown status");
-            format!("{} {reason}", answer.status.as_u16())
-        }
-    };
-    for ProblemDetail { message, .. } in &problem.errors {
-        // Headscale's error responses, and those of this server, repeat some messages.
-        if !message.is_empty() && text != *message && !text.ends_with(&format!(": {message}")) {
-            text = format!("{text}: {message}");
-        }
-    }
-    text
-}
-
-fn out_of_time() -> String {
-    "context deadline exceeded (the server did not answer in time; see cli.timeout)".into()
 }

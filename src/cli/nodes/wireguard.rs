@@ -88,13 +88,22 @@ pub(super) async fn add(context: &mut Context<'_>, args: &Add) -> Result<(), Err
     )
 }
 
-fn read(path: &Path) -> Result<Vec<Map<String, Value>>, String> {
-    let text = quorumscale_util::text_file::read(path).map_err(|error| error.to_string())?;
+/// Why a file with peers could not be read.
+#[derive(Debug, thiserror::Error)]
+enum PeerFileError {
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error("it has to be a list of peers in YAML or JSON: {0}")]
+    Syntax(Box<serde_saphyr::Error>),
+}
+
+fn read(path: &Path) -> Result<Vec<Map<String, Value>>, PeerFileError> {
+    let text = quorumscale_util::text_file::read(path)?;
     // Without strict booleans, Norway's country code would be false.
     let yaml = |_| serde_saphyr::from_str_with_options(&text, serde_saphyr::options! { strict_booleans: true });
     jsonc_parser::parse_to_serde_value(&text, &Default::default())
         .or_else(yaml)
-        .map_err(|error| format!("it has to be a list of peers in YAML or JSON: {error}"))
+        .map_err(|error| PeerFileError::Syntax(Box::new(error)))
 }
 
 /// Lays an entry of the file over the flags. Its fields may be named as in the API or as the flags.

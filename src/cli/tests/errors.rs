@@ -43,6 +43,56 @@ fn a_refusal_without_a_detail_is_its_title_or_its_status() {
     );
 }
 
+const WITH_REQUEST_ID: &str = r#"{"detail":"no quorum","requestId":"0123456789abcdef"}"#;
+const REQUEST_ID_LINE: &str = "\nRequest ID: 0123456789abcdef (search the replicas' logs for it)";
+
+#[test]
+fn server_errors_end_with_the_request_id() {
+    let fake = Fake::saying(503, WITH_REQUEST_ID);
+    for (line, message) in [
+        ("users create bob", "unexpected response status: no quorum"),
+        ("settings list", "no quorum"),
+        ("oauth-clients list", "api error (503): no quorum"),
+    ] {
+        assert_eq!(call(line).at(&fake), fails(&format!("{message}{REQUEST_ID_LINE}")));
+    }
+    let json = "{\"error\":\"unexpected response status: no quorum\",\"requestId\":\"0123456789abcdef\"}\n";
+    assert_eq!(call("users create bob -o json-line").at(&fake).err, json);
+}
+
+#[test]
+fn failed_downloads_end_with_the_request_id() {
+    let fake = Fake::saying(503, WITH_REQUEST_ID);
+    let (file, key) = (fake.path().join("backup"), fake.path().join("key"));
+    std::fs::write(&key, "5".repeat(64)).unwrap();
+    for servers in [fake.url.clone(), format!("{0},{0}", fake.url)] {
+        let line = format!(
+            "cluster snapshot save {} --key-file {} --server {servers} --api-key k",
+            file.display(),
+            key.display()
+        );
+        let err = call(&line).run().err;
+        assert!(err.ends_with(&format!("no quorum{REQUEST_ID_LINE}\n")), "{err}");
+    }
+}
+
+#[test]
+fn client_errors_omit_the_request_id() {
+    let fake = Fake::saying(409, WITH_REQUEST_ID);
+    assert_eq!(call("health").at(&fake), fails("unexpected response status: no quorum"));
+    assert_eq!(call("health -o json-line").at(&fake).err, "{\"error\":\"unexpected response status: no quorum\"}\n");
+}
+
+#[test]
+fn request_id_header_is_used_unless_a_proxy_set_it() {
+    let run = |headers, body: &'static str| call("health").at(&Fake::with_headers(headers, |_| (500, body.into())));
+    let message = "unexpected response status: 500 Internal Server Error";
+    assert_eq!(run(&[("x-request-id", "0123456789abcdef")], ""), fails(&format!("{message}{REQUEST_ID_LINE}")));
+    let proxy = &[("x-request-id", "7f9c24e5-1d3a-4b6f-8e2d-0a1b2c3d4e5f")];
+    assert_eq!(run(proxy, ""), fails(message));
+    assert_eq!(run(proxy, WITH_REQUEST_ID), fails(&format!("unexpected response status: no quorum{REQUEST_ID_LINE}")));
+}
+
 #[test]
 fn an_answer_that_is_none_of_the_api_is_an_error() {
     let ran = call("nodes list").at(&Fake::saying(200, "<html>"));

@@ -21,7 +21,7 @@ pub(super) struct Asked {
     pub(super) authorization: Option<String>,
 }
 
-type Answers = Arc<dyn Fn(&Asked) -> (u16, String) + Send + Sync>;
+type Answers = Arc<dyn Fn(&Asked) -> Response<Full<Bytes>> + Send + Sync>;
 
 pub(super) struct Fake {
     dir: tempfile::TempDir,
@@ -35,9 +35,22 @@ pub(super) struct Fake {
 impl Fake {
     /// Starts a server at a socket and a TCP port that answers with this function.
     pub(super) fn new(answers: impl Fn(&Asked) -> (u16, String) + Send + Sync + 'static) -> Self {
+        Self::with_headers(&[], answers)
+    }
+
+    /// Like [`Fake::new`], and adds these headers to every response.
+    pub(super) fn with_headers(
+        headers: &'static [(&str, &str)],
+        answers: impl Fn(&Asked) -> (u16, String) + Send + Sync + 'static,
+    ) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let asked = Arc::new(Mutex::new(Vec::new()));
-        let answers: Answers = Arc::new(answers);
+        let answers: Answers = Arc::new(move |asked| {
+            let (status, body) = answers(asked);
+            let response =
+                headers.iter().fold(Response::builder(), |response, (name, value)| response.header(*name, *value));
+            response.status(status).body(Full::new(Bytes::from(body))).expect("a response")
+        });
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let url = {
             let _guard = runtime.enter();
@@ -112,9 +125,7 @@ where
             let body = request.into_body().collect().await?.to_bytes();
             ask.body = String::from_utf8_lossy(&body).into_owned();
             asked.lock().unwrap().push(ask.clone());
-            let (status, body) = answers(&ask);
-            let response = Response::builder().status(status).body(Full::new(Bytes::from(body)));
-            Ok::<_, hyper::Error>(response.expect("a response"))
+            Ok::<_, hyper::Error>(answers(&ask))
         }
     });
     // An error means that the client closed the connection.

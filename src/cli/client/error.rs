@@ -1,0 +1,115 @@
+//! The ways in which a request to a server fails.
+
+use super::Response;
+use quorumscale_api::types::{Problem, ProblemDetail};
+use quorumscale_util::request_id::TraceId;
+use rustls_pki_types::InvalidDnsNameError;
+use serde::Deserialize;
+use std::io;
+use std::path::PathBuf;
+
+/// Why a server returned no usable response.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::cli) enum RequestError {
+    #[error(
+        "connecting to {program}: unable to read/write to {program} socket {path:?}, do you have the correct \
+         permissions? Run this as root or as a member of the group that owns the socket"
+    )]
+    SocketDenied { program: String, path: String },
+    #[error(
+        "context deadline exceeded (no server answers at the socket {path:?}: {error}; is \"{program} serve\" \
+         running, with the same unix_socket?)"
+    )]
+    SocketUnreachable { program: String, path: String, error: io::Error },
+    #[error("connecting to {authority}: {error}")]
+    Connect { authority: String, error: io::Error },
+    /// Existing scripts for Headscale may still use this port.
+    #[error(
+        "connecting to {authority}: {error}; 50443 was Headscale's gRPC port: name the server's URL, such as https://{}",
+        authority.trim_end_matches(":50443")
+    )]
+    GrpcPort { authority: String, error: io::Error },
+    #[error("{host:?}: {error}")]
+    InvalidServerName { host: String, error: InvalidDnsNameError },
+    #[error("SSL_CERT_FILE {}: {error}", path.display())]
+    Roots { path: PathBuf, error: io::Error },
+    #[error("speaking TLS with {authority}: {error}")]
+    Tls { authority: String, error: io::Error },
+    #[error(transparent)]
+    InvalidRequest(http::Error),
+    #[error("{}", with_cause(.0))]
+    Http(hyper::Error),
+    #[error("reading the answer: {0}")]
+    Body(Box<dyn std::error::Error + Send + Sync>),
+    #[error("reading the answer: {}", with_cause(.0))]
+    StreamedBody(hyper::Error),
+    #[error("context deadline exceeded (the server did not answer in time; see cli.timeout)")]
+    Timeout,
+    /// The server or its gateway responded that it cannot serve the request now.
+    #[error(transparent)]
+    Unavailable(ErrorResponse),
+}
+
+/// An error response, displayed in the same format as in Headscale's CLI.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub(in crate::cli) struct ErrorResponse {
+    message: String,
+    /// Only set for server-side failures (5xx), whose cause is in the replicas' logs.
+    pub(in crate::cli) request_id: Option<TraceId>,
+}
+
+impl RequestError {
+    /// Returns the ID under which the replicas logged this failure.
+    pub(in crate::cli) fn request_id(&self) -> Option<TraceId> {
+        match self {
+            Self::Unavailable(response) => response.request_id,
+            _ => None,
+        }
+    }
+}
+
+impl ErrorResponse {
+    pub(super) fn new(response: &Response) -> Self {
+        let request_id = response.status.is_server_error().then(|| request_id(response)).flatten();
+        Self { message: message(response), request_id }
+    }
+}
+
+fn message(response: &Response) -> String {
+    let problem: Problem = serde_json::from_slice(&response.body).unwrap_or_default();
+    let texts = [&problem.detail, &problem.title, &problem.message];
+    let mut text = match texts.into_iter().find(|text| !text.is_empty()) {
+        Some(text) => text.clone(),
+        None => {
+            let reason = response.status.canonical_reason().unwrap_or("unknown status");
+            format!("{} {reason}", response.status.as_u16())
+        }
+    };
+    for ProblemDetail { message, .. } in &problem.errors {
+        // Headscale's error responses, and those of this server, repeat some messages.
+        if !message.is_empty() && text != *message && !text.ends_with(&format!(": {message}")) {
+            text = format!("{text}: {message}");
+        }
+    }
+    text
+}
+
+/// Returns the ID that a replica assigned. A proxy may set `X-Request-Id` to an ID of its own, which
+/// is not in the replicas' logs, so the body takes precedence and other formats are ignored.
+fn request_id(response: &Response) -> Option<TraceId> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Body {
+        request_id: String,
+    }
+    let parse =
+        |text: &str| TraceId::from_wire(u64::from_str_radix(text, 16).ok()?).filter(|id| id.to_string() == text);
+    let in_body = serde_json::from_slice(&response.body).ok().and_then(|body: Body| parse(&body.request_id));
+    in_body.or_else(|| parse(response.headers.get("x-request-id")?.to_str().ok()?))
+}
+
+fn with_cause(error: &hyper::Error) -> String {
+    let cause = std::error::Error::source(error).map(|cause| format!(": {cause}")).unwrap_or_default();
+    format!("{error}{cause}")
+}
