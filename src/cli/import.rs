@@ -191,6 +191,7 @@ fn plan(outcome: &Outcome, found: &HeadscaleData, colour: bool) -> String {
     let counts = &outcome.counts;
     let policy = match counts.policy_bytes {
         0 => "none: everything is allowed",
+        // The API reports this only as a note, so the prefix is part of its contract.
         _ if outcome.notes.iter().any(|note| note.starts_with(import::POLICY_STAYS)) => "stays behind",
         _ => "in force",
     };
