@@ -25,7 +25,7 @@ same keys as a file.
 - Paths are relative to the file. Durations are written as `90s`, `15m` or `1h30m`.
 - **Of** says whose key it is: Headscale's, with its meaning there, or this server's own.
 - The cluster can store the tailnet-wide settings, and a stored value overrides the file and the environment: see
-  [settings](../settings.md). Each replica reads the other keys from its own file when it starts.
+  [settings](../guides/settings.md). Each replica reads the other keys from its own file when it starts.
 ";
 
 /// The whole page.
