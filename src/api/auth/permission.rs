@@ -1,33 +1,21 @@
 //! The permission table: what each role and each OAuth scope allows.
 //!
-//! An [outage session](super::outage) has the auditor role, so that role must never be able to write or take a backup.
+//! Every operation requires one of these permissions. An API key or console session has a role, callers on the Unix
+//! socket are admins, and an OAuth token has scopes. An [outage session](super::outage) has the auditor role, so that
+//! role must never be able to write or take a backup.
 
 use quorumscale_state::{Role, Scope};
 
-/// The roles that have a permission.
-#[derive(Clone, Copy)]
-enum Roles {
-    Admin,
-    /// Admins and network admins.
-    NetworkAdmin,
-    /// Every role but member.
-    Auditor,
-    /// Admins, and members for their own resources.
-    AdminOrOwner,
-    /// Every role but member, and members for their own resources.
-    AuditorOrOwner,
-}
-
-/// A row of the table.
-struct Row {
-    roles: Roles,
-    scope: Option<&'static str>,
-    action: &'static str,
-}
+/// The role may do this to every resource.
+const ALL: Option<Extent> = Some(Extent::All);
+/// The role may do this only to the user's own resources.
+const OWN: Option<Extent> = Some(Extent::Own);
+/// The role may not do this.
+const NO: Option<Extent> = None;
 
 macro_rules! permissions {
-    ($($name:ident $roles:ident $scope:expr, $action:literal;)*) => {
-        /// The right to a group of operations. Each operation names the permission that it needs.
+    ($($name:ident $admin:ident $network_admin:ident $auditor:ident $member:ident $scope:expr, $action:literal;)*) => {
+        /// The right to a group of operations.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Permission {
             $(#[doc = $action] $name,)*
@@ -37,9 +25,27 @@ macro_rules! permissions {
             #[cfg(test)]
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
-            fn row(self) -> Row {
+            /// Returns the resources for which a role has this permission, if any.
+            pub fn extent(self, role: Role) -> Option<Extent> {
+                match (self, role) {$(
+                    (Self::$name, Role::Admin) => $admin,
+                    (Self::$name, Role::NetworkAdmin) => $network_admin,
+                    (Self::$name, Role::Auditor) => $auditor,
+                    (Self::$name, Role::Member) => $member,
+                )*}
+            }
+
+            /// Returns the narrowest OAuth scope that has this permission, if there is one.
+            pub fn scope(self) -> Option<&'static str> {
                 match self {
-                    $(Self::$name => Row { roles: Roles::$roles, scope: $scope, action: $action },)*
+                    $(Self::$name => $scope,)*
+                }
+            }
+
+            /// Describes the permission, to follow "cannot".
+            pub fn action(self) -> &'static str {
+                match self {
+                    $(Self::$name => $action,)*
                 }
             }
         }
@@ -47,26 +53,28 @@ macro_rules! permissions {
 }
 
 permissions! {
-    OwnSession          AuditorOrOwner  None,                           "view or end the current console session";
-    ReadNodes           AuditorOrOwner  Some("devices:core:read"),      "view nodes";
-    EditNodes           AdminOrOwner    Some("devices:core"),           "rename, expire or delete nodes";
-    ManageNodes         Admin           Some("devices:core"),           "approve or tag nodes, or disable key expiry";
-    RegisterNodes       AdminOrOwner    None,                           "view or register pending logins";
-    ReadUsers           AuditorOrOwner  Some("users:read"),             "view users";
-    ReadAuthKeys        AuditorOrOwner  Some("auth_keys:read"),         "view auth keys";
-    ManageAuthKeys      AdminOrOwner    Some("auth_keys"),              "create or revoke auth keys";
-    ReadOauthClients    Auditor         Some("oauth_keys:read"),        "view OAuth clients";
-    ManageOauthClients  Admin           Some("oauth_keys"),             "create or delete OAuth clients";
-    ReadPolicy          Auditor         Some("policy_file:read"),       "view or test the policy";
-    ManagePolicy        NetworkAdmin    Some("policy_file"),            "change the policy";
-    ReadRoutes          Auditor         Some("devices:routes:read"),    "view routes";
-    ManageRoutes        NetworkAdmin    Some("devices:routes"),         "approve routes";
-    ManageNetwork       NetworkAdmin    None,                           "change DNS, addresses or their settings";
-    ReadSettings        Auditor         Some("feature_settings:read"),  "view settings";
-    ManageSettings      Admin           Some("feature_settings"),       "change settings for nodes, such as approval or key expiry";
-    ReadTailnet         Auditor         None,                           "view the cluster, the audit log or the rest of the tailnet";
-    TakeBackups         Admin           None,                           "take backups, which contain the server's keys";
-    Administer          Admin           None,                           "manage users, API keys, logins, the cluster or other settings";
+    //                         network
+    // permission       admin  admin    auditor  member  OAuth scope                     allows the caller to
+    OwnSession          ALL    ALL      ALL      OWN     None,                           "view or end the current console session";
+    ReadNodes           ALL    ALL      ALL      OWN     Some("devices:core:read"),      "view nodes";
+    EditNodes           ALL    NO       NO       OWN     Some("devices:core"),           "rename, expire or delete nodes";
+    ManageNodes         ALL    NO       NO       NO      Some("devices:core"),           "approve or tag nodes, or disable key expiry";
+    RegisterNodes       ALL    NO       NO       OWN     None,                           "view or register pending logins";
+    ReadUsers           ALL    ALL      ALL      OWN     Some("users:read"),             "view users";
+    ReadAuthKeys        ALL    ALL      ALL      OWN     Some("auth_keys:read"),         "view auth keys";
+    ManageAuthKeys      ALL    NO       NO       OWN     Some("auth_keys"),              "create or revoke auth keys";
+    ReadOauthClients    ALL    ALL      ALL      NO      Some("oauth_keys:read"),        "view OAuth clients";
+    ManageOauthClients  ALL    NO       NO       NO      Some("oauth_keys"),             "create or delete OAuth clients";
+    ReadPolicy          ALL    ALL      ALL      NO      Some("policy_file:read"),       "view or test the policy";
+    ManagePolicy        ALL    ALL      NO       NO      Some("policy_file"),            "change the policy";
+    ReadRoutes          ALL    ALL      ALL      NO      Some("devices:routes:read"),    "view routes";
+    ManageRoutes        ALL    ALL      NO       NO      Some("devices:routes"),         "approve routes";
+    ManageNetwork       ALL    ALL      NO       NO      None,                           "change DNS, addresses or their settings";
+    ReadSettings        ALL    ALL      ALL      NO      Some("feature_settings:read"),  "view settings";
+    ManageSettings      ALL    NO       NO       NO      Some("feature_settings"),       "change settings for nodes, such as approval or key expiry";
+    ReadTailnet         ALL    ALL      ALL      NO      None,                           "view the cluster, the audit log or the rest of the tailnet";
+    TakeBackups         ALL    NO       NO       NO      None,                           "take backups, which contain the server's keys";
+    Administer          ALL    NO       NO       NO      None,                           "manage users, API keys, logins, the cluster or other settings";
 }
 
 /// The resources that a permission covers.
@@ -78,35 +86,14 @@ pub enum Extent {
 }
 
 impl Permission {
-    /// Returns the resources for which a role has this permission, if any.
-    pub fn extent(self, role: Role) -> Option<Extent> {
-        let has_all = role >= self.least_role();
-        let has_own = role == Role::Member && matches!(self.row().roles, Roles::AdminOrOwner | Roles::AuditorOrOwner);
-        has_all.then_some(Extent::All).or(has_own.then_some(Extent::Own))
-    }
-
     /// Returns the lowest role that has this permission for all resources.
     pub fn least_role(self) -> Role {
-        match self.row().roles {
-            Roles::Admin | Roles::AdminOrOwner => Role::Admin,
-            Roles::NetworkAdmin => Role::NetworkAdmin,
-            Roles::Auditor | Roles::AuditorOrOwner => Role::Auditor,
-        }
-    }
-
-    /// Returns the narrowest OAuth scope that has this permission, if there is one.
-    pub fn scope(self) -> Option<&'static str> {
-        self.row().scope
+        Role::ALL.into_iter().filter(|role| self.extent(*role) == ALL).min().unwrap_or(Role::Admin)
     }
 
     /// Returns true if an OAuth scope has this permission.
     pub fn is_in_scope(self, scope: &Scope) -> bool {
         self.scope().is_some_and(|needed| scope.gives(needed))
-    }
-
-    /// Describes the permission, to follow "cannot".
-    pub fn action(self) -> &'static str {
-        self.row().action
     }
 }
 
