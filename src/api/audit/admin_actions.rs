@@ -12,7 +12,7 @@ use quorumscale_state::{AdminAction, Command};
 /// so that whatever happens to this replica meanwhile, the record says who asked for it.
 pub struct AdminActions<'a> {
     options: &'a Options,
-    once: WriteContext,
+    ctx: WriteContext,
     action: &'static str,
     subject: String,
     about: String,
@@ -22,13 +22,13 @@ impl<'a> AdminActions<'a> {
     /// `about` is what else is to be said of it, such as an address.
     pub async fn begin(
         options: &'a Options,
-        once: WriteContext,
+        ctx: WriteContext,
         action: &'static str,
         subject: String,
         about: &str,
     ) -> Result<Self, ApiError> {
-        let recorder = Self { options, once, action, subject, about: about.to_owned() };
-        Self::must_note(options, &recorder.once, recorder.admin_action("begun")).await?;
+        let recorder = Self { options, ctx, action, subject, about: about.to_owned() };
+        Self::must_note(options, &recorder.ctx, recorder.admin_action("begun")).await?;
         Ok(recorder)
     }
 
@@ -43,25 +43,25 @@ impl<'a> AdminActions<'a> {
             Ok(_) => self.admin_action("done"),
             Err(error) => admin_action(self.action, self.subject.as_str(), format!("failed: {error}")),
         };
-        Self::note(self.options, &self.once, admin_action).await;
+        Self::note(self.options, &self.ctx, admin_action).await;
         result
     }
 
     /// Records something that is done already, or that has to be possible also where nothing
     /// can be recorded: then the log has it.
-    pub async fn note(options: &Options, once: &WriteContext, admin_action: AdminAction) {
-        if let Err(error) = write(options, once, admin_action.clone()).await {
-            log(once, &admin_action, &error);
+    pub async fn note(options: &Options, ctx: &WriteContext, admin_action: AdminAction) {
+        if let Err(error) = write(options, ctx, admin_action.clone()).await {
+            log(ctx, &admin_action, &error);
         }
     }
 
     /// Records something that is done only if that is recorded. A cluster with members of a
     /// release that has no record keeps none.
-    pub async fn must_note(options: &Options, once: &WriteContext, admin_action: AdminAction) -> Result<(), ApiError> {
-        match write(options, once, admin_action.clone()).await {
+    pub async fn must_note(options: &Options, ctx: &WriteContext, admin_action: AdminAction) -> Result<(), ApiError> {
+        match write(options, ctx, admin_action.clone()).await {
             Ok(()) => Ok(()),
             Err(error @ WriteError::Unavailable(Unavailable::Mixed { .. })) => {
-                log(once, &admin_action, &error);
+                log(ctx, &admin_action, &error);
                 Ok(())
             }
             Err(error) => Err(ApiError::write("recording what is about to be done", error)),
@@ -74,17 +74,17 @@ impl<'a> AdminActions<'a> {
     }
 }
 
-async fn write(options: &Options, once: &WriteContext, admin_action: AdminAction) -> Result<(), WriteError> {
+async fn write(options: &Options, ctx: &WriteContext, admin_action: AdminAction) -> Result<(), WriteError> {
     // Without a quorum nobody has to wait to hear that.
     if !*options.cluster.quorum().borrow() {
         return Err(Unavailable::NoQuorum.into());
     }
     // The request's own key would name several different writes.
-    let asked = RequestContext { idempotency_key: None, ..once.0.clone() };
+    let asked = RequestContext { idempotency_key: None, ..ctx.0.clone() };
     options.cluster.write_once(asked, Command::Note(admin_action)).await.map(drop)
 }
 
-fn log(once: &WriteContext, admin_action: &AdminAction, error: &WriteError) {
-    let by = once.0.origin.as_ref().map(|origin| origin.by.as_str()).unwrap_or_default();
+fn log(ctx: &WriteContext, admin_action: &AdminAction, error: &WriteError) {
+    let by = ctx.0.origin.as_ref().map(|origin| origin.by.as_str()).unwrap_or_default();
     tracing::warn!(by, ?admin_action, %error, "not in the audit record");
 }

@@ -40,7 +40,7 @@ pub(super) struct NewBackup {
 
 pub(super) async fn take(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     ReadState(view): ReadState,
     Body(body): Body<NewBackup>,
 ) -> Result<Response, ApiError> {
@@ -51,7 +51,7 @@ pub(super) async fn take(
         return Err(ApiError::bad_request(ACTION).because(why));
     }
     let parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
-    AdminActions::must_note(&options, &once, admin_action("backup.take", "the whole state and the server's keys", ""))
+    AdminActions::must_note(&options, &ctx, admin_action("backup.take", "the whole state and the server's keys", ""))
         .await?;
     let written = tokio::task::spawn_blocking(move || write(parts, EncryptionKey::Passphrase(passphrase))).await;
     let failed = |why: String| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ACTION).because(why);

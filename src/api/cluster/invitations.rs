@@ -40,7 +40,7 @@ struct CreateInvitation {
 
 async fn create(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     OptionalBody(body): OptionalBody<CreateInvitation>,
 ) -> Result<Json<types::NewInvitation>, ApiError> {
     let replaces = body.replaces.as_deref().filter(|text| !text.is_empty());
@@ -50,7 +50,7 @@ async fn create(
         (None, true) => InvitationRequest::OneMore,
         (None, false) => InvitationRequest::InsteadOfTheDead,
     };
-    let issued = options.cluster.invite(once.0, request).await?;
+    let issued = options.cluster.invite(ctx.0, request).await?;
     Ok(Json(types::NewInvitation {
         id: issued.token.invitation(),
         token: issued.token.to_string(),
@@ -65,12 +65,12 @@ async fn list(ReadState(view): ReadState) -> Result<Json<types::InvitationList>,
 
 async fn revoke(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(invitation): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let number: u64 = id("invalid invitation id", &invitation)?;
     let revoke = Command::AdvanceInvitation { id: number.to_string(), step: InvitationStep::Revoke };
-    let revoked = options.cluster.write_once(once.0, revoke).await;
+    let revoked = options.cluster.write_once(ctx.0, revoke).await;
     revoked.map_err(|error| ApiError::write("revoking invitation", error))?;
     Ok(Json(types::Empty {}))
 }

@@ -153,33 +153,33 @@ async fn verify(State(options): State<Arc<Options>>) -> Result<Json<Verification
 
 async fn add(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<AddMember>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = replica(&body.id)?;
-    let recorder = AdminActions::begin(&options, once, "replica.add", format!("replica {id}"), &body.address).await?;
+    let recorder = AdminActions::begin(&options, ctx, "replica.add", format!("replica {id}"), &body.address).await?;
     recorder.end(options.cluster.add(id, body.address).await).await?;
     Ok(Json(types::Empty {}))
 }
 
 async fn promote(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(member): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = replica(&member)?;
-    let recorder = AdminActions::begin(&options, once, "replica.promote", format!("replica {id}"), "").await?;
+    let recorder = AdminActions::begin(&options, ctx, "replica.promote", format!("replica {id}"), "").await?;
     recorder.end(options.cluster.promote(id).await).await?;
     Ok(Json(types::Empty {}))
 }
 
 async fn remove(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(member): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = replica(&member)?;
-    let recorder = AdminActions::begin(&options, once, "replica.remove", format!("replica {id}"), "").await?;
+    let recorder = AdminActions::begin(&options, ctx, "replica.remove", format!("replica {id}"), "").await?;
     let removed = options.cluster.remove(id).await;
     match removed {
         // It can record nothing any more.
@@ -193,17 +193,17 @@ async fn remove(
 /// before, its successor records after.
 async fn lead(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     OptionalBody(body): OptionalBody<TransferLeader>,
 ) -> Result<Json<LeaderAnswer>, ApiError> {
     let to = body.id.as_deref().filter(|id| !id.is_empty()).map(replica).transpose()?;
     let leader = options.cluster.transfer_leader(to).await?;
-    AdminActions::note(&options, &once, admin_action("leader.transfer", format!("replica {leader}"), "")).await;
+    AdminActions::note(&options, &ctx, admin_action("leader.transfer", format!("replica {leader}"), "")).await;
     Ok(Json(LeaderAnswer { leader: leader.0 }))
 }
 
-async fn rotate(State(options): State<Arc<Options>>, once: WriteContext) -> Result<Json<Rotation>, ApiError> {
-    let recorder = AdminActions::begin(&options, once, "secret.rotate", "cluster secret".into(), "").await?;
+async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Rotation>, ApiError> {
+    let recorder = AdminActions::begin(&options, ctx, "secret.rotate", "cluster secret".into(), "").await?;
     let rotated = options.cluster.rotate_secret().await;
     let secret = rotated.as_ref().map(|rotation| rotation.secret.to_string()).unwrap_or_default();
     Ok(Json(recorder.about(format!("to {secret}")).end(rotated).await?))
@@ -213,15 +213,15 @@ async fn rotate(State(options): State<Arc<Options>>, once: WriteContext) -> Resu
 /// that cannot be (no quorum, no room on a disk) only `?stale=true` gives one, and the log tells of it.
 async fn backup(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     AllowStale(stale): AllowStale,
     ReadState(view): ReadState,
 ) -> Result<Response, ApiError> {
     let parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
     let admin_action = admin_action("backup.take", "the whole state and the server's keys", "");
     match stale {
-        true => AdminActions::note(&options, &once, admin_action).await,
-        false => AdminActions::must_note(&options, &once, admin_action).await?,
+        true => AdminActions::note(&options, &ctx, admin_action).await,
+        false => AdminActions::must_note(&options, &ctx, admin_action).await?,
     }
     let body = Bytes::from_stream(tokio_stream::wrappers::ReceiverStream::new(parts));
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response())

@@ -101,16 +101,16 @@ impl Describe for HeaderMap {
 async fn sign_out(
     State(options): State<Arc<Options>>,
     session: Option<Extension<CurrentSession>>,
-    context: WriteContext,
+    ctx: WriteContext,
     headers: HeaderMap,
 ) -> Result<Json<types::Empty>, ApiError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
     // Otherwise the browser would fall back to its outage session.
     let fallback = options.outage_sessions.of_request(&headers, Time::now());
     if let Some(fallback) = fallback.filter(|fallback| fallback.id != session.id) {
-        outage::end(&options, origin_of(&context), &fallback.id).await;
+        outage::end(&options, origin_of(&ctx), &fallback.id).await;
     }
-    end_session(&options, context, session.id.clone()).await
+    end_session(&options, ctx, session.id.clone()).await
 }
 
 fn origin_of(ctx: &WriteContext) -> Origin {
@@ -130,17 +130,17 @@ async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -
 
 async fn end(
     State(options): State<Arc<Options>>,
-    context: WriteContext,
+    ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    end_session(&options, context, id).await
+    end_session(&options, ctx, id).await
 }
 
-async fn end_session(options: &Options, context: WriteContext, id: String) -> Result<Json<types::Empty>, ApiError> {
-    if outage::end(options, origin_of(&context), &id).await {
+async fn end_session(options: &Options, ctx: WriteContext, id: String) -> Result<Json<types::Empty>, ApiError> {
+    if outage::end(options, origin_of(&ctx), &id).await {
         return Ok(Json(types::Empty {}));
     }
-    let written = options.cluster.write_once(context.0, Command::EndConsoleSession { id }).await;
+    let written = options.cluster.write_once(ctx.0, Command::EndConsoleSession { id }).await;
     written.map_err(|error| ApiError::write("ending the session", error))?;
     revoked_everywhere(options).await;
     Ok(Json(types::Empty {}))

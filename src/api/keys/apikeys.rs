@@ -149,11 +149,11 @@ async fn list(ReadState(view): ReadState) -> Json<ApiKeysAnswer> {
 
 async fn expire(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<WhichKey>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = find(&options, &body.id, &body.prefix).await?;
-    let written = options.cluster.write_once(once.0, Command::ExpireApiKey { id }).await;
+    let written = options.cluster.write_once(ctx.0, Command::ExpireApiKey { id }).await;
     written.map_err(|error| ApiError::write("getting api key", error))?;
     revoked_everywhere(&options).await;
     Ok(Json(types::Empty {}))
@@ -166,23 +166,23 @@ pub async fn revoked_everywhere(options: &Options) {
 
 async fn destroy(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(prefix): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = find(&options, "", &prefix).await?;
-    delete_key(&options, once, id).await
+    delete_key(&options, ctx, id).await
 }
 
 async fn destroy_by_id(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Query(which): Query<KeyId>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    delete_key(&options, once, id("invalid api key id", &which.id)?).await
+    delete_key(&options, ctx, id("invalid api key id", &which.id)?).await
 }
 
-async fn delete_key(options: &Options, once: WriteContext, id: ApiKeyId) -> Result<Json<types::Empty>, ApiError> {
-    let written = options.cluster.write_once(once.0, Command::DeleteApiKey { id }).await;
+async fn delete_key(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Result<Json<types::Empty>, ApiError> {
+    let written = options.cluster.write_once(ctx.0, Command::DeleteApiKey { id }).await;
     written.map_err(|error| ApiError::write("getting api key", error))?;
     revoked_everywhere(options).await;
     Ok(Json(types::Empty {}))

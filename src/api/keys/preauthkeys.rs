@@ -103,7 +103,7 @@ struct KeyId {
 async fn create(
     State(options): State<Arc<Options>>,
     principal: Principal,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<CreateKey>,
 ) -> Result<Json<PreAuthKeyAnswer>, ApiError> {
     const ACTION: &str = "creating pre-auth key";
@@ -132,7 +132,7 @@ async fn create(
             note: KeyNote { creator, description: String::new() },
             preapproved: body.preapproved,
         };
-        match NewKey::create(&options.cluster, KEY_START, once.clone(), command).await {
+        match NewKey::create(&options.cluster, KEY_START, ctx.clone(), command).await {
             // While replicas are upgraded, a key without its creator is better than none.
             Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if creator.is_some() => creator = None,
             created => break created,
@@ -195,7 +195,7 @@ async fn list(
 async fn expire(
     State(options): State<Arc<Options>>,
     principal: Principal,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<WhichKey>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let view = options.cluster.linearizable().await?;
@@ -209,18 +209,18 @@ async fn expire(
         return Err(ApiError::refused("expiring pre-auth key", &Refused::AuthKeyNotFound));
     }
     let command = Command::ExpirePreAuthKey { id };
-    let written = options.cluster.write_once(once.0, command).await;
+    let written = options.cluster.write_once(ctx.0, command).await;
     written.map_err(|error| ApiError::write("expiring pre-auth key", error))?;
     Ok(Json(types::Empty {}))
 }
 
 async fn destroy(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Query(which): Query<KeyId>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let command = Command::DeletePreAuthKey { id: key_id(&which.id)? };
-    let written = options.cluster.write_once(once.0, command).await;
+    let written = options.cluster.write_once(ctx.0, command).await;
     written.map_err(|error| ApiError::write("deleting pre-auth key", error))?;
     Ok(Json(types::Empty {}))
 }

@@ -97,8 +97,8 @@ fn created_key(done: &Done) -> Option<(&str, Option<Lifetime>)> {
 
 /// Randomness for a command: derived for a request with an `Idempotency-Key`, so
 /// that its repetition is the same command.
-pub fn seed(cluster: &Cluster, label: &str, once: &WriteContext) -> u64 {
-    match &once.0.idempotency_key {
+pub fn seed(cluster: &Cluster, label: &str, ctx: &WriteContext) -> u64 {
+    match &ctx.0.idempotency_key {
         None => rand::random(),
         Some(key) => {
             let derived = cluster.derive(label, format!("seed {key}").as_bytes());

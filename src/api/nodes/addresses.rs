@@ -57,7 +57,7 @@ struct WhichReservation {
 
 async fn assign(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<Addresses>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
@@ -73,7 +73,7 @@ async fn assign(
             |_| ApiError::conflict(format!("{:?} is no IPv6 address: write it like fd7a:115c:a1e0::7", body.ipv6));
         addresses.push(IpAddr::V6(body.ipv6.parse().map_err(wrong)?));
     }
-    nodes::write(&options, once, "setting addresses", id, Command::SetNodeAddresses { id, addresses }).await
+    nodes::write(&options, ctx, "setting addresses", id, Command::SetNodeAddresses { id, addresses }).await
 }
 
 async fn list(ReadState(view): ReadState) -> Json<types::Reservations> {
@@ -87,24 +87,24 @@ async fn list(ReadState(view): ReadState) -> Json<types::Reservations> {
 
 async fn reserve(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(NewReservation { prefix, comment }): Body<NewReservation>,
 ) -> Result<Json<types::Empty>, ApiError> {
     if comment.chars().count() > MAX_COMMENT || comment.contains(char::is_control) {
         return Err(ApiError::conflict(format!("the comment has to be one line of at most {MAX_COMMENT} characters")));
     }
     let command = Command::ReserveAddresses { prefix: parse(&prefix)?, comment };
-    options.cluster.write_once(once.0, command).await.map_err(|error| ApiError::write("reserving addresses", error))?;
+    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write("reserving addresses", error))?;
     Ok(Json(types::Empty {}))
 }
 
 async fn release(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Query(which): Query<WhichReservation>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let command = Command::ReleaseAddresses { prefix: parse(&which.prefix)? };
-    options.cluster.write_once(once.0, command).await.map_err(|error| ApiError::write("releasing addresses", error))?;
+    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write("releasing addresses", error))?;
     Ok(Json(types::Empty {}))
 }
 

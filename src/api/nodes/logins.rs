@@ -78,32 +78,32 @@ struct Decide {
 async fn auth_register(
     State(options): State<Arc<Options>>,
     principal: Principal,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<Register>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
-    register(&options, &principal, once, &body.user, &body.auth_id).await
+    register(&options, &principal, ctx, &body.user, &body.auth_id).await
 }
 
 /// The older form, which the registration page shows; its arguments are in the query.
 async fn node_register(
     State(options): State<Arc<Options>>,
     principal: Principal,
-    once: WriteContext,
+    ctx: WriteContext,
     Query(login): Query<RegisterByKey>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
-    register(&options, &principal, once, &login.user, &login.key).await
+    register(&options, &principal, ctx, &login.user, &login.key).await
 }
 
 async fn register(
     options: &Options,
     principal: &Principal,
-    once: WriteContext,
+    ctx: WriteContext,
     user: &str,
     auth_id: &str,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     const ACTION: &str = "registering node";
     let auth_id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
-    let seed = crate::keys::secret::seed(&options.cluster, "registration", &once);
+    let seed = crate::keys::secret::seed(&options.cluster, "registration", &ctx);
     let decide = |view: &Arc<View>| {
         let named =
             || view.user_by_name(user).ok_or_else(|| ApiError::refused("looking up user", &Refused::UserNotFound));
@@ -130,7 +130,7 @@ async fn register(
             seed,
         })
     };
-    match options.cluster.write_optimistic(&once.0, decide).await? {
+    match options.cluster.write_optimistic(&ctx.0, decide).await? {
         Ok(Done::Node(id)) => NodeAnswer::of(&options.cluster.view(), id),
         Ok(other) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(ApiError::write(ACTION, error)),
@@ -157,26 +157,26 @@ pub fn owner_of_login(policy: &PolicyView, view: &View, user: UserId, login: &Pe
 async fn approve(
     State(options): State<Arc<Options>>,
     author: RequestAuthor,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<Decide>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    decide(&options, author, once, &body.auth_id, true).await
+    decide(&options, author, ctx, &body.auth_id, true).await
 }
 
 async fn reject(
     State(options): State<Arc<Options>>,
     author: RequestAuthor,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<Decide>,
 ) -> Result<Json<types::Empty>, ApiError> {
-    decide(&options, author, once, &body.auth_id, false).await
+    decide(&options, author, ctx, &body.auth_id, false).await
 }
 
 /// About an SSH session, or about a login.
 async fn decide(
     options: &Options,
     author: RequestAuthor,
-    once: WriteContext,
+    ctx: WriteContext,
     auth_id: &str,
     approve: bool,
 ) -> Result<Json<types::Empty>, ApiError> {
@@ -186,7 +186,7 @@ async fn decide(
         Some(_) => Command::DecideSshCheck { auth_id: auth_id.clone(), approve, by: author.0 },
         None => Command::DecideLogin { auth_id: auth_id.clone(), approve },
     };
-    match options.cluster.write_once(once.0, command).await {
+    match options.cluster.write_once(ctx.0, command).await {
         Ok(_) => Ok(Json(types::Empty {})),
         Err(WriteError::Refused(Refused::LoginNotFound | Refused::SshCheckNotFound)) => {
             Err(ApiError::not_found(format!("no pending auth session for auth_id {auth_id}")))
@@ -215,7 +215,7 @@ struct DebugCreate {
 /// nobody holds. The answer shows what `auth register` would make of it.
 async fn debug_create(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<DebugCreate>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     const ACTION: &str = "debug creating node";
@@ -257,7 +257,7 @@ async fn debug_create(
         user: Some(render::user(user)),
         ..types::Node::default()
     };
-    let written = options.cluster.write_once(once.0, Command::StartLogin(login)).await;
+    let written = options.cluster.write_once(ctx.0, Command::StartLogin(login)).await;
     written.map_err(|error| ApiError::write(ACTION, error))?;
     Ok(Json(NodeAnswer { node: node.into() }))
 }

@@ -186,11 +186,11 @@ async fn show(Path(node): Path<String>, ReadState(view): ReadState) -> Result<Js
 
 pub async fn destroy(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(node): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = node_id(&node)?;
-    match options.cluster.write_once(once.0, Command::DeleteNode { id }).await {
+    match options.cluster.write_once(ctx.0, Command::DeleteNode { id }).await {
         Ok(_) => Ok(Json(types::Empty {})),
         Err(error) => Err(without_action("deleting node", error)),
     }
@@ -200,7 +200,7 @@ pub async fn destroy(
 async fn expire(
     State(options): State<Arc<Options>>,
     principal: Principal,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(node): Path<String>,
     LegacyParams(Query(query)): LegacyParams<Query<ExpireNode>>,
     OptionalBody(body): OptionalBody<ExpireNode>,
@@ -220,7 +220,7 @@ async fn expire(
         None => Some(Command::SetNodeExpiry { id, expiry }),
     };
     match command {
-        Some(command) => write(&options, once, "expiring node", id, command).await,
+        Some(command) => write(&options, ctx, "expiring node", id, command).await,
         None => NodeAnswer::of(&view, id),
     }
 }
@@ -234,29 +234,29 @@ struct Approval {
 
 async fn approve(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(node): Path<String>,
     OptionalBody(body): OptionalBody<Approval>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
     let _ = NodeAnswer::of(&*options.cluster.view_for_write(|view| view.node(id).is_some()).await?, id)?;
-    write(&options, once, "approving node", id, Command::SetNodeApproval { id, approved: !body.revoke }).await
+    write(&options, ctx, "approving node", id, Command::SetNodeApproval { id, approved: !body.revoke }).await
 }
 
 pub async fn rename(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path((node, given_name)): Path<(String, String)>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     let id = node_id(&node)?;
     let command = Command::RenameNode { id, given_name };
-    write(&options, once, "renaming node", id, command).await
+    write(&options, ctx, "renaming node", id, command).await
 }
 
 /// Replaces the tags. An administrator may give any tag that the policy defines.
 pub async fn set_tags(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<SetTags>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
@@ -282,7 +282,7 @@ pub async fn set_tags(
         }
         Ok(Command::SetTags { id, tags: tags.clone(), policy_version: view.policy_version() })
     };
-    let outcome = options.cluster.write_optimistic(&once.0, decide).await?;
+    let outcome = options.cluster.write_optimistic(&ctx.0, decide).await?;
     outcome.map_err(|error| without_action(ACTION, error))?;
     NodeAnswer::of(&options.cluster.view(), id)
 }
@@ -290,7 +290,7 @@ pub async fn set_tags(
 /// Replaces the approved set; an exit route of one family stands for both.
 pub async fn approve_routes(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(node): Path<String>,
     Body(body): Body<SetRoutes>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
@@ -300,20 +300,20 @@ pub async fn approve_routes(
         return Err(ApiError::write_node(ACTION, id, Refused::NodeNotFound.into()));
     }
     let routes = routes::parse(&body.routes).map_err(|error| ApiError::bad_request("parsing route").because(error))?;
-    write(&options, once, ACTION, id, Command::SetApprovedRoutes { id, routes }).await
+    write(&options, ctx, ACTION, id, Command::SetApprovedRoutes { id, routes }).await
 }
 
 async fn backfill(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Query(Confirmation { confirmed }): Query<Confirmation>,
 ) -> Result<Json<BackfillAnswer>, ApiError> {
     const ACTION: &str = "backfilling node IPs";
     if !confirmed {
         return Err(ApiError::bad_request(ACTION).because("not confirmed, aborting"));
     }
-    let seed = crate::keys::secret::seed(&options.cluster, "backfillips", &once);
-    match options.cluster.write_once(once.0, Command::BackfillIps { seed }).await {
+    let seed = crate::keys::secret::seed(&options.cluster, "backfillips", &ctx);
+    match options.cluster.write_once(ctx.0, Command::BackfillIps { seed }).await {
         Ok(Done::Changes(changes)) => Ok(Json(BackfillAnswer { changes })),
         Ok(Done::Nothing) => Ok(Json(BackfillAnswer { changes: Vec::new() })),
         Ok(other) => Err(unexpected(ACTION, &other)),
@@ -323,12 +323,12 @@ async fn backfill(
 
 pub async fn write(
     options: &Options,
-    once: WriteContext,
+    ctx: WriteContext,
     action: &str,
     id: NodeId,
     command: Command,
 ) -> Result<Json<NodeAnswer>, ApiError> {
-    let written = options.cluster.write_once(once.0, command).await;
+    let written = options.cluster.write_once(ctx.0, command).await;
     written.map_err(|error| ApiError::write_node(action, id, error))?;
     NodeAnswer::of(&options.cluster.view(), id)
 }

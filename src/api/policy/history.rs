@@ -92,7 +92,7 @@ struct Rollback {
 async fn rollback(
     State(options): State<Arc<Options>>,
     author: RequestAuthor,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<Rollback>,
 ) -> Result<Json<types::PolicyOfVersion>, ApiError> {
     refuse_in_file_mode(&options)?;
@@ -113,7 +113,7 @@ async fn rollback(
             restores: Some(version),
         })
     };
-    match options.cluster.write_optimistic(&once.0, decide).await? {
+    match options.cluster.write_optimistic(&ctx.0, decide).await? {
         Ok(Done::PolicyVersion(new)) => Ok(Json(with_text(find(&options.cluster.view(), new)?))),
         Ok(other) => Err(unexpected(&action, &other)),
         Err(error) => Err(ApiError::write(&action, error)),

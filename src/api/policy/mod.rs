@@ -64,7 +64,7 @@ async fn show(ReadState(view): ReadState) -> Result<Json<PolicyAnswer>, ApiError
 async fn set(
     State(options): State<Arc<Options>>,
     author: RequestAuthor,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<PolicyBody>,
 ) -> Result<Json<PolicyAnswer>, ApiError> {
     const ACTION: &str = "setting policy";
@@ -73,7 +73,7 @@ async fn set(
     let text = text_file::without_mark(&body.policy).to_owned();
     examine_for_write(view, body.policy).await?.map_err(|error| refused(ACTION, &parse_error_text(error)))?;
     let command = Command::PutPolicy { text, author: author.0, expected_version: None, restores: None };
-    let written = options.cluster.write_once(once.0, command).await;
+    let written = options.cluster.write_once(ctx.0, command).await;
     written.map_err(|error| ApiError::write(ACTION, error))?;
     PolicyAnswer::of(&options.cluster.view())
 }

@@ -150,7 +150,7 @@ fn shown(view: &View, settings: &DnsSettings, record: &DnsRecord) -> types::DnsR
 
 async fn add_record(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     local: Local,
     Body(body): Body<NewRecord>,
 ) -> Result<Json<types::DnsRecord>, ApiError> {
@@ -166,23 +166,23 @@ async fn add_record(
         )));
     }
     let record = DnsRecord { name, data, public };
-    let _ = write(&options, once, "adding the record", DnsEdit::AddRecord(record.clone())).await?;
+    let _ = write(&options, ctx, "adding the record", DnsEdit::AddRecord(record.clone())).await?;
     Ok(Json(shown(&view, &configured(local).with_managed(&view), &record)))
 }
 
 async fn remove_records(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Query(which): Query<RecordFields>,
 ) -> Changed {
     let name = record_name(&*options.cluster.linearizable().await?, &which.name)?;
     let edit = DnsEdit::RemoveRecords { name, kind: given(which.kind), value: given(which.value) };
-    write(&options, once, "removing records", edit).await
+    write(&options, ctx, "removing records", edit).await
 }
 
 async fn add_nameserver(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<NewNameserver>,
 ) -> Changed {
     let NewNameserver { address, domain, use_with_exit_node } = body;
@@ -193,12 +193,12 @@ async fn add_nameserver(
         return Err(ApiError::conflict(format!("{address:?}: {fault}")));
     }
     let server = Nameserver { domain: split_domain(domain)?, address, use_with_exit_node };
-    write(&options, once, "adding the name server", DnsEdit::AddNameserver(server)).await
+    write(&options, ctx, "adding the name server", DnsEdit::AddNameserver(server)).await
 }
 
 async fn remove_nameservers(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Query(which): Query<NameserverFields>,
 ) -> Changed {
     let (domain, address) = (split_domain(which.domain)?, given(which.address));
@@ -207,10 +207,10 @@ async fn remove_nameservers(
             "name the address of the name server, or the domain whose name servers are to be removed",
         ));
     }
-    write(&options, once, "removing name servers", DnsEdit::RemoveNameservers { domain, address }).await
+    write(&options, ctx, "removing name servers", DnsEdit::RemoveNameservers { domain, address }).await
 }
 
-async fn set_domain(State(options): State<Arc<Options>>, once: WriteContext, Body(body): Body<NewDomain>) -> Changed {
+async fn set_domain(State(options): State<Arc<Options>>, ctx: WriteContext, Body(body): Body<NewDomain>) -> Changed {
     let domain: DnsName = body.domain.parse().map_err(ApiError::conflict)?;
     let host = options.server_url.get().parse::<http::Uri>().ok().and_then(|url| url.host()?.parse::<DnsName>().ok());
     if let Some(host) = host.filter(|host| host.within(domain.as_str()).is_some()) {
@@ -218,13 +218,13 @@ async fn set_domain(State(options): State<Arc<Options>>, once: WriteContext, Bod
             "{domain} contains the server's name {host}, which clients would no longer find: choose one such as net.{domain}"
         )));
     }
-    write(&options, once, "changing the domain", DnsEdit::SetDomain(domain)).await
+    write(&options, ctx, "changing the domain", DnsEdit::SetDomain(domain)).await
 }
 
-async fn write(options: &Options, once: WriteContext, action: &str, edit: DnsEdit) -> Changed {
+async fn write(options: &Options, ctx: WriteContext, action: &str, edit: DnsEdit) -> Changed {
     options
         .cluster
-        .write_once(once.0, Command::EditDns { edit })
+        .write_once(ctx.0, Command::EditDns { edit })
         .await
         .map_err(|error| ApiError::write(action, error))?;
     Ok(Json(types::Empty {}))

@@ -42,7 +42,7 @@ pub fn operations() -> Vec<Operation> {
 async fn import(
     State(options): State<Arc<Options>>,
     author: RequestAuthor,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(request): Body<ImportRequest, MAX_IMPORT>,
 ) -> Result<Json<ImportAnswer>, ApiError> {
     let content = request.content.open().map_err(|error| ApiError::conflict(ACTION).because(error))?;
@@ -57,17 +57,17 @@ async fn import(
     if request.dry_run || answer.repeated {
         return Ok(Json(answer));
     }
-    answer.notes.extend(write(&options.cluster, once, command).await?);
+    answer.notes.extend(write(&options.cluster, ctx, command).await?);
     answer.applied = true;
     Ok(Json(answer))
 }
 
 /// Until it is known that it is done. A large import takes its time to reach every disk, and the
 /// same again changes nothing.
-async fn write(cluster: &Cluster, once: WriteContext, command: Command) -> Result<Vec<String>, ApiError> {
+async fn write(cluster: &Cluster, ctx: WriteContext, command: Command) -> Result<Vec<String>, ApiError> {
     let begun = Instant::now();
     loop {
-        match cluster.write_once(once.0.clone(), command.clone()).await {
+        match cluster.write_once(ctx.0.clone(), command.clone()).await {
             Ok(Done::Changes(changes)) => return Ok(changes),
             Ok(Done::Nothing) => return Ok(Vec::new()),
             Ok(other) => return Err(unexpected(ACTION, &other)),

@@ -104,21 +104,21 @@ async fn list(
 async fn change(
     State(options): State<Arc<Options>>,
     principal: Principal,
-    context: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<NewValues>,
 ) -> Result<Json<SettingList>, ApiError> {
     let changes = Changes::parse(body.values).map_err(refusal)?;
     changes.settings().try_for_each(|setting| principal.require(&[permission(setting)]))?;
-    let warnings = options.settings.change(&context.0, &changes).await.map_err(refusal)?;
+    let warnings = options.settings.change(&ctx.0, &changes).await.map_err(refusal)?;
     Ok(Json(describe_all(&options, &principal, &options.cluster.view(), warnings)))
 }
 
 async fn import(
     State(options): State<Arc<Options>>,
-    context: WriteContext,
+    ctx: WriteContext,
     OptionalBody(body): OptionalBody<ImportOptions>,
 ) -> Result<Json<SettingsImport>, ApiError> {
-    let imported = options.settings.import(&context.0, body.dry_run).await.map_err(refusal)?;
+    let imported = options.settings.import(&ctx.0, body.dry_run).await.map_err(refusal)?;
     let owned = |keys: Vec<&str>| keys.into_iter().map(str::to_owned).collect();
     Ok(Json(SettingsImport {
         replica: options.cluster.id().0,

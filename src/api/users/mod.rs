@@ -73,7 +73,7 @@ struct Filter {
 
 async fn create(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<CreateUser>,
 ) -> Result<Json<UserAnswer>, ApiError> {
     let command = Command::CreateUser {
@@ -82,16 +82,16 @@ async fn create(
         email: body.email,
         profile_pic_url: body.picture_url,
     };
-    write(&options, once, "creating user", command).await
+    write(&options, ctx, "creating user", command).await
 }
 
 async fn rename(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path((user, name)): Path<(String, String)>,
 ) -> Result<Json<UserAnswer>, ApiError> {
     let user: UserId = id("invalid user id", &user)?;
-    write(&options, once, "renaming user", Command::RenameUser { id: user, name }).await
+    write(&options, ctx, "renaming user", Command::RenameUser { id: user, name }).await
 }
 
 async fn disable(
@@ -120,11 +120,11 @@ async fn enable(
 
 async fn write(
     options: &Options,
-    once: WriteContext,
+    ctx: WriteContext,
     action: &str,
     command: Command,
 ) -> Result<Json<UserAnswer>, ApiError> {
-    match options.cluster.write_once(once.0, command).await {
+    match options.cluster.write_once(ctx.0, command).await {
         Ok(Done::User(user)) => Ok(Json(UserAnswer { user: render::user(&user) })),
         Ok(other) => Err(crate::rest::problem::unexpected(action, &other)),
         Err(error) => Err(ApiError::write(action, error)),
@@ -133,11 +133,11 @@ async fn write(
 
 async fn destroy(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(user): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let user: UserId = id("invalid user id", &user)?;
-    let written = options.cluster.write_once(once.0, Command::DeleteUser { id: user }).await;
+    let written = options.cluster.write_once(ctx.0, Command::DeleteUser { id: user }).await;
     written.map_err(|error| ApiError::write("deleting user", error))?;
     revoked_everywhere(&options).await;
     Ok(Json(types::Empty {}))

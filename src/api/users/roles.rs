@@ -43,7 +43,7 @@ struct NewRole {
 
 async fn set(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<NewRole>,
 ) -> Result<Json<types::Empty>, ApiError> {
@@ -61,6 +61,6 @@ async fn set(
     let role = body.role.parse().map_err(|error: RoleError| ApiError::conflict(error.to_string()))?;
     let access = UserAccess { role, ..user.access.clone() };
     let command = Command::SetUserAccess { user: user.id, access, token: None, used_token: None };
-    options.cluster.write_once(once.0, command).await.map_err(|error| ApiError::write(ACTION, error))?;
+    options.cluster.write_once(ctx.0, command).await.map_err(|error| ApiError::write(ACTION, error))?;
     Ok(Json(types::Empty {}))
 }

@@ -42,7 +42,7 @@ async fn show(Path(tailnet): Path<String>, ReadState(view): ReadState, request: 
 async fn set(
     State(options): State<Arc<Options>>,
     author: RequestAuthor,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(tailnet): Path<String>,
     request: Request,
 ) -> Result<Response, ApiError> {
@@ -59,7 +59,7 @@ async fn set(
     examine_for_write(view.clone(), text.clone()).await?.map_err(|error| refused(ACTION, &error))?;
     let expected_version = expected.filter(|tag| *tag != "*").map(|_| view.policy_version());
     let command = Command::PutPolicy { text, author: author.0, expected_version, restores: None };
-    match options.cluster.write_once(once.0, command).await {
+    match options.cluster.write_once(ctx.0, command).await {
         Ok(_) => Ok(file(current(&options.cluster.view()), &headers)),
         Err(WriteError::Refused(Refused::Stale)) => Err(changed()),
         Err(error) => Err(ApiError::write(ACTION, error)),

@@ -139,11 +139,11 @@ async fn show(
 
 async fn destroy(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(id): Path<String>,
 ) -> Result<Json<types::Empty>, ApiError> {
     device(&*options.cluster.linearizable().await?, &id)?;
-    nodes::destroy(State(options), once, Path(id)).await
+    nodes::destroy(State(options), ctx, Path(id)).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -154,7 +154,7 @@ struct Authorized {
 
 async fn authorize(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(id): Path<String>,
     ReadState(view): ReadState,
     Body(body): Body<Authorized>,
@@ -163,7 +163,7 @@ async fn authorize(
     // Refusing a node that waits for its first approval also stops a pre-approved key from approving it.
     if node.awaits_approval == body.authorized || node.never_approved {
         let command = Command::SetNodeApproval { id: node.id, approved: body.authorized };
-        let _ = nodes::write(&options, once, "authorizing the device", node.id, command).await?;
+        let _ = nodes::write(&options, ctx, "authorizing the device", node.id, command).await?;
     }
     Ok(Json(types::Empty {}))
 }
@@ -178,12 +178,12 @@ struct Name {
 
 async fn set_name(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<Name>,
 ) -> Result<Json<types::Empty>, ApiError> {
     device(&*options.cluster.linearizable().await?, &id)?;
-    nodes::rename(State(options), once, Path((id, body.name))).await.map(|_| Json(types::Empty {}))
+    nodes::rename(State(options), ctx, Path((id, body.name))).await.map(|_| Json(types::Empty {}))
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -197,7 +197,7 @@ struct Tags {
 /// A node cannot lose its last tag, and Terraform asks for that when it ends.
 async fn set_tags(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     principal: Principal,
     Path(id): Path<String>,
     Body(body): Body<Tags>,
@@ -209,7 +209,7 @@ async fn set_tags(
     }
     principal.gives_tags(&options.policies.in_force(&view), &tags(&body.tags)?)?;
     let tags = SetTags { tags: body.tags };
-    nodes::set_tags(State(options), once, Path(id), Body(tags)).await.map(|_| Json(types::Empty {}))
+    nodes::set_tags(State(options), ctx, Path(id), Body(tags)).await.map(|_| Json(types::Empty {}))
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -221,14 +221,14 @@ struct Key {
 
 async fn set_key(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<Key>,
 ) -> Result<Json<types::Empty>, ApiError> {
     let id = device(&*options.cluster.linearizable().await?, &id)?.id;
     if body.key_expiry_disabled {
         let command = Command::SetNodeExpiry { id, expiry: Expiry::Never };
-        drop(nodes::write(&options, once, "setting device key expiry", id, command).await?);
+        drop(nodes::write(&options, ctx, "setting device key expiry", id, command).await?);
     }
     Ok(Json(types::Empty {}))
 }
@@ -240,11 +240,11 @@ async fn show_routes(Path(id): Path<String>, ReadState(view): ReadState) -> Resu
 
 async fn set_routes(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Path(id): Path<String>,
     Body(body): Body<SetRoutes>,
 ) -> Result<Json<Routes>, ApiError> {
     device(&*options.cluster.linearizable().await?, &id)?;
-    drop(nodes::approve_routes(State(options.clone()), once, Path(id.clone()), Body(body)).await?);
+    drop(nodes::approve_routes(State(options.clone()), ctx, Path(id.clone()), Body(body)).await?);
     show_routes(Path(id), ReadState(options.cluster.view())).await
 }

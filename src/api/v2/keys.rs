@@ -78,7 +78,7 @@ struct KeyRequest {
 
 async fn create(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     principal: Principal,
     Path(tailnet): Path<String>,
     request: Request,
@@ -93,15 +93,15 @@ async fn create(
         return Err(ApiError::bad_request(format!("a description has at most {most} characters, on one line")));
     }
     match asked.key_type.as_deref().unwrap_or_default() {
-        "" | AUTH => create_auth_key(&options, once, &principal, asked, description).await,
-        CLIENT => create_client(&options, once, &principal, asked, description).await,
+        "" | AUTH => create_auth_key(&options, ctx, &principal, asked, description).await,
+        CLIENT => create_client(&options, ctx, &principal, asked, description).await,
         other => Err(ApiError::bad_request(format!("keyType {other:?} is not there: it must be {AUTH} or {CLIENT}"))),
     }
 }
 
 async fn create_auth_key(
     options: &Options,
-    once: WriteContext,
+    ctx: WriteContext,
     principal: &Principal,
     asked: KeyRequest,
     description: String,
@@ -143,7 +143,7 @@ async fn create_auth_key(
         // Many programs always set it, and have to work while replicas are upgraded.
         preapproved: preauthorized && view.replicas().all(|replica| replica.command_format >= PREAPPROVED_FORMAT),
     };
-    match NewKey::create(&options.cluster, KEY_START, once, command).await {
+    match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
         Ok((key, Done::PreAuthKey(created))) => {
             Ok(Json(TailnetKey { key: Some(key.text()), ..auth_key(&view, &created, Time::now()) }))
         }
@@ -159,7 +159,7 @@ fn nobodys() -> ApiError {
 
 async fn create_client(
     options: &Options,
-    once: WriteContext,
+    ctx: WriteContext,
     principal: &Principal,
     asked: KeyRequest,
     description: String,
@@ -186,7 +186,7 @@ async fn create_client(
         tags: tags.clone(),
         note: note.clone(),
     };
-    match NewKey::create(&options.cluster, CLIENT_START, once, command).await {
+    match NewKey::create(&options.cluster, CLIENT_START, ctx, command).await {
         Ok((key, Done::OauthClient(created))) => Ok(Json(TailnetKey { key: Some(key.text()), ..client(&created) })),
         Ok((_, other)) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(ApiError::write(ACTION, error)),
@@ -225,21 +225,21 @@ async fn show(
 /// A key for machines can be looked at for some time after that.
 async fn destroy(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     principal: Principal,
     Path((tailnet, id)): Path<(String, String)>,
 ) -> Result<Json<Empty>, ApiError> {
     only_ours(&tailnet)?;
     // Not by what is there: a repetition finds no client any more, and has to ask for the same as the first time.
     if principal.has(ManageOauthClients) && id.len() == CLIENT_ID {
-        let written = options.cluster.write_once(once.0, Command::DeleteOauthClient { id }).await;
+        let written = options.cluster.write_once(ctx.0, Command::DeleteOauthClient { id }).await;
         written.map_err(|error| ApiError::write("deleting oauth client", error))?;
         revoked_everywhere(&options).await;
         return Ok(Json(Empty {}));
     }
     principal.require(&[ManageAuthKeys])?;
     let command = Command::RevokePreAuthKey { id: auth_key_id(&id)? };
-    let written = options.cluster.write_once(once.0, command).await;
+    let written = options.cluster.write_once(ctx.0, command).await;
     written.map_err(|error| ApiError::write("revoking auth key", error))?;
     Ok(Json(Empty {}))
 }

@@ -51,7 +51,7 @@ struct NewPeers {
 
 async fn add(
     State(options): State<Arc<Options>>,
-    once: WriteContext,
+    ctx: WriteContext,
     Body(body): Body<NewPeers>,
 ) -> Result<Json<NodesAnswer>, ApiError> {
     if !(1..=MAX_PEERS).contains(&body.peers.len()) {
@@ -64,7 +64,7 @@ async fn add(
     if let Some(twice) = body.peers.iter().find(|peer| !names.insert(peer.name())) {
         return Err(ApiError::conflict(format!("two peers have the name {:?}: rename one", twice.name())));
     }
-    let seed = secret::seed(&options.cluster, "wireguard", &once);
+    let seed = secret::seed(&options.cluster, "wireguard", &ctx);
     let decide = |view: &Arc<View>| {
         let policy = options.policies.in_force(view);
         let check = |peer: &PeerDescription| {
@@ -80,7 +80,7 @@ async fn add(
     };
     options
         .cluster
-        .write_optimistic(&once.0, decide)
+        .write_optimistic(&ctx.0, decide)
         .await?
         .map_err(|error| ApiError::write("adding WireGuard peers", error))?;
     let view = options.cluster.view();
