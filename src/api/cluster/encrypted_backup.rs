@@ -12,7 +12,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use quorumscale_cluster::Unavailable;
-use quorumscale_cluster::backup::{BackupWriter, EncryptionKey};
+use quorumscale_cluster::backup::{BackupError, BackupWriter, EncryptionKey};
 use quorumscale_util::sensitive::Sensitive;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -54,8 +54,8 @@ pub(super) async fn take(
     AdminActions::must_note(&options, &ctx, admin_action("backup.take", "the whole state and the server's keys", ""))
         .await?;
     let written = tokio::task::spawn_blocking(move || write(parts, EncryptionKey::Passphrase(passphrase))).await;
-    let failed = |why: String| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ACTION).because(why);
-    let file = written.map_err(|error| failed(error.to_string()))?.map_err(failed)?;
+    let file = written.map_err(FileError::from).flatten();
+    let file = file.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ACTION).because(error))?;
     let (sender, receiver) = mpsc::channel(4);
     tokio::task::spawn_blocking(move || send(file, &sender));
     let body = axum::body::Body::from_stream(ReceiverStream::new(receiver));
@@ -63,15 +63,26 @@ pub(super) async fn take(
 }
 
 /// The file is deleted as soon as it is open, so that nothing is left whatever happens to the answer.
-fn write(mut parts: mpsc::Receiver<io::Result<Bytes>>, key: EncryptionKey) -> Result<File, String> {
+fn write(mut parts: mpsc::Receiver<io::Result<Bytes>>, key: EncryptionKey) -> Result<File, FileError> {
     let path = Temporary(std::env::temp_dir().join(format!("quorumscale-backup-{:032x}", rand::random::<u128>())));
-    let mut writer = BackupWriter::begin(&path.0, key).map_err(|error| error.to_string())?;
+    let io_error = |source| FileError::Io { path: path.0.clone(), source };
+    let mut writer = BackupWriter::begin(&path.0, key)?;
     while let Some(part) = parts.blocking_recv() {
-        let written = part.and_then(|part| writer.write_all(&part));
-        written.map_err(|error| format!("{}: {error}", path.0.display()))?;
+        part.and_then(|part| writer.write_all(&part)).map_err(io_error)?;
     }
-    writer.finish().map_err(|error| error.to_string())?;
-    File::open(&path.0).map_err(|error| format!("{}: {error}", path.0.display()))
+    writer.finish()?;
+    File::open(&path.0).map_err(io_error)
+}
+
+/// A failure to write the temporary backup file.
+#[derive(Debug, thiserror::Error)]
+enum FileError {
+    #[error(transparent)]
+    Backup(#[from] BackupError),
+    #[error("{}: {source}", path.display())]
+    Io { path: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Task(#[from] tokio::task::JoinError),
 }
 
 struct Temporary(PathBuf);

@@ -169,10 +169,19 @@ pub fn id<T: FromStr>(what: &str, text: &str) -> Result<T, ApiError> {
     read_id(text).map_err(|reason| ApiError::bad_request(what).because(reason))
 }
 
-/// A text of digits as an id, or Go's words for one that is no `uint64`: scripts compare them.
-pub fn read_id<T: FromStr>(text: &str) -> Result<T, String> {
-    let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let read = if is_number && text.len() <= MAX_ID_DIGITS { text.parse().ok() } else { None };
-    let reason = if is_number { "value out of range" } else { "invalid syntax" };
-    read.ok_or_else(|| format!("strconv.ParseUint: parsing {text:?}: {reason}"))
+/// An invalid ID. The messages are those of Go's `strconv`, because scripts written for Headscale compare them.
+#[derive(Debug, thiserror::Error)]
+pub enum IdError {
+    #[error("strconv.ParseUint: parsing {0:?}: invalid syntax")]
+    Syntax(String),
+    #[error("strconv.ParseUint: parsing {0:?}: value out of range")]
+    Range(String),
+}
+
+/// Parses a decimal ID.
+pub fn read_id<T: FromStr>(text: &str) -> Result<T, IdError> {
+    if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(IdError::Syntax(text.into()));
+    }
+    text.parse().ok().filter(|_| text.len() <= MAX_ID_DIGITS).ok_or_else(|| IdError::Range(text.into()))
 }

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
+use std::str::FromStr;
 
 /// Of endpoints and resolvers. Each is in the map of every client that sees the peer.
 const MAX_ADDRESSES: usize = 16;
@@ -44,22 +45,53 @@ pub(super) struct PeerDescription {
     city: String,
 }
 
+/// An invalid field of a [`PeerDescription`].
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PeerError {
+    #[error("it needs 1 to {MAX_ADDRESSES} endpoints (IP:PORT), and at most as many resolvers")]
+    AddressCount,
+    #[error("{0:?} is no public key: copy the 44 characters that \"wg pubkey\" prints")]
+    PublicKey(String),
+    #[error("{0:?} is no endpoint: clients need IP:PORT, such as 192.0.2.1:51820, and take no host name")]
+    Endpoint(String),
+    #[error("{0:?} is no IP address: write it like 10.64.0.1")]
+    Address(String),
+    #[error(transparent)]
+    Route(#[from] routes::RouteError),
+    #[error("it belongs to a user or to tags: give one of the two, with --user NAME or --tags tag:NAME")]
+    Owner,
+    #[error("{text:?}: {source}")]
+    Tag { text: String, source: <Tag as FromStr>::Err },
+    #[error("the policy does not define {0}: add it to tagOwners")]
+    UndefinedTag(Tag),
+    #[error("there is no user {0:?}: see \"quorumscale users list\"")]
+    UnknownUser(String),
+    #[error("there is no node {0:?}: see \"quorumscale nodes list\"")]
+    UnknownNode(String),
+    #[error("{0:?} is a second masquerade address of its family: write NODE=IP for each client")]
+    SecondMasquerade(String),
+    #[error("{0:?} is no country code: a location needs one of two letters, such as SE")]
+    CountryCode(String),
+    #[error("{0:?} has to be one line of at most {MAX_PLACE} bytes")]
+    Place(String),
+}
+
 impl PeerDescription {
     pub fn name(&self) -> String {
         self.name.trim().to_ascii_lowercase()
     }
 
     /// Returns the peer, or what is wrong with it.
-    pub fn check(&self, view: &State, policy: &PolicyView) -> Result<WireguardPeer, String> {
+    pub fn check(&self, view: &State, policy: &PolicyView) -> Result<WireguardPeer, PeerError> {
         if !(1..=MAX_ADDRESSES).contains(&self.endpoints.len()) || self.dns.len() > MAX_ADDRESSES {
-            return Err(format!("it needs 1 to {MAX_ADDRESSES} endpoints (IP:PORT), and at most as many resolvers"));
+            return Err(PeerError::AddressCount);
         }
         let owner = self.owner(view, policy)?;
         let mut shown = json!({ "Hostname": self.name() });
         if let Some(location) = self.location()? {
             shown["Location"] = location;
         }
-        let routable_ips = routes::parse(&self.routes).map_err(|error| error.to_string())?.into_iter().collect();
+        let routable_ips = routes::parse(&self.routes)?.into_iter().collect();
         Ok(WireguardPeer {
             name: self.name(),
             public_key: self.key()?,
@@ -71,42 +103,36 @@ impl PeerDescription {
         })
     }
 
-    fn key(&self) -> Result<NodeKey, String> {
+    fn key(&self) -> Result<NodeKey, PeerError> {
         let bytes = base64::engine::general_purpose::STANDARD.decode(self.public_key.trim()).unwrap_or_default();
         let key = <[u8; 32]>::try_from(bytes).ok().filter(|key| *key != [0; 32]);
-        key.map(NodeKey).ok_or_else(|| {
-            format!("{:?} is no public key: copy the 44 characters that \"wg pubkey\" prints", self.public_key)
-        })
+        key.map(NodeKey).ok_or_else(|| PeerError::PublicKey(self.public_key.clone()))
     }
 
-    fn owner(&self, view: &State, policy: &PolicyView) -> Result<Owner, String> {
+    fn owner(&self, view: &State, policy: &PolicyView) -> Result<Owner, PeerError> {
         let tag = |text: &String| match text.parse::<Tag>() {
             Ok(tag) if policy.defines_tag(&tag) => Ok(tag),
-            Ok(tag) => Err(format!("the policy does not define {tag}: add it to tagOwners")),
-            Err(error) => Err(format!("{text:?}: {error}")),
+            Ok(tag) => Err(PeerError::UndefinedTag(tag)),
+            Err(error) => Err(PeerError::Tag { text: text.clone(), source: error }),
         };
         match (self.user.as_str(), &self.tags[..]) {
             ("", [_, ..]) => self.tags.iter().map(tag).collect::<Result<_, _>>().map(Owner::Tags),
-            ("", []) | (_, [_, ..]) => {
-                Err("it belongs to a user or to tags: give one of the two, with --user NAME or --tags tag:NAME".into())
-            }
+            ("", []) | (_, [_, ..]) => Err(PeerError::Owner),
             (name, []) => match view.user_by_name(name).or_else(|| view.user(name.parse().ok()?)) {
                 Some(user) => Ok(Owner::User(user.id)),
-                None => Err(format!("there is no user {name:?}: see \"quorumscale users list\"")),
+                None => Err(PeerError::UnknownUser(name.into())),
             },
         }
     }
 
-    fn settings(&self, view: &State) -> Result<Wireguard, String> {
+    fn settings(&self, view: &State) -> Result<Wireguard, PeerError> {
         let dns = self.dns.iter().map(|text| address(text)).collect::<Result<_, _>>()?;
         let mut settings = Wireguard { dns, jailed: self.jailed, ..Wireguard::default() };
         for text in &self.masquerade_addresses {
             let (masquerade, source) = match text.split_once('=') {
                 None => (&mut settings.masquerade, text.as_str()),
                 Some((name, source)) => {
-                    let node = view
-                        .node_by_name(name)
-                        .ok_or_else(|| format!("there is no node {name:?}: see \"quorumscale nodes list\""))?;
+                    let node = view.node_by_name(name).ok_or_else(|| PeerError::UnknownNode(name.into()))?;
                     (settings.masquerade_by_node.entry(node.id).or_default(), source)
                 }
             };
@@ -115,42 +141,38 @@ impl PeerDescription {
                 IpAddr::V6(source) => masquerade.ipv6.replace(source).is_some(),
             };
             if is_second {
-                return Err(format!(
-                    "{text:?} is a second masquerade address of its family: write NODE=IP for each client"
-                ));
+                return Err(PeerError::SecondMasquerade(text.clone()));
             }
         }
         Ok(settings)
     }
 
     /// Returns `tailcfg.Location`. Clients group exit nodes by the two codes.
-    fn location(&self) -> Result<Option<Value>, String> {
+    fn location(&self) -> Result<Option<Value>, PeerError> {
         let (country, city, code) = (&self.country, &self.city, &self.country_code.to_ascii_uppercase());
         if [country, city, code].iter().all(|text| text.is_empty()) {
             return Ok(None);
         }
         if code.len() != 2 || !code.bytes().all(|letter| letter.is_ascii_uppercase()) {
-            return Err(format!("{code:?} is no country code: a location needs one of two letters, such as SE"));
+            return Err(PeerError::CountryCode(code.clone()));
         }
         if let Some(place) =
             [country, city].iter().find(|text| text.len() > MAX_PLACE || text.contains(char::is_control))
         {
-            return Err(format!("{place:?} has to be one line of at most {MAX_PLACE} bytes"));
+            return Err(PeerError::Place(String::clone(place)));
         }
         let country = if country.is_empty() { code } else { country };
         Ok(Some(json!({ "City": city, "CityCode": city.to_uppercase(), "Country": country, "CountryCode": code })))
     }
 }
 
-fn endpoint(text: &str) -> Result<SocketAddr, String> {
+fn endpoint(text: &str) -> Result<SocketAddr, PeerError> {
     let endpoint = text.trim().parse().ok().filter(|at: &SocketAddr| at.port() != 0 && !at.ip().is_unspecified());
-    endpoint.ok_or_else(|| {
-        format!("{text:?} is no endpoint: clients need IP:PORT, such as 192.0.2.1:51820, and take no host name")
-    })
+    endpoint.ok_or_else(|| PeerError::Endpoint(text.into()))
 }
 
 /// Accepts an address with a prefix length, too, as WireGuard's files have it.
-fn address(text: &str) -> Result<IpAddr, String> {
+fn address(text: &str) -> Result<IpAddr, PeerError> {
     let address = text.trim().parse().or_else(|_| text.trim().parse().map(|prefix: ipnet::IpNet| prefix.addr()));
-    address.map_err(|_| format!("{text:?} is no IP address: write it like 10.64.0.1"))
+    address.map_err(|_| PeerError::Address(text.into()))
 }
