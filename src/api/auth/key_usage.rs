@@ -1,5 +1,6 @@
 //! When API keys were used last: to the minute, and without a write for each request.
 
+use crate::rest::task;
 use quorumscale_cluster::Cluster;
 use quorumscale_state::{ApiKey, ApiKeyId, Command, Time};
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,7 +43,8 @@ impl KeyUsage {
         };
         if is_first {
             let usage = self.clone();
-            tokio::spawn(async move {
+            // The write is logged under the request that started the batch.
+            task::spawn(async move {
                 tokio::time::sleep(BATCH_DELAY).await;
                 usage.flush().await;
             });

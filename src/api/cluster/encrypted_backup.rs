@@ -7,6 +7,7 @@ use crate::rest::body::Body;
 use crate::rest::formats;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{ReadState, WriteContext};
+use crate::rest::task;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -53,11 +54,11 @@ pub(super) async fn take(
     let parts = options.cluster.backup(view).ok_or(Unavailable::NoQuorum)?;
     AdminActions::must_note(&options, &ctx, admin_action("backup.take", "the whole state and the server's keys", ""))
         .await?;
-    let written = tokio::task::spawn_blocking(move || write(parts, EncryptionKey::Passphrase(passphrase))).await;
+    let written = task::spawn_blocking(move || write(parts, EncryptionKey::Passphrase(passphrase))).await;
     let file = written.map_err(FileError::from).flatten();
     let file = file.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ACTION).because(error))?;
     let (sender, receiver) = mpsc::channel(4);
-    tokio::task::spawn_blocking(move || send(file, &sender));
+    task::spawn_blocking(move || send(file, &sender));
     let body = axum::body::Body::from_stream(ReceiverStream::new(receiver));
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response())
 }

@@ -3,8 +3,8 @@
 use super::describe::{Draft, in_url};
 use crate::ROOT;
 use crate::rest::operation::Operation;
+use crate::rest::problem::ProblemResponse;
 use crate::rest::{formats, schema};
-use crate::types::Problem;
 use axum::http::StatusCode;
 use quorumscale_state::Role;
 use schemars::generate::SchemaSettings;
@@ -23,7 +23,7 @@ pub fn write(operations: &[Operation]) -> Value {
         .with(|settings| settings.definitions_path = "/components/schemas".into())
         .with_transform(RecursiveTransform(tidy))
         .into_generator();
-    let problem = schemas.subschema_for::<Problem>().to_value();
+    let problem = schemas.subschema_for::<ProblemResponse>().to_value();
     let mut bodies = Map::new();
     let mut paths = Map::new();
     for operation in operations {

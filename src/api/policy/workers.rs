@@ -3,6 +3,7 @@
 //! A [`Budget`] limits one request, and these queues limit how many run together, which bounds the total memory.
 
 use crate::rest::problem::ApiError;
+use crate::rest::task;
 use axum::http::StatusCode;
 use quorumscale_policy::{Budget, Cancellation};
 use quorumscale_state::State as View;
@@ -47,7 +48,7 @@ impl Workers {
         let running = self.running.acquire().await.expect("the semaphore is never closed");
         let guard = CancelOnDrop(Cancellation::default());
         let cancellation = guard.0.clone();
-        let task = tokio::task::spawn_blocking(move || {
+        let task = task::spawn_blocking(move || {
             // The thread holds the permits, so canceled work counts until it has really stopped.
             let _permits = (admitted, running);
             work(cancellation)

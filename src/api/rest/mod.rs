@@ -8,3 +8,4 @@ pub mod query;
 pub mod render;
 pub mod request;
 pub mod schema;
+pub mod task;

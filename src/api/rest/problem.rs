@@ -7,6 +7,9 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use quorumscale_cluster::{MembershipError, Unavailable, WriteError};
 use quorumscale_state::{NodeId, Refused, tagged_devices};
+use quorumscale_util::request_id::TraceId;
+use schemars::JsonSchema;
+use serde::Serialize;
 use std::fmt::Display;
 
 /// When a client should ask again after a 503: an election takes about this long.
@@ -180,9 +183,24 @@ impl From<MembershipError> for ApiError {
     }
 }
 
+/// An RFC 9457 error (`application/problem+json`). Clients of Headscale 0.29 and earlier read `code` and `message`.
+// A wrapper, because a new field in `Problem` would break code that constructs it.
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "Problem")]
+pub struct ProblemResponse {
+    #[serde(flatten)]
+    problem: Problem,
+    /// The ID of the request, as in the `X-Request-Id` response header. Search the replicas' logs for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String")]
+    request_id: Option<String>,
+}
+
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let mut response = (self.status, axum::Json(self.problem())).into_response();
+        let body = ProblemResponse { problem: self.problem(), request_id: TraceId::current().map(|id| id.to_string()) };
+        let mut response = (self.status, axum::Json(body)).into_response();
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM));
         if let Some(seconds) = self.retry_after {

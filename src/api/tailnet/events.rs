@@ -3,6 +3,7 @@
 use crate::Options;
 use crate::auth::Principal;
 use crate::rest::problem::ApiError;
+use crate::rest::task;
 use crate::types::ChangeEvent;
 use axum::body::{Body, Bytes};
 use axum::extract::{Extension, State};
@@ -75,7 +76,7 @@ pub async fn watch(
     let reader = Reader::new(&options.cluster.view(), principal.member());
     let (send, events) = mpsc::channel::<Result<Bytes, std::convert::Infallible>>(1);
     let leaving = options.cluster.leaving();
-    tokio::spawn(async move {
+    task::spawn(async move {
         let _permit = permit;
         tokio::select! {
             () = leaving.cancelled() => {}

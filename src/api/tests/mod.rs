@@ -14,6 +14,7 @@ mod nodes;
 mod oauth;
 mod openapi;
 mod policy;
+mod request_ids;
 mod revocation;
 mod settings;
 mod tailnet_keys;

@@ -83,6 +83,20 @@ fn every_reference_leads_to_a_schema_with_a_name_of_its_own() {
     }
 }
 
+#[test]
+fn request_schemas_follow_their_types() {
+    let document = document(&operations());
+    let body = |name: &str| &document["components"]["schemas"][format!("{name}RequestBody")];
+    assert_eq!(body("AddDnsRecord")["required"], json!(["name", "value"]));
+    assert_eq!(body("CreateUser")["required"], json!(["name"]), "an empty name is invalid");
+    assert_eq!(body("CreatePreAuthKey")["properties"]["user"]["type"], json!(["string", "integer", "null"]));
+    assert_eq!(body("AddWireguardPeers")["properties"]["peers"]["items"]["additionalProperties"], false);
+    // Some generated clients take parameters by position.
+    let parameters = document["paths"]["/api/v1/user"]["get"]["parameters"].as_array().unwrap();
+    let names: Vec<_> = parameters.iter().map(|parameter| &parameter["name"]).collect();
+    assert_eq!(names, ["id", "name", "email", "stale"]);
+}
+
 #[tokio::test]
 async fn nobody_needs_a_key_for_the_description() {
     let world = World::new();

@@ -9,6 +9,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
 use quorumscale_state::{OauthClient, Scope, Tag};
+use quorumscale_util::request_id::TraceId;
 use quorumscale_util::sensitive::Sensitive;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -48,7 +49,11 @@ impl TokenError {
 
 impl IntoResponse for TokenError {
     fn into_response(self) -> Response {
-        (self.status, Json(json!({"error": self.code, "error_description": self.text}))).into_response()
+        let mut body = json!({"error": self.code, "error_description": self.text});
+        if let Some(id) = TraceId::current() {
+            body["requestId"] = id.to_string().into();
+        }
+        (self.status, Json(body)).into_response()
     }
 }
 

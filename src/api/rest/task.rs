@@ -1,0 +1,33 @@
+//! Spawns work on behalf of a request. A plain tokio task would lose the request's ID and span.
+
+use quorumscale_util::request_id::TraceId;
+use tokio::task::JoinHandle;
+use tracing::{Instrument, Span};
+
+/// Spawns a task with the current request ID and span.
+pub fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+    let work = work.in_current_span();
+    match TraceId::current() {
+        Some(id) => tokio::spawn(id.scope(work)),
+        None => tokio::spawn(work),
+    }
+}
+
+/// Runs blocking work in the current span.
+pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    let span = Span::current();
+    tokio::task::spawn_blocking(move || span.in_scope(work))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn spawned_task_keeps_request_id() {
+        let id = TraceId::random();
+        let seen = async || spawn(async { TraceId::current() }).await.unwrap();
+        assert_eq!(id.scope(seen()).await, Some(id));
+        assert_eq!(seen().await, None);
+    }
+}
