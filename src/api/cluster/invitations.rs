@@ -30,8 +30,7 @@ pub fn operations() -> Vec<Operation> {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct CreateInvitation {
-    /// The dead replica whose place the new one takes. If it is not said: a voter that does not answer, if there is
-    /// one.
+    /// The dead replica that the new one replaces. The default is an unreachable voter, if there is one.
     #[schemars(with = "formats::IdOrEmpty")]
     replaces: Option<String>,
     /// Whether dead replicas keep their places.
