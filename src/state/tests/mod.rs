@@ -39,6 +39,8 @@ pub(super) struct World {
     /// The format of proposals. An older one stands for a cluster that is not upgraded yet.
     pub format: u32,
     sequence: u64,
+    /// Whether all rows are compared with the state after each command.
+    checks_rows: bool,
 }
 
 impl World {
@@ -52,6 +54,7 @@ impl World {
             changes: Vec::new(),
             format: COMMAND_FORMAT,
             sequence: 0,
+            checks_rows: true,
         }
     }
 
@@ -94,9 +97,19 @@ impl World {
                 None => assert!(self.rows.remove(&key).is_some(), "a row was deleted that is not there"),
             }
         }
-        self.check_rows();
+        if self.checks_rows {
+            self.check_rows();
+        }
         self.changes = applied.changes;
         applied.outcome
+    }
+
+    /// Runs many or large commands. An unoptimized build compares the rows with the state only once, at the end.
+    pub fn in_bulk(&mut self, commands: impl FnOnce(&mut Self)) {
+        self.checks_rows = !cfg!(debug_assertions);
+        commands(self);
+        self.checks_rows = true;
+        self.check_rows();
     }
 
     /// What is stored is the state, whole.

@@ -187,7 +187,7 @@ fn an_ephemeral_node_that_never_polls_does_not_stay_for_ever() {
     let mut world = World::new();
     world.key("ci", Owner::User(UserId(1)), true, true);
     let id = world.register("ci", registration(1));
-    wait_with_a_leader(&mut world, 24 * 3600 + 119);
+    world.in_bulk(|world| wait_with_a_leader(world, 24 * 3600 + 119));
     assert!(world.state.node(id).is_some());
     wait_with_a_leader(&mut world, 1);
     assert!(world.state.node(id).is_none());

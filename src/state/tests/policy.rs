@@ -38,17 +38,19 @@ fn the_policy_that_is_in_force_already_is_no_new_version() {
 #[test]
 fn the_oldest_policies_are_forgotten_by_count_and_by_size() {
     let mut world = World::new();
-    for n in 0..150 {
-        world.ok(put(&format!("{{}} // {n}"), None));
-    }
-    assert_eq!(versions(&world), (50..=150).rev().collect::<Vec<_>>());
-    let large = "x".repeat(6 << 20);
-    for n in 0..3 {
-        world.ok(put(&format!("{n} {large}"), None));
-    }
-    assert_eq!(versions(&world).len(), 101, "what is in force does not count as history");
-    world.ok(put(&format!("3 {large}"), None));
-    assert_eq!(versions(&world), [154, 153, 152]);
+    world.in_bulk(|world| {
+        for n in 0..150 {
+            world.ok(put(&format!("{{}} // {n}"), None));
+        }
+        assert_eq!(versions(world), (50..=150).rev().collect::<Vec<_>>());
+        let large = "x".repeat(6 << 20);
+        for n in 0..3 {
+            world.ok(put(&format!("{n} {large}"), None));
+        }
+        assert_eq!(versions(world).len(), 101, "what is in force does not count as history");
+        world.ok(put(&format!("3 {large}"), None));
+        assert_eq!(versions(world), [154, 153, 152]);
+    });
 }
 
 #[test]

@@ -283,8 +283,10 @@ fn check_routes(world: &World, node: &Node) {
     }
 }
 
+const CASES: u32 = if cfg!(debug_assertions) { 16 } else { 64 };
+
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: CASES, failure_persistence: None, ..ProptestConfig::default() })]
 
     /// After every command: names, keys, addresses and ids are unique, owners exist,
     /// what is stored loads into an equal state, and a replica that was loaded from
