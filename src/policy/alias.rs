@@ -4,7 +4,7 @@ use super::ipset::IpSet;
 use super::posture::{Posture, Postures};
 #[cfg(test)]
 use super::tailnet::{Device, Person, Tailnet};
-use super::users::UserToken;
+use super::users::{InvalidUser, UserToken};
 use ipnet::IpNet;
 use quorumscale_state::Tag;
 #[cfg(test)]
@@ -60,20 +60,62 @@ pub(super) struct Names {
     pub default_postures: Postures,
 }
 
-/// Why a text is no alias here.
+/// A text is not an alias in this policy.
+#[derive(Debug)]
 pub(super) enum AliasError {
-    /// In the service's words, `tag not found: "tag:x"`.
-    NotFound(&'static str),
-    Unknown(String),
+    /// The policy does not define the name. Each section reports this in its own words.
+    NotFound(NameKind),
+    Invalid(InvalidAlias),
 }
 
-/// Says that a name is not defined, in the service's words.
-pub(super) fn not_found(kind: &str, text: &str) -> String {
-    match kind {
-        // Everything that is no name of another kind is one of a host, or an address.
-        "host" => format!("host not found: {text:?}: invalid address, and no name in \"hosts\""),
-        _ => format!("{kind} not found: {text:?}"),
+/// A kind of name that a policy defines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub(super) enum NameKind {
+    /// Any text that has no other kind's prefix and is not an address.
+    Host,
+    Tag,
+    Group,
+    Ipset,
+}
+
+/// A name that the policy does not define. The message starts with the words that Tailscale's service uses.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{kind} not found: {name:?}{}",
+    if *kind == NameKind::Host { ": invalid address, and no name in \"hosts\"" } else { "" }
+)]
+pub(super) struct UndefinedName {
+    kind: NameKind,
+    name: String,
+}
+
+impl UndefinedName {
+    pub fn new(kind: NameKind, name: &str) -> Self {
+        Self { kind, name: name.into() }
     }
+}
+
+/// A text is malformed, or names something that is not an alias.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum InvalidAlias {
+    #[error(transparent)]
+    User(InvalidUser),
+    #[error("{0:?} is no user: write user:*@domain")]
+    UserPattern(String),
+    #[error(
+        "invalid autogroup: got {0:?}, must be one of [autogroup:internet autogroup:member autogroup:nonroot \
+         autogroup:tagged autogroup:self autogroup:danger-all]"
+    )]
+    Autogroup(String),
+    #[error("{0:?} cannot be used here: ipsets are for src and dst")]
+    Ipset(String),
+    #[error("{0:?}: services are not supported: name a tag or a host")]
+    Service(String),
+    #[error("{0:?} cannot be used here: postures are for \"srcPosture\"")]
+    Posture(String),
+    #[error("{0:?} names no user, group, tag, host or address")]
+    UnknownPrefix(String),
 }
 
 impl Names {
@@ -82,7 +124,7 @@ impl Names {
         if !text.starts_with("ipset:") {
             return self.alias(text).map(Some);
         }
-        let set = self.ipsets.get(text).ok_or(AliasError::NotFound("ipset"))?;
+        let set = self.ipsets.get(text).ok_or(AliasError::NotFound(NameKind::Ipset))?;
         Ok((set.len() > 0).then(|| Alias::Set(set.clone())))
     }
 
@@ -105,35 +147,31 @@ impl Names {
                 return Ok(Alias::Host(text.into(), *net));
             }
             if text.contains('@') {
-                return UserToken::parse(text).map(Alias::User).map_err(AliasError::Unknown);
+                return UserToken::parse(text)
+                    .map(Alias::User)
+                    .map_err(InvalidAlias::User)
+                    .map_err(AliasError::Invalid);
             }
-            return Err(AliasError::NotFound("host"));
+            return Err(AliasError::NotFound(NameKind::Host));
         };
         match kind {
-            "tag" if !self.tags.contains(text) => Err(AliasError::NotFound("tag")),
-            "tag" => text.parse().map(Alias::Tag).map_err(|_| AliasError::NotFound("tag")),
+            "tag" if !self.tags.contains(text) => Err(AliasError::NotFound(NameKind::Tag)),
+            "tag" => text.parse().map(Alias::Tag).map_err(|_| AliasError::NotFound(NameKind::Tag)),
             "group" if !self.groups.contains_key(text) && !is_provider_group(text) => {
-                Err(AliasError::NotFound("group"))
+                Err(AliasError::NotFound(NameKind::Group))
             }
             "group" => Ok(Alias::Group(text.into())),
             "user" => match rest.strip_prefix("*@") {
                 Some(domain) if !domain.is_empty() => Ok(Alias::UsersOf(domain.to_ascii_lowercase())),
-                _ => Err(AliasError::Unknown(format!("{text:?} is no user: write user:*@domain"))),
+                _ => Err(AliasError::Invalid(InvalidAlias::UserPattern(text.into()))),
             },
             "autogroup" if ROLES.contains(&rest) => Ok(Alias::Role(rest.into())),
-            "autogroup" => Err(AliasError::Unknown(format!(
-                "invalid autogroup: got {text:?}, must be one of [autogroup:internet autogroup:member autogroup:nonroot \
-                 autogroup:tagged autogroup:self autogroup:danger-all]"
-            ))),
-            "ipset" if self.ipsets.contains_key(text) => {
-                Err(AliasError::Unknown(format!("{text:?} cannot be used here: ipsets are for src and dst")))
-            }
-            "ipset" => Err(AliasError::NotFound("ipset")),
-            "svc" => Err(AliasError::Unknown(format!("{text:?}: services are not supported: name a tag or a host"))),
-            "posture" => {
-                Err(AliasError::Unknown(format!("{text:?} cannot be used here: postures are for \"srcPosture\"")))
-            }
-            _ => Err(AliasError::Unknown(format!("{text:?} names no user, group, tag, host or address"))),
+            "autogroup" => Err(AliasError::Invalid(InvalidAlias::Autogroup(text.into()))),
+            "ipset" if self.ipsets.contains_key(text) => Err(AliasError::Invalid(InvalidAlias::Ipset(text.into()))),
+            "ipset" => Err(AliasError::NotFound(NameKind::Ipset)),
+            "svc" => Err(AliasError::Invalid(InvalidAlias::Service(text.into()))),
+            "posture" => Err(AliasError::Invalid(InvalidAlias::Posture(text.into()))),
+            _ => Err(AliasError::Invalid(InvalidAlias::UnknownPrefix(text.into()))),
         }
     }
 }

@@ -1,7 +1,10 @@
 //! Sets of small numbers.
 
-/// A set of numbers that count from 0. Numbers are never taken out again, so equal
-/// sets are equal bytes.
+/// A set of small numbers that grows as needed.
+///
+/// Numbers are never removed, so the last word is never zero and equal sets have equal words. Classes rely on this when
+/// they use a set as a map key, and comparisons break ties by the order of the words. `fixedbitset` differs: its
+/// equality, order and hash include the capacity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct BitSet(Vec<u64>);
 

@@ -66,9 +66,32 @@ fn the_service_answers_the_same() {
     assert_eq!(passed, cases.len(), "captures that we answer otherwise");
 }
 
-fn compare(text: &str) -> Result<(), String> {
-    let capture: Value =
-        jsonc_parser::parse_to_serde_value(text, &Default::default()).map_err(|error| error.to_string())?;
+/// A difference between our result and a capture.
+#[derive(Debug, thiserror::Error)]
+enum Mismatch {
+    #[error("invalid JSON: {0}")]
+    Json(String),
+    #[error("accepted, but the capture rejects it with {0:?}")]
+    Accepted(String),
+    #[error("rejected, but the capture accepts it: {0}")]
+    Rejected(PolicyError),
+    #[error("rejected with {ours:?}, but the capture has {theirs:?}")]
+    Message { ours: PolicyError, theirs: String },
+    #[error("{what}: {ours}\n    captured: {theirs}")]
+    Differs { what: String, ours: String, theirs: String },
+    #[error("attribute {0} is not in the capture")]
+    ExtraAttribute(String),
+    #[error("attribute {0} is missing")]
+    MissingAttribute(String),
+    #[error("an exit node must be suggested exactly to the nodes that receive its exit routes")]
+    ExitSuggestion,
+    #[error("{0}: {1}")]
+    In(String, Box<Mismatch>),
+}
+
+fn compare(text: &str) -> Result<(), Mismatch> {
+    let capture: Value = jsonc_parser::parse_to_serde_value(text, &Default::default())
+        .map_err(|error| Mismatch::Json(error.to_string()))?;
     let input = &capture["input"];
     let policy = match &input["full_policy"] {
         Value::String(text) => text.clone(),
@@ -81,16 +104,17 @@ fn compare(text: &str) -> Result<(), String> {
     if code != 200 {
         let message = input["api_response_body"]["message"].as_str().unwrap_or_default();
         return match answer {
-            Ok(_) => Err(format!("accepted, but refused there: {message}")),
+            Ok(_) => Err(Mismatch::Accepted(message.into())),
             // The service broke, and says nothing about the policy.
             Err(_) if code >= 500 => Ok(()),
             Err(error) if error.to_string().contains(message) => Ok(()),
-            Err(error) => Err(format!("refused with {error:?}, there with {message:?}")),
+            Err(error) => Err(Mismatch::Message { ours: error, theirs: message.into() }),
         };
     }
-    let view = answer.map_err(|error| format!("refused: {error}"))?;
+    let view = answer.map_err(Mismatch::Rejected)?;
     for (place, name) in topology.names.iter().enumerate() {
-        node(&view, place, &topology, &capture["captures"][name]).map_err(|fault| format!("{name}: {fault}"))?;
+        node(&view, place, &topology, &capture["captures"][name])
+            .map_err(|fault| Mismatch::In(name.clone(), fault.into()))?;
     }
     Ok(())
 }
@@ -115,14 +139,14 @@ fn id(place: usize) -> NodeId {
     NodeId(place as u64 + 1)
 }
 
-fn node(view: &PolicyView, place: usize, topology: &Topology, there: &Value) -> Result<(), String> {
+fn node(view: &PolicyView, place: usize, topology: &Topology, there: &Value) -> Result<(), Mismatch> {
     let names = &topology.names;
     if there.is_null() {
         return Ok(());
     }
     let json = |text: String| {
         let text = Renaming::shown(&text);
-        serde_json::from_str::<Value>(&text).map_err(|e| format!("{e}: {text}"))
+        serde_json::from_str::<Value>(&text).map_err(|e| Mismatch::Json(format!("{e}: {text}")))
     };
     same("filter", &json(view.filter_of(id(place)).to_string())?, &there["packet_filter_rules"])?;
     same("ssh", &json(view.ssh_of(id(place)).to_string())?["rules"], &there["ssh_rules"])?;
@@ -137,28 +161,33 @@ fn node(view: &PolicyView, place: usize, topology: &Topology, there: &Value) -> 
     for (other, name) in names.iter().enumerate().filter(|(other, _)| *other != place) {
         let (ours, theirs) = (view.reach_each_other(id(place), id(other)), peers(name));
         if ours != theirs {
-            return Err(format!("sees {name}: {ours}, there {theirs}"));
+            return Err(Mismatch::Differs {
+                what: format!("sees {name}"),
+                ours: ours.to_string(),
+                theirs: theirs.to_string(),
+            });
         }
     }
     for peer in netmap["Peers"].as_array().into_iter().flatten() {
         let label = peer["Name"].as_str().unwrap_or_default().split('.').next().unwrap_or_default();
         if let Some(other) = names.iter().position(|name| name == label) {
-            routes(view, place, other, topology, peer).map_err(|fault| format!("of {label}: {fault}"))?;
+            routes(view, place, other, topology, peer)
+                .map_err(|fault| Mismatch::In(format!("peer {label}"), fault.into()))?;
         }
     }
     let theirs: BTreeSet<String> =
         netmap["SelfNode"]["CapMap"].as_object().into_iter().flatten().map(|(name, _)| name.clone()).collect();
     let ours: BTreeSet<String> = view.attributes_of(id(place)).into_keys().collect();
     if let Some(extra) = ours.difference(&theirs).next() {
-        return Err(format!("attribute {extra} is not there"));
+        return Err(Mismatch::ExtraAttribute(extra.clone()));
     }
     let missing = theirs.difference(&ours).find(|name| !USUAL_ATTRIBUTES.contains(&name.as_str()));
-    missing.map_or(Ok(()), |name| Err(format!("attribute {name} is missing")))
+    missing.map_or(Ok(()), |name| Err(Mismatch::MissingAttribute(name.clone())))
 }
 
 /// The routes that the device at `viewer` is told of the one at `other`, and whether it may
 /// be offered as an exit node.
-fn routes(view: &PolicyView, viewer: usize, other: usize, topology: &Topology, peer: &Value) -> Result<(), String> {
+fn routes(view: &PolicyView, viewer: usize, other: usize, topology: &Topology, peer: &Value) -> Result<(), Mismatch> {
     let set = |value: &Value| -> BTreeSet<String> {
         value.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
     };
@@ -176,22 +205,26 @@ fn routes(view: &PolicyView, viewer: usize, other: usize, topology: &Topology, p
     let (exits, subnets) = view.visible_routes(id(viewer), id(other), &topology.routes[other], &leads);
     let ours: BTreeSet<String> = exits.iter().chain(&subnets).map(IpNet::to_string).collect();
     if ours != theirs {
-        return Err(format!("told the routes {ours:?}, there {theirs:?}"));
+        return Err(Mismatch::Differs {
+            what: "routes".into(),
+            ours: format!("{ours:?}"),
+            theirs: format!("{theirs:?}"),
+        });
     }
     if exits.is_empty() == peer["CapMap"].get("suggest-exit-node").is_some() {
-        return Err("an exit node is offered to those who are told of its exit routes".into());
+        return Err(Mismatch::ExitSuggestion);
     }
     Ok(())
 }
 
 /// Rules and their lists are compared without their order.
-fn same(what: &str, ours: &Value, theirs: &Value) -> Result<(), String> {
+fn same(what: &str, ours: &Value, theirs: &Value) -> Result<(), Mismatch> {
     let (ours, theirs) = (sorted(ours), sorted(theirs));
     let nothing = |value: &Value| value.is_null() || value.as_array().is_some_and(Vec::is_empty);
     if ours == theirs || nothing(&ours) && nothing(&theirs) {
         return Ok(());
     }
-    Err(format!("{what}: {ours}\n    there: {theirs}"))
+    Err(Mismatch::Differs { what: what.into(), ours: ours.to_string(), theirs: theirs.to_string() })
 }
 
 fn sorted(value: &Value) -> Value {

@@ -1,13 +1,23 @@
-//! Policy: who owns which tag, who sees whom, who may do what.
+//! The access policy: which nodes see each other, what they may send, and who owns which tag.
 //!
-//! Pure, like `state`: each replica compiles the replicated text for itself.
-//! `hujson` and `parse` read the text and make a [`Policy`] of it (`rule` has its
-//! parts, `alias` the names in them). `program` says its rules in terms of what they
-//! ask of a device (`selector`), and `classes` keeps the devices of a `tailnet` in
-//! classes that these cannot tell apart; `wire_filter` and `wire_ssh` say what a class
-//! is told in the client's terms. `policy_tests` runs the policy's own tests, using
-//! `reachability` for single addresses. [`comparison`] reports who gains and loses access with another text.
-//! [`CompiledPolicies`] keeps the current policy.
+//! This crate is pure, like `quorumscale_state`. Each replica compiles the replicated text for itself, in these steps:
+//!
+//! | Step | Modules |
+//! |---|---|
+//! | Parse the text into a [`Policy`] | `hujson`, `parse/`; `document_rules` has the rules and `alias` the names in them |
+//! | Copy the users and authorized nodes from the state | `tailnet` |
+//! | Express the rules as selectors, which are yes-or-no properties of a node | `program`, `selector` |
+//! | Group the nodes with the same selectors into classes | `classes`, `user_index`, `source` |
+//! | Render each class's packet filter, SSH rules and attributes | `wire_filter`, `wire_ssh`, `attrs` |
+//! | Answer queries about a node ([`PolicyView`]) | `view`, `peer_visibility`, `peer_access`, `auto_approvers` |
+//! | Follow the state, and find the nodes that a change affects | `compiled_policies`, `diff` |
+//!
+//! Three tools use the same steps: `policy_tests` runs a policy's own tests, [`comparison`] reports who gains and loses
+//! access with another text, and [`explain`] finds the rule behind a decision. The test-only `reference/` evaluates a
+//! policy node by node, and `corpus` compares our results with captures of Tailscale's service.
+//!
+//! Groups from an identity provider are stored with each user as `group:NAME@PROVIDER`. The overview in
+//! `src/oidc/lib.rs` follows them from the token to a rule.
 //!
 //! Two limits protect a replica from expensive input: `parse` limits the expanded size of a new text, and a [`Budget`]
 //! limits the work of each check, comparison and explanation. Neither applies to loading a stored policy.

@@ -3,7 +3,7 @@
 use super::comparison::compare_within;
 use super::explain::{Explanation, Question, explain, explain_within, trials, trials_within};
 use super::tests::{run, tailnet};
-use super::{Budget, Cancellation, CompiledPolicies, Policy};
+use super::{Budget, Cancellation, CompiledPolicies, Policy, PolicyError};
 use quorumscale_state::{Command, NodeId, State};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -31,8 +31,8 @@ fn with_ipset(mut policy: Value) -> Value {
     policy
 }
 
-fn check(policy: &Value) -> Result<Policy, String> {
-    Policy::check(&policy.to_string(), &State::default()).map_err(|error| error.to_string())
+fn check(policy: &Value) -> Result<Policy, PolicyError> {
+    Policy::check(&policy.to_string(), &State::default())
 }
 
 fn access(source: &str, destination: &str) -> Question {
@@ -111,7 +111,7 @@ fn oversized_policies_are_rejected_by_rule() {
         ("sshTests[0]", json!({"sshTests": [{"src": "a@", "dst": vec!["a@"; 1100], "accept": vec!["a"; 1100]}]})),
     ];
     for (rule, policy) in cases {
-        let error = check(&policy).expect_err(rule);
+        let error = check(&policy).expect_err(rule).to_string();
         assert!(error.starts_with(&format!("parsing policy: {rule}")), "{rule}: {error}");
         assert!(error.contains("more than 1000000 entries") && error.contains("use port ranges"), "{error}");
     }
@@ -154,7 +154,7 @@ fn errors_are_short_and_count_omissions() {
         ),
     ];
     for (policy, part) in cases {
-        let error = check(&policy).expect_err(part);
+        let error = check(&policy).expect_err(part).to_string();
         assert!(error.len() < 110_000 && error.contains(part), "{} bytes, without {part:?}", error.len());
     }
 }
@@ -264,21 +264,22 @@ fn long_chains_of_tag_owners_are_counted() {
     assert!(budget.steps() < 120_000, "{}", budget.steps());
 }
 
-/// The large policy of `benches/policy.rs`, with 500 tests.
+/// The large policy of `benches/policy.rs`, with 500 tests. An unoptimized build uses a fifth of the rules and tests.
 #[test]
 fn a_large_realistic_policy_fits() {
+    let (rules, tests) = if cfg!(debug_assertions) { (400, 100) } else { (2000, 500) };
     let source =
         |n: usize| if n % 4 == 3 { format!("tag:t{}", n * 7 % 1000) } else { format!("group:g{}", n * 3 % 500) };
     let destination = |n: usize| format!("tag:t{}:443", n * 13 % 1000);
     let policy = json!({
         "groups": object(500, |n| (format!("group:g{n}"), list(4, |m| format!("u{}@", (n * 2 + m * 51) % 200)))),
         "tagOwners": object(1000, |n| (format!("tag:t{n}"), json!([]))),
-        "acls": list(2000, |n| json!({"action": "accept", "src": [source(n)], "dst": [destination(n)]})),
-        "tests": list(500, |n| json!({"src": source(n), "accept": [destination(n)], "deny": ["tag:t1:22"]})),
+        "acls": list(rules, |n| json!({"action": "accept", "src": [source(n)], "dst": [destination(n)]})),
+        "tests": list(tests, |n| json!({"src": source(n), "accept": [destination(n)], "deny": ["tag:t1:22"]})),
     });
     let names: Vec<String> = (0..200).map(|n| format!("u{n}")).collect();
     let (text, state) = (policy.to_string(), tailnet(&names.iter().map(String::as_str).collect::<Vec<_>>()));
-    assert_eq!(trials(&text, &state).expect("a report").passed, 1000);
+    assert_eq!(trials(&text, &state).expect("a report").passed, 2 * tests);
     let budgets = [(); 3].map(|()| Budget::of(&state));
     assert!(compare_within(&text, &text.replace(":443", ":8443"), &state, &budgets[0]).expect("valid").is_complete);
     explain_within(&text, &state, &access("autogroup:member", "tag:t0:443"), &budgets[1]).expect("an explanation");

@@ -7,11 +7,15 @@ use quorumscale_state::{State, User};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct UserToken(String);
 
+/// A text is not a [`UserToken`].
+#[derive(Debug, thiserror::Error)]
+#[error("username must contain @, got: {0:?}; write \"{0}@\" for the user {0:?}")]
+pub(super) struct InvalidUser(String);
+
 impl UserToken {
-    /// The error says what is wrong with the text.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, InvalidUser> {
         if !text.contains('@') || text == "@" {
-            return Err(format!("username must contain @, got: {text:?}; write \"{text}@\" for the user {text:?}"));
+            return Err(InvalidUser(text.into()));
         }
         Ok(Self(text.into()))
     }

@@ -151,7 +151,7 @@ fn read_destination(text: &str, protocol: u8) -> Result<(Cow<'_, str>, u16), Exp
             _ => Err(wrong("one port is asked about at a time")),
         },
         Err(_) if matches!(protocol, 1 | 58) => Ok((text.into(), 0)),
-        Err(why) => Err(wrong(&why)),
+        Err(why) => Err(wrong(&why.to_string())),
     }
 }
 

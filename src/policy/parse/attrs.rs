@@ -1,7 +1,7 @@
 //! `nodeAttrs`.
 
 use super::super::PolicyError;
-use super::super::alias::{Alias, AliasError, Names, not_found};
+use super::super::alias::{Alias, AliasError, InvalidAlias, Names, UndefinedName};
 use super::super::app_connectors::APP_CONNECTORS;
 use super::super::document_rules::NodeAttr;
 use super::super::hujson::Document;
@@ -15,6 +15,28 @@ use std::net::Ipv4Addr;
 
 /// The longest name of an attribute: each is in the map of every node that it is for.
 const MAX_ATTRIBUTE: usize = 256;
+/// The range from which Tailscale assigns IPv4 addresses to nodes.
+const NODE_ADDRESSES: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(100, 64, 0, 0), 10);
+
+/// A field of an entry in `nodeAttrs` is invalid.
+#[derive(Debug, thiserror::Error)]
+enum AttrError {
+    #[error(transparent)]
+    Alias(#[from] InvalidAlias),
+    #[error("nodeAttrs: invalid target {0:?}")]
+    InvalidTarget(String),
+    #[error("nodeAttrs: target={0}")]
+    UndefinedTarget(UndefinedName),
+    #[error("nodeAttrs: attr {0:?} must have 1 to {MAX_ATTRIBUTE} bytes and no control characters")]
+    InvalidAttribute(String),
+    #[error(
+        "nodeAttrs: attr {0:?}: a profile has 1 to 64 letters, digits, '.', '_' and '-', and may have a priority: \
+         \"nextdns:abc123?priority=2\""
+    )]
+    InvalidProfile(String),
+    #[error("nodeAttrs: ipPool {0:?} must be an IPv4 prefix in {NODE_ADDRESSES}")]
+    InvalidPool(String),
+}
 
 /// Reads `nodeAttrs`.
 pub(super) fn node_attrs<'a>(
@@ -53,35 +75,30 @@ fn entry<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Resul
     Ok(NodeAttr { targets, attributes, app, pools })
 }
 
-fn target(names: &Names, text: &str) -> Result<Alias, String> {
+fn target(names: &Names, text: &str) -> Result<Alias, AttrError> {
     match names.alias(text) {
-        Ok(Alias::SelfOwned | Alias::Internet | Alias::DangerAll) => Err(format!("nodeAttrs: invalid target {text:?}")),
+        Ok(Alias::SelfOwned | Alias::Internet | Alias::DangerAll) => Err(AttrError::InvalidTarget(text.into())),
         Ok(alias) => Ok(alias),
-        Err(AliasError::NotFound(kind)) => Err(format!("nodeAttrs: target={}", not_found(kind, text))),
-        Err(AliasError::Unknown(fault)) => Err(fault),
+        Err(AliasError::NotFound(kind)) => Err(AttrError::UndefinedTarget(UndefinedName::new(kind, text))),
+        Err(AliasError::Invalid(error)) => Err(error.into()),
     }
 }
 
 /// Any text is one: what a client does not know it leaves alone.
-fn attribute(text: &str) -> Result<String, String> {
+fn attribute(text: &str) -> Result<String, AttrError> {
     let is_good = !text.is_empty() && text.len() <= MAX_ATTRIBUTE && !text.contains(char::is_control);
     if !is_good {
-        return Err(format!("nodeAttrs: attr {text:?} must have 1 to {MAX_ATTRIBUTE} bytes and no control characters"));
+        return Err(AttrError::InvalidAttribute(text.into()));
     }
     match text.strip_prefix("nextdns:").or_else(|| text.strip_prefix("controld:")) {
-        Some(profile) if DnsProfile::parse(profile).is_none() => Err(format!(
-            "nodeAttrs: attr {text:?}: a profile has 1 to 64 letters, digits, '.', '_' and '-', and may have a priority: \
-             \"nextdns:abc123?priority=2\""
-        )),
+        Some(profile) if DnsProfile::parse(profile).is_none() => Err(AttrError::InvalidProfile(text.into())),
         _ => Ok(text.into()),
     }
 }
 
-/// Tailscale's addresses for nodes: a pool is a part of them.
-fn pool(text: &str) -> Result<Ipv4Net, String> {
-    let all = Ipv4Net::new_assert(Ipv4Addr::new(100, 64, 0, 0), 10);
+fn pool(text: &str) -> Result<Ipv4Net, AttrError> {
     match text.parse::<Ipv4Net>() {
-        Ok(net) if all.contains(&net.trunc()) => Ok(net.trunc()),
-        _ => Err(format!("nodeAttrs: ipPool {text:?} must be an IPv4 prefix in {all}")),
+        Ok(net) if NODE_ADDRESSES.contains(&net.trunc()) => Ok(net.trunc()),
+        _ => Err(AttrError::InvalidPool(text.into())),
     }
 }

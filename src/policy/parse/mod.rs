@@ -10,17 +10,17 @@ mod rest;
 mod rules;
 mod ssh;
 
-pub(super) use ports::protocol;
-pub(super) use rules::host_and_ports;
+pub(super) use ports::{PortError, protocol};
+pub(super) use rules::{RuleError, host_and_ports};
 
 use super::alias::{Names, ROLES, is_provider_group};
 use super::faults::Faults;
 use super::hujson::Document;
-use super::users::UserToken;
+use super::users::{InvalidUser, UserToken};
 use super::{Policy, PolicyError, TagGranter};
 use expansion::{Expansion, MAX_SIZE};
 use jsonc_parser::ast::Value;
-use quorumscale_state::{State, Tag};
+use quorumscale_state::{State, Tag, TagError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -201,34 +201,43 @@ fn owners(
     Ok(tag_owners)
 }
 
+/// An owner of `tag` in `tagOwners` is invalid.
+#[derive(Debug, thiserror::Error)]
+enum OwnerError {
+    #[error("group not defined in policy: {0:?}")]
+    UndefinedGroup(String),
+    #[error("tag {tag:?} references undefined tag {owner:?}")]
+    UndefinedTag { tag: String, owner: String },
+    #[error("tagOwners[{tag:?}]: {error}")]
+    Tag { tag: String, error: TagError },
+    #[error("tagOwners[{tag:?}]: {owner:?} cannot own a tag: name users, groups, tags or autogroup:member")]
+    Autogroup { tag: String, owner: String },
+    #[error("tagOwners[{tag:?}]: {error}")]
+    User { tag: String, error: InvalidUser },
+}
+
 fn owner(
     text: &str,
     tag: &str,
     groups: &BTreeMap<String, Vec<UserToken>>,
     tags: &BTreeSet<&str>,
-) -> Result<TagGranter, String> {
+) -> Result<TagGranter, OwnerError> {
     if text.starts_with("group:") {
         let defined = groups.contains_key(text) || is_provider_group(text);
-        return if defined {
-            Ok(TagGranter::Group(text.into()))
-        } else {
-            Err(format!("group not defined in policy: {text:?}"))
-        };
+        return if defined { Ok(TagGranter::Group(text.into())) } else { Err(OwnerError::UndefinedGroup(text.into())) };
     }
     if text.starts_with("tag:") {
         if !tags.contains(text) {
-            return Err(format!("tag {tag:?} references undefined tag {text:?}"));
+            return Err(OwnerError::UndefinedTag { tag: tag.into(), owner: text.into() });
         }
-        return text.parse().map(TagGranter::Tag).map_err(|e| format!("tagOwners[{tag:?}]: {e}"));
+        return text.parse().map(TagGranter::Tag).map_err(|error| OwnerError::Tag { tag: tag.into(), error });
     }
     if let Some(kind) = text.strip_prefix("autogroup:") {
         return match kind {
             "member" | "members" => Ok(TagGranter::Member),
             role if ROLES.contains(&role) => Ok(TagGranter::Role(role.into())),
-            _ => Err(format!(
-                "tagOwners[{tag:?}]: {text:?} cannot own a tag: name users, groups, tags or autogroup:member"
-            )),
+            _ => Err(OwnerError::Autogroup { tag: tag.into(), owner: text.into() }),
         };
     }
-    UserToken::parse(text).map(TagGranter::User).map_err(|fault| format!("tagOwners[{tag:?}]: {fault}"))
+    UserToken::parse(text).map(TagGranter::User).map_err(|error| OwnerError::User { tag: tag.into(), error })
 }

@@ -28,8 +28,32 @@ const PROTOCOLS: [(&str, u8); 18] = [
 /// TCP, UDP and SCTP: those that have ports.
 const WITH_PORTS: [u8; 3] = [6, 17, 132];
 
+/// A protocol or a list of ports is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PortError {
+    #[error("leading 0 not permitted in protocol number: {0:?}")]
+    LeadingZero(String),
+    #[error("proto name {0:?} not known; use protocol number 0-255 or protocol name (icmp, tcp, udp, etc.)")]
+    UnknownProtocol(String),
+    #[error("protocol does not support specific ports: {0:?}, only \"*\" is allowed")]
+    ProtocolWithoutPorts(String),
+    #[error("invalid port list: \"\"; write a port, a range such as 80-90, or *")]
+    Empty,
+    #[error("port range {0:?}: too many dashes(-)")]
+    TooManyDashes(String),
+    #[error("port range {0:?}: invalid first integer")]
+    InvalidFirst(String),
+    #[error("port range {0:?}: invalid last integer")]
+    InvalidLast(String),
+    #[error("port range {0:?}: first port must be >0, or use '*' for wildcard")]
+    Zero(String),
+    /// The first half is the message of Tailscale's service, which has the comparison backwards.
+    #[error("port range {0:?}: first port must be >= last port; write the lower one first")]
+    Reversed(String),
+}
+
 /// A protocol's name or number; the empty text is none in particular.
-pub(in super::super) fn protocol(text: &str) -> Result<Option<u8>, String> {
+pub(in super::super) fn protocol(text: &str) -> Result<Option<u8>, PortError> {
     if text.is_empty() {
         return Ok(None);
     }
@@ -38,53 +62,49 @@ pub(in super::super) fn protocol(text: &str) -> Result<Option<u8>, String> {
     }
     let plain = text.bytes().all(|b| b.is_ascii_digit());
     if plain && text.starts_with('0') {
-        return Err(format!("leading 0 not permitted in protocol number: {text:?}"));
+        return Err(PortError::LeadingZero(text.into()));
     }
-    text.parse::<u8>().ok().filter(|_| plain).map(Some).ok_or_else(|| {
-        format!("proto name {text:?} not known; use protocol number 0-255 or protocol name (icmp, tcp, udp, etc.)")
-    })
+    text.parse::<u8>().ok().filter(|_| plain).map(Some).ok_or_else(|| PortError::UnknownProtocol(text.into()))
 }
 
 /// Refuses ports other than `*` for a protocol that has none.
-pub(super) fn check(protocol: Option<u8>, name: &str, ports: &[Ports]) -> Result<(), String> {
+pub(super) fn check(protocol: Option<u8>, name: &str, ports: &[Ports]) -> Result<(), PortError> {
     match protocol {
         Some(number) if !WITH_PORTS.contains(&number) && ports.iter().any(|ports| *ports != Ports::ALL) => {
-            Err(format!("protocol does not support specific ports: {name:?}, only \"*\" is allowed"))
+            Err(PortError::ProtocolWithoutPorts(name.into()))
         }
         _ => Ok(()),
     }
 }
 
 /// `*`, or ports and ranges of them, separated by commas.
-pub(super) fn ports(text: &str) -> Result<Vec<Ports>, String> {
+pub(super) fn ports(text: &str) -> Result<Vec<Ports>, PortError> {
     text.split(',').map(|part| range(part.trim())).collect()
 }
 
 /// `*`, a port, or a range of ports.
-fn range(text: &str) -> Result<Ports, String> {
+fn range(text: &str) -> Result<Ports, PortError> {
     let text = &text.to_ascii_lowercase();
     match text.as_str() {
         "*" => return Ok(Ports::ALL),
-        "" => return Err("invalid port list: \"\"; write a port, a range such as 80-90, or *".into()),
+        "" => return Err(PortError::Empty),
         _ => {}
     }
-    let fault = |what: &str| format!("port range {text:?}: {what}");
     if text.matches('-').count() > 1 {
-        return Err(fault("too many dashes(-)"));
+        return Err(PortError::TooManyDashes(text.clone()));
     }
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     let number = |text: &str| match text.parse::<u16>() {
         Ok(number) if text.bytes().all(|b| b.is_ascii_digit()) => Some(number),
         _ => None,
     };
-    let first = number(first).ok_or_else(|| fault("invalid first integer"))?;
-    let last = number(last).ok_or_else(|| fault("invalid last integer"))?;
+    let first = number(first).ok_or_else(|| PortError::InvalidFirst(text.clone()))?;
+    let last = number(last).ok_or_else(|| PortError::InvalidLast(text.clone()))?;
     if first == 0 {
-        return Err(fault("first port must be >0, or use '*' for wildcard"));
+        return Err(PortError::Zero(text.clone()));
     }
     if last < first {
-        // So says the service, and means the opposite.
-        return Err(fault("first port must be >= last port; write the lower one first"));
+        return Err(PortError::Reversed(text.clone()));
     }
     Ok(Ports { first, last })
 }

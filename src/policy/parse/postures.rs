@@ -11,6 +11,19 @@ use jsonc_parser::ast::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// A condition of a posture is invalid.
+#[derive(Debug, thiserror::Error)]
+enum ConditionError {
+    #[error("posture attribute {0:?} is not supported: clients report {known}", known = ATTRIBUTES.join(", "))]
+    UnknownAttribute(String),
+    #[error("an operator must follow the attribute: ==, !=, >=, <=, >, <, IN, NOT IN, IS SET or NOT SET")]
+    MissingOperator,
+    #[error("a list of values must follow, ['…', '…']")]
+    MissingList,
+    #[error("{0:?} is no value: write '…' in quotes, a number, true or false")]
+    InvalidValue(String),
+}
+
 /// Reads `postures`.
 pub(super) fn postures<'a>(
     document: &Document<'a>,
@@ -23,7 +36,7 @@ pub(super) fn postures<'a>(
         }
         let mut conditions = Vec::new();
         for (text, place) in document.strings(value, &format!("postures[{name:?}]"))? {
-            let fault = |fault: String| document.error(place, format!("postures[{name:?}]: {text:?}: {fault}"));
+            let fault = |fault: ConditionError| document.error(place, format!("postures[{name:?}]: {text:?}: {fault}"));
             conditions.push(condition(text).map_err(fault)?);
         }
         if conditions.is_empty() {
@@ -77,14 +90,14 @@ pub(super) fn facts<'a>(document: &Document<'a>, value: &Value<'a>) -> Result<Ma
 }
 
 /// Refuses an attribute that no client reports.
-fn check_attribute(name: &str) -> Result<(), String> {
+fn check_attribute(name: &str) -> Result<(), ConditionError> {
     if ATTRIBUTES.contains(&name) {
         return Ok(());
     }
-    Err(format!("posture attribute {name:?} is not supported: clients report {}", ATTRIBUTES.join(", ")))
+    Err(ConditionError::UnknownAttribute(name.into()))
 }
 
-fn condition(text: &str) -> Result<Condition, String> {
+fn condition(text: &str) -> Result<Condition, ConditionError> {
     let text = text.trim();
     let end = text.find(|c: char| c.is_whitespace() || "=!<>".contains(c)).unwrap_or(text.len());
     let (attribute, rest) = text.split_at(end);
@@ -103,7 +116,7 @@ fn condition(text: &str) -> Result<Condition, String> {
     Ok(Condition { attribute: attribute.into(), test })
 }
 
-fn comparison(text: &str) -> Result<AttributeTest, String> {
+fn comparison(text: &str) -> Result<AttributeTest, ConditionError> {
     type Make = fn(AttributeValue) -> AttributeTest;
     let operators: [(&str, Make); 6] = [
         ("==", |fact| AttributeTest::In(vec![fact])),
@@ -115,20 +128,20 @@ fn comparison(text: &str) -> Result<AttributeTest, String> {
     ];
     let found = operators.into_iter().find_map(|(sign, make)| Some((text.strip_prefix(sign)?, make)));
     let Some((rest, make)) = found else {
-        return Err("an operator must follow the attribute: ==, !=, >=, <=, >, <, IN, NOT IN, IS SET or NOT SET".into());
+        return Err(ConditionError::MissingOperator);
     };
     Ok(make(fact(rest.trim())?))
 }
 
 /// `['a', 'b']`
-fn values(text: &str) -> Result<Vec<AttributeValue>, String> {
+fn values(text: &str) -> Result<Vec<AttributeValue>, ConditionError> {
     let inner = text.trim().strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    let inner = inner.ok_or("a list of values must follow, ['…', '…']")?;
+    let inner = inner.ok_or(ConditionError::MissingList)?;
     inner.split(',').map(|part| fact(part.trim())).collect()
 }
 
 /// A value: in quotes of either kind, a number, `true` or `false`.
-fn fact(text: &str) -> Result<AttributeValue, String> {
+fn fact(text: &str) -> Result<AttributeValue, ConditionError> {
     for quote in ['\'', '"'] {
         let inner = text.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote));
         if let Some(inner) = inner.filter(|inner| !inner.contains(quote)) {
@@ -141,7 +154,7 @@ fn fact(text: &str) -> Result<AttributeValue, String> {
         _ if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit() || b == b'.') => {
             Ok(AttributeValue::Number(text.into()))
         }
-        _ => Err(format!("{text:?} is no value: write '…' in quotes, a number, true or false")),
+        _ => Err(ConditionError::InvalidValue(text.into())),
     }
 }
 

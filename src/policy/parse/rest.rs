@@ -1,7 +1,7 @@
 //! `hosts`, `autoApprovers`, `tests` and `sshTests`.
 
 use super::super::PolicyError;
-use super::super::alias::{Alias, AliasError, Names, network};
+use super::super::alias::{Alias, AliasError, NameKind, Names, UndefinedName, network};
 use super::super::document_rules::{Approver, Approvers, PolicyTest, SshTest};
 use super::super::hujson::Document;
 use super::super::posture::MachineAttributes;
@@ -11,6 +11,20 @@ use super::postures;
 use ipnet::IpNet;
 use jsonc_parser::ast::Value;
 use std::collections::BTreeMap;
+
+/// A name in `autoApprovers` or `sshTests` is invalid.
+#[derive(Debug, thiserror::Error)]
+enum EntryError {
+    #[error("autoApprovers: {0}")]
+    UndefinedApprover(UndefinedName),
+    #[error("autoApprovers: {0:?} is no user, group or tag")]
+    InvalidApprover(String),
+    #[error("SSH tests dst contains unknown tag {0:?}")]
+    UndefinedTestTag(String),
+    /// Tailscale's service returns either half of this message.
+    #[error("test(s) failed: SSH tests dst contains disallowed element {0:?}")]
+    InvalidTestDestination(String),
+}
 
 /// Reads `hosts`.
 pub(super) fn hosts<'a>(document: &Document<'a>, value: &Value<'a>) -> Result<BTreeMap<String, IpNet>, PolicyError> {
@@ -61,7 +75,7 @@ pub(super) fn approvers<'a>(
     Ok(approvers)
 }
 
-fn approver(names: &Names, text: &str) -> Result<Approver, String> {
+fn approver(names: &Names, text: &str) -> Result<Approver, EntryError> {
     match names.alias(text) {
         Ok(Alias::User(token)) => Ok(Approver::User(token)),
         Ok(Alias::Group(group)) => Ok(Approver::Group(group)),
@@ -69,10 +83,10 @@ fn approver(names: &Names, text: &str) -> Result<Approver, String> {
         Ok(Alias::Member) => Ok(Approver::Member),
         Ok(Alias::Tagged) => Ok(Approver::Tagged),
         Ok(Alias::Role(role)) => Ok(Approver::Role(role)),
-        Err(AliasError::NotFound(kind @ ("tag" | "group"))) => {
-            Err(format!("autoApprovers: {kind} not found: {text:?}"))
+        Err(AliasError::NotFound(kind @ (NameKind::Tag | NameKind::Group))) => {
+            Err(EntryError::UndefinedApprover(UndefinedName::new(kind, text)))
         }
-        _ => Err(format!("autoApprovers: {text:?} is no user, group or tag")),
+        _ => Err(EntryError::InvalidApprover(text.into())),
     }
 }
 
@@ -139,16 +153,15 @@ pub(super) fn ssh_tests<'a>(
     Ok(tests)
 }
 
-fn ssh_test_destination(names: &Names, text: &str) -> Result<Alias, String> {
-    // The service answers with one half or the other.
-    let disallowed = || format!("test(s) failed: SSH tests dst contains disallowed element {text:?}");
+fn ssh_test_destination(names: &Names, text: &str) -> Result<Alias, EntryError> {
+    let disallowed = || EntryError::InvalidTestDestination(text.into());
     match names.alias(text) {
         Ok(Alias::Net(net) | Alias::Host(_, net)) if net.prefix_len() != net.max_prefix_len() => Err(disallowed()),
         Ok(Alias::Any | Alias::Internet | Alias::DangerAll | Alias::UsersOf(_) | Alias::Role(_) | Alias::Group(_)) => {
             Err(disallowed())
         }
         Ok(alias) => Ok(alias),
-        Err(AliasError::NotFound("tag")) => Err(format!("SSH tests dst contains unknown tag {text:?}")),
+        Err(AliasError::NotFound(NameKind::Tag)) => Err(EntryError::UndefinedTestTag(text.into())),
         Err(_) => Err(disallowed()),
     }
 }

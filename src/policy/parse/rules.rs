@@ -1,13 +1,14 @@
 //! `acls` and `grants`.
 
 use super::super::PolicyError;
-use super::super::alias::{Alias, AliasError, Names, not_found};
+use super::super::alias::{Alias, AliasError, InvalidAlias, NameKind, Names, UndefinedName};
 use super::super::document_rules::{Access, Ports, Rule};
 use super::super::hujson::Document;
 use super::super::program::COMPANIONS;
 use super::expansion::{Expansion, TooLarge, text_entries};
 use super::fields::{Fields, list, object};
-use super::{ports, postures};
+use super::ports::{self, PortError};
+use super::postures;
 use jsonc_parser::ast::Value;
 use quorumscale_state::Tag;
 use std::borrow::Cow;
@@ -35,6 +36,35 @@ const SERVERS_OWN: [&str; 14] = [
 ];
 
 const SELF_NEEDS_USERS: &str = "autogroup:self can only be used with users, groups, or supported autogroups";
+
+/// A destination, an `ip` entry or a capability of a rule is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RuleError {
+    #[error(transparent)]
+    Ports(#[from] PortError),
+    #[error(transparent)]
+    Alias(#[from] InvalidAlias),
+    #[error("dst={destination:?}: {error}")]
+    UndefinedDestination { destination: String, error: UndefinedName },
+    #[error("cannot use autogroup:danger-all as a dst")]
+    DangerAllAsDestination,
+    #[error("hostport must contain a colon (\":\"): end it with ports, \"…:443\" or \"…:*\"")]
+    MissingPorts,
+    #[error("a bracket is not closed")]
+    UnclosedBracket,
+    #[error("brackets are for IPv6 addresses only, \"[fd7a::1]:443\" or \"[fd7a::]/64:443\"")]
+    BracketsWithoutIpv6,
+    #[error("expected only one colon in Internet protocol and port type, got: {0:?}; write \"tcp:80,443\"")]
+    TooManyColons(String),
+    #[error("empty protocol: \":{ports}\" must start with one, \"tcp:{ports}\"")]
+    EmptyProtocol { ports: String },
+    #[error("host cannot contain a comma (\",\"): write an entry for each protocol of {0:?}")]
+    SeveralProtocols(String),
+    #[error("capability name must have the form {{domain}}/{{path}}, got: {0:?}")]
+    MalformedCapability(String),
+    #[error("capability name must not be in the tailscale.com domain: {0:?} is given by servers only")]
+    ReservedCapability(String),
+}
 
 /// Reads `acls`.
 pub(super) fn acls<'a>(
@@ -70,7 +100,7 @@ fn acl<'a>(
     for (text, place) in without_repeated_sets(fields.either("dst", "ports")?) {
         let fault = |fault: String| document.error(place, format!("dst={text:?}: {fault}"));
         let (name, ports) = host_and_ports(text).map_err(|why| fault(with_remedy(why, lacks_ports(names, text))))?;
-        ports::check(protocol, protocol_name, &ports).map_err(fault)?;
+        ports::check(protocol, protocol_name, &ports).map_err(|error| fault(error.to_string()))?;
         let alias = destination(names, &name)
             .map_err(|why| document.error(place, with_remedy(why, lacks_ports(names, text))))?;
         if let Some(alias) = alias {
@@ -97,10 +127,10 @@ fn without_repeated_sets<P>(texts: Vec<(&str, P)>) -> impl Iterator<Item = (&str
     trimmed.filter(move |(text, _)| !text.starts_with("ipset:") || seen.insert(*text))
 }
 
-fn with_remedy(fault: String, remedy: Option<String>) -> String {
+fn with_remedy(error: RuleError, remedy: Option<String>) -> String {
     match remedy {
-        Some(remedy) => format!("{fault}; {remedy}"),
-        None => fault,
+        Some(remedy) => format!("{error}; {remedy}"),
+        None => error.to_string(),
     }
 }
 
@@ -122,18 +152,18 @@ fn lacks_ports(names: &Names, text: &str) -> Option<String> {
 }
 
 /// `alias:ports`, where the alias may be an IPv6 address or prefix, in brackets or not.
-pub(in super::super) fn host_and_ports(text: &str) -> Result<(Cow<'_, str>, Vec<Ports>), String> {
+pub(in super::super) fn host_and_ports(text: &str) -> Result<(Cow<'_, str>, Vec<Ports>), RuleError> {
     let Some((name, ports)) = text.rsplit_once(':') else {
-        return Err("hostport must contain a colon (\":\"): end it with ports, \"…:443\" or \"…:*\"".into());
+        return Err(RuleError::MissingPorts);
     };
     let ports = ports::ports(ports)?;
     let Some(rest) = name.strip_prefix('[') else { return Ok((name.into(), ports)) };
-    let Some((address, length)) = rest.split_once(']') else { return Err("a bracket is not closed".into()) };
+    let Some((address, length)) = rest.split_once(']') else { return Err(RuleError::UnclosedBracket) };
     // `[fd7a::]/64`: the same without its brackets.
     let name: Cow<str> = if length.is_empty() { address.into() } else { format!("{address}{length}").into() };
     let is_length = length.is_empty() || length.starts_with('/');
     if address.parse::<Ipv6Addr>().is_err() || !is_length || super::super::alias::network(&name).is_none() {
-        return Err("brackets are for IPv6 addresses only, \"[fd7a::1]:443\" or \"[fd7a::]/64:443\"".into());
+        return Err(RuleError::BracketsWithoutIpv6);
     }
     Ok((name, ports))
 }
@@ -280,18 +310,16 @@ pub(super) fn json(value: &Value) -> serde_json::Value {
 }
 
 /// `*`, `443`, `80-90,443`, `tcp:80,443`, `icmp:*`.
-fn protocol_and_ports(whole: &str) -> Result<(Option<u8>, Vec<Ports>), String> {
+fn protocol_and_ports(whole: &str) -> Result<(Option<u8>, Vec<Ports>), RuleError> {
     let Some((name, text)) = whole.split_once(':') else { return Ok((None, ports::ports(whole)?)) };
     if text.contains(':') {
-        return Err(format!(
-            "expected only one colon in Internet protocol and port type, got: {whole:?}; write \"tcp:80,443\""
-        ));
+        return Err(RuleError::TooManyColons(whole.into()));
     }
     if name.is_empty() {
-        return Err(format!("empty protocol: \":{text}\" must start with one, \"tcp:{text}\""));
+        return Err(RuleError::EmptyProtocol { ports: text.into() });
     }
     if name.contains(',') {
-        return Err(format!("host cannot contain a comma (\",\"): write an entry for each protocol of {name:?}"));
+        return Err(RuleError::SeveralProtocols(name.into()));
     }
     let ports = ports::ports(text)?;
     // Headscale refuses this one; Tailscale's own parser takes it (`tailcfg.ProtoPortRange`).
@@ -302,17 +330,15 @@ fn protocol_and_ports(whole: &str) -> Result<(Option<u8>, Vec<Ports>), String> {
 }
 
 /// Refuses what is no name of an application's capability.
-pub(super) fn check_capability(name: &str) -> Result<(), String> {
+fn check_capability(name: &str) -> Result<(), RuleError> {
     let parts = name.split_once('/').filter(|(domain, path)| !domain.is_empty() && !path.is_empty());
     let Some((domain, _)) = parts.filter(|_| !name.contains("://")) else {
-        return Err(format!("capability name must have the form {{domain}}/{{path}}, got: {name:?}"));
+        return Err(RuleError::MalformedCapability(name.into()));
     };
     let is_tailscales = domain == "tailscale.com" || domain.ends_with(".tailscale.com");
     let of_application = name.strip_prefix("tailscale.com/cap/").filter(|path| !SERVERS_OWN.contains(path));
     if is_tailscales && of_application.is_none() {
-        return Err(format!(
-            "capability name must not be in the tailscale.com domain: {name:?} is given by servers only"
-        ));
+        return Err(RuleError::ReservedCapability(name.into()));
     }
     Ok(())
 }
@@ -320,7 +346,7 @@ pub(super) fn check_capability(name: &str) -> Result<(), String> {
 fn via<'a>(document: &Document<'a>, names: &Names, text: &str, place: &Value<'a>) -> Result<Tag, PolicyError> {
     match names.alias(text) {
         Ok(Alias::Tag(tag)) => Ok(tag),
-        Err(AliasError::NotFound("tag")) => Err(document.error(place, format!("tag {text:?} not found"))),
+        Err(AliasError::NotFound(NameKind::Tag)) => Err(document.error(place, format!("tag {text:?} not found"))),
         _ => Err(document.error(place, format!("via can only be a tag, got: {text:?}"))),
     }
 }
@@ -343,19 +369,21 @@ fn sources<'a>(
             }
             Ok(alias) => sources.extend(alias),
             Err(AliasError::NotFound(kind)) => {
-                return Err(document.error(place, format!("src={}", not_found(kind, text))));
+                return Err(document.error(place, format!("src={}", UndefinedName::new(kind, text))));
             }
-            Err(AliasError::Unknown(fault)) => return Err(document.error(place, fault)),
+            Err(AliasError::Invalid(error)) => return Err(document.error(place, error)),
         }
     }
     Ok(expansion.share_sources(key, sources))
 }
 
-fn destination(names: &Names, text: &str) -> Result<Option<Alias>, String> {
+fn destination(names: &Names, text: &str) -> Result<Option<Alias>, RuleError> {
     match names.alias_or_set(text) {
-        Ok(Some(Alias::DangerAll)) => Err("cannot use autogroup:danger-all as a dst".into()),
+        Ok(Some(Alias::DangerAll)) => Err(RuleError::DangerAllAsDestination),
         Ok(alias) => Ok(alias),
-        Err(AliasError::NotFound(kind)) => Err(format!("dst={text:?}: {}", not_found(kind, text))),
-        Err(AliasError::Unknown(fault)) => Err(fault),
+        Err(AliasError::NotFound(kind)) => {
+            Err(RuleError::UndefinedDestination { destination: text.into(), error: UndefinedName::new(kind, text) })
+        }
+        Err(AliasError::Invalid(error)) => Err(error.into()),
     }
 }

@@ -1,7 +1,7 @@
 //! `ssh`.
 
 use super::super::PolicyError;
-use super::super::alias::{Alias, AliasError, Names};
+use super::super::alias::{Alias, AliasError, InvalidAlias, NameKind, Names, UndefinedName};
 use super::super::document_rules::{CheckPeriod, SshRule, SshUser};
 use super::super::hujson::Document;
 use super::super::posture::Postures;
@@ -19,6 +19,48 @@ const HOUR: i128 = 3600 * SECOND;
 
 /// The service's words, beside Headscale's.
 const SAME_USER: &str = "users in dst are only allowed from the same user";
+
+/// A field of an SSH rule is invalid.
+#[derive(Debug, thiserror::Error)]
+enum SshRuleError {
+    #[error(transparent)]
+    Alias(#[from] InvalidAlias),
+    #[error("src={0}")]
+    UndefinedSource(UndefinedName),
+    #[error("invalid src {0:?}")]
+    InvalidSource(String),
+    #[error("dst={destination:?}: {error}")]
+    UndefinedDestination { destination: String, error: UndefinedName },
+    #[error("invalid dst {0:?}")]
+    InvalidDestination(String),
+    #[error("autogroup:self destination requires source to contain only users or groups, not tags or autogroup:tagged")]
+    TagsToSelf,
+    #[error("tags in SSH source cannot access autogroup:member (user-owned devices)")]
+    TagsToMembers,
+    #[error("tags in SSH source cannot access user-owned devices: {SAME_USER}")]
+    TagsToUser,
+    #[error("user destination requires source to contain only that same user: {SAME_USER}")]
+    OthersToUser,
+    #[error("user {0:?} is not valid")]
+    InvalidLogin(String),
+    #[error("checkPeriod: {0}; write \"12h\", \"30m\" or \"always\"")]
+    InvalidPeriod(#[from] DurationError),
+    #[error("checkPeriod {} must be a positive duration", in_go(*nanoseconds))]
+    NegativePeriod { nanoseconds: i128 },
+    #[error("checkPeriod {} is above the max (168h)", in_go(*nanoseconds))]
+    PeriodTooLong { nanoseconds: i128 },
+}
+
+/// A text is not a duration. The messages are those of Go's `time.ParseDuration`.
+#[derive(Debug, thiserror::Error)]
+enum DurationError {
+    #[error("time: invalid duration {0:?}")]
+    Invalid(String),
+    #[error("time: missing unit in duration {0:?}")]
+    MissingUnit(String),
+    #[error("time: unknown unit {unit:?} in duration {text:?}")]
+    UnknownUnit { unit: String, text: String },
+}
 
 /// Reads `ssh`.
 pub(super) fn ssh<'a>(
@@ -85,7 +127,7 @@ fn rule<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result
     Ok(SshRule { check, sources, destinations, users, accept_env, postures })
 }
 
-fn source(names: &Names, text: &str) -> Result<Alias, String> {
+fn source(names: &Names, text: &str) -> Result<Alias, SshRuleError> {
     match names.alias(text) {
         Ok(
             alias @ (Alias::User(_)
@@ -96,40 +138,36 @@ fn source(names: &Names, text: &str) -> Result<Alias, String> {
             | Alias::Member
             | Alias::Tagged),
         ) => Ok(alias),
-        Err(AliasError::NotFound(kind @ ("tag" | "group"))) => Err(format!("src={kind} not found: {text:?}")),
-        Err(AliasError::Unknown(fault)) => Err(fault),
-        _ => Err(format!("invalid src {text:?}")),
+        Err(AliasError::NotFound(kind @ (NameKind::Tag | NameKind::Group))) => {
+            Err(SshRuleError::UndefinedSource(UndefinedName::new(kind, text)))
+        }
+        Err(AliasError::Invalid(error)) => Err(error.into()),
+        _ => Err(SshRuleError::InvalidSource(text.into())),
     }
 }
 
-pub(super) fn destination(names: &Names, text: &str) -> Result<Alias, String> {
+fn destination(names: &Names, text: &str) -> Result<Alias, SshRuleError> {
     match names.alias(text) {
         Ok(alias @ (Alias::User(_) | Alias::Tag(_) | Alias::Member | Alias::Tagged | Alias::SelfOwned)) => Ok(alias),
-        Err(AliasError::NotFound(kind @ ("tag" | "group"))) => Err(format!("dst={text:?}: {kind} not found: {text:?}")),
-        Err(AliasError::Unknown(fault)) => Err(fault),
-        _ => Err(format!("invalid dst {text:?}")),
+        Err(AliasError::NotFound(kind @ (NameKind::Tag | NameKind::Group))) => {
+            Err(SshRuleError::UndefinedDestination { destination: text.into(), error: UndefinedName::new(kind, text) })
+        }
+        Err(AliasError::Invalid(error)) => Err(error.into()),
+        _ => Err(SshRuleError::InvalidDestination(text.into())),
     }
 }
 
 /// A personal node is for its own user alone.
-fn check_direction(sources: &[Alias], destinations: &[Alias]) -> Result<(), String> {
+fn check_direction(sources: &[Alias], destinations: &[Alias]) -> Result<(), SshRuleError> {
     let from_tags = sources.iter().any(|alias| matches!(alias, Alias::Tag(_) | Alias::Tagged));
     let has_several = sources.windows(2).any(|pair| pair[0] != pair[1]);
     for destination in destinations {
         match destination {
-            Alias::SelfOwned if from_tags => {
-                return Err("autogroup:self destination requires source to contain only users or groups, not tags or \
-                            autogroup:tagged"
-                    .into());
-            }
-            Alias::Member if from_tags => {
-                return Err("tags in SSH source cannot access autogroup:member (user-owned devices)".into());
-            }
-            Alias::User(_) if from_tags => {
-                return Err(format!("tags in SSH source cannot access user-owned devices: {SAME_USER}"));
-            }
+            Alias::SelfOwned if from_tags => return Err(SshRuleError::TagsToSelf),
+            Alias::Member if from_tags => return Err(SshRuleError::TagsToMembers),
+            Alias::User(_) if from_tags => return Err(SshRuleError::TagsToUser),
             Alias::User(_) if has_several || sources.first().is_some_and(|source| source != destination) => {
-                return Err(format!("user destination requires source to contain only that same user: {SAME_USER}"));
+                return Err(SshRuleError::OthersToUser);
             }
             _ => {}
         }
@@ -137,9 +175,9 @@ fn check_direction(sources: &[Alias], destinations: &[Alias]) -> Result<(), Stri
     Ok(())
 }
 
-fn user(text: &str) -> Result<SshUser, String> {
+fn user(text: &str) -> Result<SshUser, SshRuleError> {
     if text.is_empty() || text == "*" {
-        return Err(format!("user {text:?} is not valid"));
+        return Err(SshRuleError::InvalidLogin(text.into()));
     }
     if text == "autogroup:nonroot" {
         return Ok(SshUser::NonRoot);
@@ -150,25 +188,24 @@ fn user(text: &str) -> Result<SshUser, String> {
     }
 }
 
-fn check_period(text: &str) -> Result<CheckPeriod, String> {
+fn check_period(text: &str) -> Result<CheckPeriod, SshRuleError> {
     if text == "always" {
         return Ok(CheckPeriod::Always);
     }
-    let fault = |fault: String| format!("checkPeriod: {fault}; write \"12h\", \"30m\" or \"always\"");
-    let nanoseconds = duration(text).map_err(fault)?;
+    let nanoseconds = duration(text)?;
     if nanoseconds < 0 {
-        return Err(format!("checkPeriod {} must be a positive duration", in_go(nanoseconds)));
+        return Err(SshRuleError::NegativePeriod { nanoseconds });
     }
     if nanoseconds > MAX_CHECK_PERIOD {
-        return Err(format!("checkPeriod {} is above the max (168h)", in_go(nanoseconds)));
+        return Err(SshRuleError::PeriodTooLong { nanoseconds });
     }
     let nanoseconds = u64::try_from(nanoseconds).unwrap_or_default();
     Ok(CheckPeriod::For(if nanoseconds == 0 { DEFAULT_CHECK_PERIOD } else { Duration::from_nanos(nanoseconds) }))
 }
 
-/// Nanoseconds of a duration in Go's form, `1h30m`, `-1m`, `1.5s`; what is wrong with it, in Go's words.
-fn duration(text: &str) -> Result<i128, String> {
-    let invalid = || format!("time: invalid duration {text:?}");
+/// Parses a duration in Go's syntax, such as `1h30m`, `-1m` or `1.5s`, into nanoseconds.
+fn duration(text: &str) -> Result<i128, DurationError> {
+    let invalid = || DurationError::Invalid(text.into());
     let (negative, mut rest) = match text.strip_prefix('-') {
         Some(rest) => (true, rest),
         None => (false, text.strip_prefix('+').unwrap_or(text)),
@@ -190,14 +227,14 @@ fn duration(text: &str) -> Result<i128, String> {
         let end = rest.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(rest.len());
         let (unit, after) = rest.split_at(end);
         let length = match unit {
-            "" => return Err(format!("time: missing unit in duration {text:?}")),
+            "" => return Err(DurationError::MissingUnit(text.into())),
             "ns" => 1,
             "us" | "µs" | "μs" => 1_000,
             "ms" => 1_000_000,
             "s" => SECOND,
             "m" => 60 * SECOND,
             "h" => HOUR,
-            _ => return Err(format!("time: unknown unit {unit:?} in duration {text:?}")),
+            _ => return Err(DurationError::UnknownUnit { unit: unit.into(), text: text.into() }),
         };
         rest = after;
         total += (number * length as f64) as i128;

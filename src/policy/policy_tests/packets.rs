@@ -3,7 +3,7 @@
 use super::super::alias::Alias;
 use super::super::budget::OverBudget;
 use super::super::document_rules::PolicyTest;
-use super::super::parse::{self, host_and_ports};
+use super::super::parse::{self, PortError, RuleError, host_and_ports};
 use super::super::reachability::Packet;
 use super::{Assertion, Runner, TestId};
 use std::net::IpAddr;
@@ -11,6 +11,27 @@ use std::net::IpAddr;
 const TCP: u8 = 6;
 const UDP: u8 = 17;
 const SCTP: u8 = 132;
+
+/// The protocol or a destination of a test is invalid, so its assertions fail.
+#[derive(Debug, thiserror::Error)]
+enum InvalidTest {
+    #[error(transparent)]
+    Protocol(#[from] PortError),
+    #[error("test protocol must be tcp, udp, sctp, or empty: {0:?}")]
+    UnsupportedProtocol(String),
+    #[error(transparent)]
+    Destination(#[from] RuleError),
+    #[error("a test is for one port")]
+    SeveralPorts,
+    #[error("{0:?} is not known")]
+    UnknownName(String),
+    #[error("test destination must be a single host, not a CIDR range")]
+    Prefix,
+    #[error("{0:?} is no single place")]
+    NoAddresses(String),
+    #[error("only users have autogroup:self")]
+    SelfWithoutUser,
+}
 
 impl<'p> Runner<'p, '_> {
     pub(super) fn packet_test(&self, number: usize) -> Result<Vec<Assertion<'p>>, OverBudget> {
@@ -67,27 +88,27 @@ impl<'p> Runner<'p, '_> {
                 self.budget.spend(sources.len())?;
                 Ok((sources.to_vec(), port))
             }
-            Ok((_, Alias::SelfOwned, _)) => Err("only users have autogroup:self".into()),
+            Ok((_, Alias::SelfOwned, _)) => Err(InvalidTest::SelfWithoutUser),
             Ok((name, alias, port)) => {
                 let is_wildcard = matches!(alias, Alias::Any | Alias::Internet | Alias::DangerAll);
                 let targets = if is_wildcard { None } else { self.addresses_of(&alias)? };
-                targets.map(|targets| (targets, port)).ok_or_else(|| format!("{name:?} is no single place"))
+                targets.map(|targets| (targets, port)).ok_or(InvalidTest::NoAddresses(name))
             }
         })
     }
 
-    fn parse_destination(&self, destination: &str) -> Result<(String, Alias, u16), String> {
+    fn parse_destination(&self, destination: &str) -> Result<(String, Alias, u16), InvalidTest> {
         let (name, ports) = host_and_ports(destination)?;
         let port = match ports.as_slice() {
             [ports] if ports.first == ports.last => ports.first,
-            _ => return Err("a test is for one port".into()),
+            _ => return Err(InvalidTest::SeveralPorts),
         };
-        let alias = self.policy.names.alias(&name).map_err(|_| format!("{name:?} is not known"))?;
+        let alias = self.policy.names.alias(&name).map_err(|_| InvalidTest::UnknownName(name.to_string()))?;
         // Tailscale rejects prefix notation even for a single address.
         let is_range = matches!(alias, Alias::Net(_)) && name.contains('/')
             || alias.net().is_some_and(|net| net.prefix_len() < net.max_prefix_len());
         if is_range {
-            return Err("test destination must be a single host, not a CIDR range".into());
+            return Err(InvalidTest::Prefix);
         }
         Ok((name.into(), alias, port))
     }
@@ -115,14 +136,14 @@ impl<'p> Runner<'p, '_> {
     }
 }
 
-type Targets = Result<(Vec<IpAddr>, u16), String>;
+type Targets = Result<(Vec<IpAddr>, u16), InvalidTest>;
 
-fn protocols(text: &str) -> Result<&'static [u8], String> {
+fn protocols(text: &str) -> Result<&'static [u8], InvalidTest> {
     match parse::protocol(text)? {
         None => Ok(&[TCP, UDP]),
         Some(TCP) => Ok(&[TCP]),
         Some(UDP) => Ok(&[UDP]),
         Some(SCTP) => Ok(&[SCTP]),
-        Some(_) => Err(format!("test protocol must be tcp, udp, sctp, or empty: {text:?}")),
+        Some(_) => Err(InvalidTest::UnsupportedProtocol(text.into())),
     }
 }

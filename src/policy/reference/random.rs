@@ -266,7 +266,7 @@ fn compare_ssh_test(policy: &Policy, tailnet: &Tailnet, dice: &mut Choices) {
     let names = ["autogroup:member", "autogroup:tagged", "tag:x", "tag:y", "a@", "100.64.0.1"];
     let (source, destination) = (dice.pick(&names), dice.pick(&names));
     let login = dice.pick(&["root", "ubuntu", "a", "b"]);
-    let alias = |text: &str| policy.names.alias(text).ok().expect("a valid name");
+    let alias = |text: &str| policy.names.alias(text).expect("a valid name");
     let test = SshTest {
         source: source.into(),
         destinations: vec![(destination.into(), alias(destination))],
@@ -298,8 +298,10 @@ fn compare_ssh_test(policy: &Policy, tailnet: &Tailnet, dice: &mut Choices) {
     assert_eq!(passed, expected, "{source} as {login} at {destination}");
 }
 
+const CASES: u32 = if cfg!(debug_assertions) { 50 } else { 400 };
+
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: CASES, ..ProptestConfig::default() })]
 
     #[test]
     fn ssh_tests_match_the_reference(
