@@ -51,7 +51,8 @@ impl Certificate {
             }
             tracing::info!("the relay's certificate in {path:?} is not for {host:?}: making a new one");
         }
-        let text = make(host).map_err(|reason| CertificateError::Make { host: host.into(), reason })?;
+        let text =
+            make(host).map_err(|error| CertificateError::Make { host: host.into(), reason: error.to_string() })?;
         files::write(path, &text)?;
         Self::parse(path, text.as_bytes(), text.as_bytes(), true)
     }
@@ -125,12 +126,20 @@ impl fmt::Debug for Certificate {
     }
 }
 
+/// The cause of a [`CertificateError::Make`].
+#[derive(Debug, thiserror::Error)]
+enum GenerateError {
+    #[error(transparent)]
+    Host(#[from] rustls::pki_types::InvalidDnsNameError),
+    #[error(transparent)]
+    Generate(#[from] rcgen::Error),
+}
+
 /// Generates a certificate and its key as one PEM text, so that both can be replaced at once.
-fn make(host: &str) -> Result<String, String> {
-    let reason = |e: rcgen::Error| e.to_string();
-    ServerName::try_from(host).map_err(|e| e.to_string())?;
+fn make(host: &str) -> Result<String, GenerateError> {
+    ServerName::try_from(host)?;
     // An IP address in `host` becomes an IP name, and anything else a DNS name.
-    let mut params = CertificateParams::new([host.to_owned()]).map_err(reason)?;
+    let mut params = CertificateParams::new([host.to_owned()])?;
     params.distinguished_name.push(DnType::CommonName, "Quorumscale relay");
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
@@ -138,8 +147,8 @@ fn make(host: &str) -> Result<String, String> {
     // is behind, or for servers that run for years.
     params.not_before = rcgen::date_time_ymd(2020, 1, 1);
     params.not_after = rcgen::date_time_ymd(2049, 12, 31);
-    let key = KeyPair::generate().map_err(reason)?;
-    let certificate = params.self_signed(&key).map_err(reason)?;
+    let key = KeyPair::generate()?;
+    let certificate = params.self_signed(&key)?;
     Ok(certificate.pem() + &key.serialize_pem())
 }
 

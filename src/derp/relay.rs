@@ -71,7 +71,7 @@ impl HandshakePermit {
 }
 
 impl Relay {
-    /// Creates a relay without clients. [`crate::metrics::install`] has to be called before, or
+    /// Creates a relay without clients. The metrics recorder has to be installed first, or
     /// nothing is counted.
     pub fn new(options: Options) -> Self {
         let Options { key, admit, bootstrap, max_clients, max_handshakes } = options;

@@ -8,13 +8,14 @@ use bytes::Bytes;
 use cache::MapCache;
 use parse::ParsedMap;
 use quorumscale_tailcfg::{DerpMap, DerpRegion};
-use quorumscale_util::http_client::{HttpClient, RequestLimits};
+use quorumscale_util::http_client::{HttpClient, RequestError, RequestLimits};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
 
+pub use parse::{NodeError, ParseError};
 pub use update::keep_current;
 
 /// The size limit of a map. Tailscale's own has about 30 KiB.
@@ -55,6 +56,21 @@ impl fmt::Display for MapSource {
 pub struct MapError {
     pub from: MapSource,
     pub reason: String,
+}
+
+/// The cause of a [`MapError`].
+#[derive(Debug, thiserror::Error)]
+enum SourceError {
+    #[error(transparent)]
+    Fetch(#[from] RequestError),
+    #[error(transparent)]
+    Read(#[from] std::io::Error),
+    #[error(transparent)]
+    Parse(#[from] ParseError),
+    #[error("region {region}: node {name:?}: region {other} of an earlier source has a node of this name; rename one")]
+    DuplicateNode { region: u32, name: String, other: u32 },
+    #[error("as it was last read: {0}")]
+    LastValidMap(Box<SourceError>),
 }
 
 /// The result of [`MapLoader::load`].
@@ -118,7 +134,7 @@ impl MapLoader {
         let mut failed = Vec::new();
         let mut map = Merged::default();
         for (source, last_good) in &mut self.sources {
-            let fail = |reason| MapError { from: source.clone(), reason };
+            let fail = |error: SourceError| MapError { from: source.clone(), reason: error.to_string() };
             match read(&self.http, source).await {
                 Ok((part, text)) => match map.check(&part) {
                     Ok(()) => {
@@ -127,15 +143,15 @@ impl MapLoader {
                         }
                         *last_good = Some(part);
                     }
-                    Err(reason) => failed.push(fail(reason)),
+                    Err(error) => failed.push(fail(error)),
                 },
-                Err(reason) => failed.push(fail(reason)),
+                Err(error) => failed.push(fail(error)),
             }
             if let Some(part) = last_good {
                 // The last valid map of one source may conflict with the new maps of the others.
                 match map.check(part) {
                     Ok(()) => map.add(part),
-                    Err(reason) => failed.push(fail(format!("as it was last read: {reason}"))),
+                    Err(error) => failed.push(fail(SourceError::LastValidMap(Box::new(error)))),
                 }
             }
         }
@@ -151,22 +167,22 @@ impl MapLoader {
 }
 
 /// Validates a map in YAML.
-pub fn check_map(text: &str) -> Result<(), String> {
+pub fn check_map(text: &str) -> Result<(), ParseError> {
     match parse::yaml(text)?.regions.is_empty() {
-        true => Err("must be a YAML map with at least one entry under \"regions\"".into()),
+        true => Err(ParseError::NoRegions),
         false => Ok(()),
     }
 }
 
 /// Returns the map and its text.
-async fn read(http: &HttpClient, source: &MapSource) -> Result<(ParsedMap, Bytes), String> {
+async fn read(http: &HttpClient, source: &MapSource) -> Result<(ParsedMap, Bytes), SourceError> {
     match source {
         MapSource::Url(url) => {
-            let text = http.get(url).await.map_err(|e| e.to_string())?;
+            let text = http.get(url).await?;
             Ok((parse::json(&text)?, text))
         }
         MapSource::Path(path) => {
-            let text = read_file(path).await.map_err(|e| e.to_string())?;
+            let text = read_file(path).await?;
             Ok((parse::yaml(&text)?, text.into()))
         }
         MapSource::Setting(text) => Ok((parse::yaml(text)?, text.clone().into())),
@@ -192,17 +208,18 @@ struct Merged {
 impl Merged {
     /// Checks that node names are unique over all regions, because clients identify a relay by its
     /// node's name.
-    fn check(&self, part: &ParsedMap) -> Result<(), String> {
+    fn check(&self, part: &ParsedMap) -> Result<(), SourceError> {
         let others = self.regions.iter().filter(|(id, _)| !part.regions.contains_key(id));
         let names: BTreeMap<&str, u32> =
             others.flat_map(|(id, region)| region.nodes.iter().map(|node| (node.name.as_str(), *id))).collect();
         for region in part.regions.values().flatten() {
             for node in &region.nodes {
                 if let Some(other) = names.get(node.name.as_str()) {
-                    return Err(format!(
-                        "region {}: node {:?}: region {other} of an earlier source has a node of this name; rename one",
-                        region.region_id, node.name
-                    ));
+                    return Err(SourceError::DuplicateNode {
+                        region: region.region_id,
+                        name: node.name.clone(),
+                        other: *other,
+                    });
                 }
             }
         }

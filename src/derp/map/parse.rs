@@ -16,19 +16,60 @@ pub(super) struct ParsedMap {
     pub(super) omit_default_regions: bool,
 }
 
+/// A text is not a valid DERP map.
+#[derive(Debug, thiserror::Error)]
+pub enum ParseError {
+    #[error("not a JSON DERP map: {0}")]
+    Json(serde_json::Error),
+    #[error("not a YAML DERP map: {}", .0.render_with_formatter(&serde_saphyr::UserMessageFormatter))]
+    Yaml(Box<serde_saphyr::Error>),
+    #[error("not a DERP map: {0}")]
+    Structure(serde_json::Error),
+    #[error("must be a YAML map with at least one entry under \"regions\"")]
+    NoRegions,
+    #[error("region {0:?}: its id must be a number above 0")]
+    InvalidRegionId(String),
+    #[error("region {region}: its RegionID is {found}; both must be the same")]
+    RegionIdMismatch { region: u32, found: u32 },
+    #[error("region {0} has no nodes; add one, or write null instead of the region to remove it")]
+    EmptyRegion(u32),
+    #[error("region {region}: node {name:?}: {error}")]
+    Node { region: u32, name: String, error: NodeError },
+}
+
+/// A node of a DERP map is invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum NodeError {
+    #[error("it has no name")]
+    MissingName,
+    #[error("another node has this name; rename one")]
+    DuplicateName,
+    #[error("it has no hostname")]
+    MissingHostname,
+    #[error("its RegionID is {0}; it must be its region's")]
+    RegionIdMismatch(u32),
+    #[error("its IPv4 is {0:?}; it must be an address, \"none\" or empty")]
+    InvalidIpv4(String),
+    #[error("its IPv6 is {0:?}; it must be an address, \"none\" or empty")]
+    InvalidIpv6(String),
+    #[error("its STUNPort is {0}; it must be a port, 0 for 3478 or -1 for none")]
+    InvalidStunPort(i32),
+    #[error("its DERPPort is {0}; it must be a port, or 0 for 443")]
+    InvalidDerpPort(i32),
+}
+
 /// Parses a map in JSON. The error names the position and the reason.
-pub(super) fn json(bytes: &[u8]) -> Result<ParsedMap, String> {
-    let value = serde_json::from_slice(bytes).map_err(|e| format!("not a JSON DERP map: {e}"))?;
+pub(super) fn json(bytes: &[u8]) -> Result<ParsedMap, ParseError> {
+    let value = serde_json::from_slice(bytes).map_err(ParseError::Json)?;
     part(value)
 }
 
 /// Parses a map in YAML. The error names the position and the reason.
-pub(super) fn yaml(text: &str) -> Result<ParsedMap, String> {
+pub(super) fn yaml(text: &str) -> Result<ParsedMap, ParseError> {
     // Without this, the region code "no" (Norway) and the name "n" would be read as booleans.
     let options = serde_saphyr::options! { strict_booleans: true };
     let value = serde_saphyr::from_str_with_options(text, options);
-    let fault = |e: serde_saphyr::Error| e.render_with_formatter(&serde_saphyr::UserMessageFormatter);
-    match value.map_err(|e| format!("not a YAML DERP map: {}", fault(e)))? {
+    match value.map_err(|error| ParseError::Yaml(Box::new(error)))? {
         // The file is empty or has only comments.
         Value::Null => Ok(ParsedMap::default()),
         value => part(value),
@@ -88,17 +129,17 @@ fn text<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<String, D::
     }
 }
 
-fn part(value: Value) -> Result<ParsedMap, String> {
-    let raw: RawMap = serde_json::from_value(lower_names(value)).map_err(|e| format!("not a DERP map: {e}"))?;
+fn part(value: Value) -> Result<ParsedMap, ParseError> {
+    let raw: RawMap = serde_json::from_value(lower_names(value)).map_err(ParseError::Structure)?;
     let mut part = ParsedMap { regions: BTreeMap::new(), omit_default_regions: raw.omitdefaultregions };
     let mut names = HashSet::new();
     for (key, region) in raw.regions.unwrap_or_default() {
         let id = key.parse().ok().filter(|id| *id != 0);
-        let id: u32 = id.ok_or_else(|| format!("region {key:?}: its id must be a number above 0"))?;
+        let id: u32 = id.ok_or(ParseError::InvalidRegionId(key))?;
         let region = region.map(|region| check_region(id, region)).transpose()?;
         for node in region.iter().flat_map(|region| &region.nodes) {
             if !names.insert(node.name.clone()) {
-                return Err(format!("region {id}: node {:?}: another node has this name; rename one", node.name));
+                return Err(ParseError::Node { region: id, name: node.name.clone(), error: NodeError::DuplicateName });
             }
         }
         part.regions.insert(id, region);
@@ -106,13 +147,13 @@ fn part(value: Value) -> Result<ParsedMap, String> {
     Ok(part)
 }
 
-fn check_region(id: u32, raw: RawRegion) -> Result<DerpRegion, String> {
+fn check_region(id: u32, raw: RawRegion) -> Result<DerpRegion, ParseError> {
     if raw.regionid != 0 && raw.regionid != id {
-        return Err(format!("region {id}: its RegionID is {}; both must be the same", raw.regionid));
+        return Err(ParseError::RegionIdMismatch { region: id, found: raw.regionid });
     }
     let nodes = raw.nodes.unwrap_or_default();
     if nodes.is_empty() {
-        return Err(format!("region {id} has no nodes; add one, or write null instead of the region to remove it"));
+        return Err(ParseError::EmptyRegion(id));
     }
     let nodes: Result<_, _> = nodes.into_iter().map(|node| check_node(id, node)).collect();
     Ok(DerpRegion {
@@ -127,28 +168,27 @@ fn check_region(id: u32, raw: RawRegion) -> Result<DerpRegion, String> {
     })
 }
 
-fn check_node(region: u32, raw: RawNode) -> Result<DerpNode, String> {
-    let fail = |what: String| format!("region {region}: node {:?}: {what}", raw.name);
+fn check_node(region: u32, raw: RawNode) -> Result<DerpNode, ParseError> {
+    let fail = |error| ParseError::Node { region, name: raw.name.clone(), error };
     if raw.name.is_empty() {
-        return Err(fail("it has no name".into()));
+        return Err(fail(NodeError::MissingName));
     }
     if raw.hostname.is_empty() {
-        return Err(fail("it has no hostname".into()));
+        return Err(fail(NodeError::MissingHostname));
     }
     if raw.regionid != 0 && raw.regionid != region {
-        return Err(fail(format!("its RegionID is {}; it must be its region's", raw.regionid)));
+        return Err(fail(NodeError::RegionIdMismatch(raw.regionid)));
     }
     if !is_address::<Ipv4Addr>(&raw.ipv4) {
-        return Err(fail(format!("its IPv4 is {:?}; it must be an address, \"none\" or empty", raw.ipv4)));
+        return Err(fail(NodeError::InvalidIpv4(raw.ipv4.clone())));
     }
     if !is_address::<Ipv6Addr>(&raw.ipv6) {
-        return Err(fail(format!("its IPv6 is {:?}; it must be an address, \"none\" or empty", raw.ipv6)));
+        return Err(fail(NodeError::InvalidIpv6(raw.ipv6.clone())));
     }
     if !(-1..=65_535).contains(&raw.stunport) {
-        return Err(fail(format!("its STUNPort is {}; it must be a port, 0 for 3478 or -1 for none", raw.stunport)));
+        return Err(fail(NodeError::InvalidStunPort(raw.stunport)));
     }
-    let derp_port = u16::try_from(raw.derpport)
-        .map_err(|_| fail(format!("its DERPPort is {}; it must be a port, or 0 for 443", raw.derpport)))?;
+    let derp_port = u16::try_from(raw.derpport).map_err(|_| fail(NodeError::InvalidDerpPort(raw.derpport)))?;
     Ok(DerpNode {
         name: raw.name,
         region_id: region,

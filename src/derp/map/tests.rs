@@ -129,7 +129,7 @@ fn each_mistake_is_named() {
         ("just a text".into(), "not a DERP map"),
     ];
     for (text, expected) in cases {
-        let error = parse::yaml(&text).unwrap_err();
+        let error = parse::yaml(&text).unwrap_err().to_string();
         assert!(error.contains(expected), "{text}: {error}");
     }
 }
