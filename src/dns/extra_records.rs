@@ -97,7 +97,7 @@ fn parse(text: &str, on_invalid: impl Fn(&RecordError)) -> Result<Vec<ExtraRecor
 
 /// Reads a file as [`watch_extra_records`] does; the error says what is wrong with it.
 pub async fn read_extra_records(path: &Path) -> Result<Vec<ExtraRecord>, String> {
-    let text = read(path).await?;
+    let text = read(path).await.map_err(|error| error.to_string())?;
     if text.trim().is_empty() { Ok(Vec::new()) } else { parse_extra_records(&text).map_err(|error| error.to_string()) }
 }
 
@@ -111,7 +111,8 @@ pub async fn watch_extra_records(path: PathBuf, settings: watch::Sender<Arc<DnsS
 async fn watch_every(interval: Duration, path: PathBuf, settings: watch::Sender<Arc<DnsSettings>>) {
     let mut last = None;
     loop {
-        let content = read(&path).await;
+        // Errors are compared by their message, so that each one is logged only once.
+        let content = read(&path).await.map_err(|error| error.to_string());
         if last.as_ref() != Some(&content) {
             match &content {
                 Ok(text) => take_over(&path, text, &settings),
@@ -190,15 +191,22 @@ fn log_fault(path: &Path, fault: &str) {
     tracing::error!(path = %path.display(), "the extra DNS records stay as they were: {fault}");
 }
 
-/// The file's text; the error is for the log.
-async fn read(path: &Path) -> Result<String, String> {
-    let file = tokio::fs::File::open(path).await.map_err(|e| e.to_string())?;
+/// The file of extra records cannot be read.
+#[derive(Debug, thiserror::Error)]
+enum ReadError {
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error("the file is larger than {MAX_FILE} bytes")]
+    TooLarge,
+}
+
+async fn read(path: &Path) -> Result<String, ReadError> {
     let mut bytes = Vec::new();
-    file.take(MAX_FILE + 1).read_to_end(&mut bytes).await.map_err(|e| e.to_string())?;
+    tokio::fs::File::open(path).await?.take(MAX_FILE + 1).read_to_end(&mut bytes).await?;
     if bytes.len() as u64 > MAX_FILE {
-        return Err(format!("the file is larger than {MAX_FILE} bytes"));
+        return Err(ReadError::TooLarge);
     }
-    text_file::decode(bytes).map_err(|error| error.to_string())
+    Ok(text_file::decode(bytes)?)
 }
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
-//! The DNS configuration that clients get (docs/contributing/protocol.md, "DNS configuration"), and the name server of the tailnet's
-//! domain.
+//! The DNS configuration that clients receive, and the name server for the tailnet's domain.
 //!
-//! [`config()`] makes it, [`watch_extra_records`] follows the file with records
-//! that clients answer by themselves, and `managed` adds what administrators store in the cluster. [`authoritative`] is the
-//! name server that CAs query, [`delegation`] checks that they find it, and [`update`] writes to other name servers.
+//! [`config()`] builds a client's configuration (docs/contributing/protocol.md, "DNS configuration") from
+//! [`DnsSettings`]. [`watch_extra_records`] follows the file of extra records, and `managed` adds the records and name
+//! servers that are stored in the cluster.
+//!
+//! For certificates, [`authoritative`] is the name server that certificate authorities query, [`delegation`] checks
+//! that the domain is delegated to it, and [`update`] sends dynamic updates to an external name server instead.
 
 #![forbid(unsafe_code)]
 
@@ -20,9 +22,9 @@ pub mod update;
 
 pub use config::{DnsConfig, Resolver, config};
 pub use doh::{doh_fault, is_next_dns_profile};
-#[doc(hidden)]
-pub use extra_records::ExtraRecordNames;
-pub use extra_records::{ExtraRecord, RecordError, parse_extra_records, read_extra_records, watch_extra_records};
+pub use extra_records::{
+    ExtraRecord, ExtraRecordNames, RecordError, parse_extra_records, read_extra_records, watch_extra_records,
+};
 pub use nameserver::{ResolverProfiles, is_nameserver};
 pub use quorumscale_state::DnsProfile;
 

@@ -77,3 +77,30 @@ fn address(record: &DnsRecord) -> Option<IpAddr> {
         RecordData::Cname(_) | RecordData::Txt(_) => None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::authoritative::testing::{apply, state};
+    use quorumscale_state::{Command, DnsEdit, Expiry};
+
+    #[test]
+    fn cname_follows_the_access_of_its_target() {
+        let mut state = state(0);
+        let target = state.node_by_name("web").unwrap();
+        let (id, address) = (target.id, target.ipv4.unwrap().to_string());
+        let data = RecordData::Cname("web.net.example.com".parse().unwrap());
+        let record = DnsRecord { name: "www.net.example.com".parse().unwrap(), data, public: false };
+        let resolved = [ExtraRecord { name: record.name.to_string(), kind: String::new(), value: address }];
+        for (command, expected) in [
+            (Command::EditDns { edit: DnsEdit::AddRecord(record) }, &resolved[..]),
+            (Command::SetNodeExpiry { id, expiry: Expiry::Now }, &[]),
+            (Command::SetNodeExpiry { id, expiry: Expiry::Never }, &resolved),
+            (Command::SetNodeApproval { id, approved: false }, &[]),
+            (Command::SetNodeApproval { id, approved: true }, &resolved),
+        ] {
+            apply(&mut state, command.clone());
+            assert_eq!(DnsSettings::default().with_managed(&state).extra_records, expected, "after {command:?}");
+        }
+    }
+}

@@ -7,7 +7,7 @@
 mod answer;
 mod serve;
 #[cfg(test)]
-mod testing;
+pub(crate) mod testing;
 mod zone;
 
 pub use serve::{NameServer, serve_tcp, serve_udp};

@@ -60,11 +60,15 @@ pub fn state(challenges: u64) -> State {
         commands.push(Command::PutAcmeChallenge { node, digest, lifetime: Duration::from_secs(60) });
     }
     let mut state = State::default();
-    for (sequence, command) in (1..).zip(commands) {
-        let request = RequestId { incarnation: 1, sequence, acknowledged: 0 };
-        let (format, deadline, time) = (COMMAND_FORMAT, Time(9), Time(1));
-        let proposal = Proposal { format, request, deadline, time, idempotency_key: None, origin: None, command };
-        state.apply(sequence, &proposal).outcome.expect("a good command");
-    }
+    commands.into_iter().for_each(|command| apply(&mut state, command));
     state
+}
+
+/// Applies a command that must succeed.
+pub fn apply(state: &mut State, command: Command) {
+    let sequence = state.index() + 1;
+    let request = RequestId { incarnation: 1, sequence, acknowledged: 0 };
+    let (format, deadline, time) = (COMMAND_FORMAT, Time(9), Time(1));
+    let proposal = Proposal { format, request, deadline, time, idempotency_key: None, origin: None, command };
+    state.apply(sequence, &proposal).outcome.expect("a valid command");
 }
