@@ -15,12 +15,14 @@ pub(super) fn excerpt(text: impl Display) -> String {
 #[cfg(test)]
 mod tests {
     use super::super::claims::ClaimError;
+    use super::super::grant_error::{ErrorResponse, GrantError};
     use super::super::provider::ProviderError;
 
     #[test]
     fn provider_errors_are_one_bounded_line() {
         let forged = format!("a\nINFO forged\u{2028}{}", "x".repeat(100_000));
-        for error in [ProviderError::Refused(forged.clone()), ProviderError::Claims(ClaimError::Form(forged))] {
+        let rejected = GrantError::Rejected(ErrorResponse { error: forged.clone(), ..ErrorResponse::default() });
+        for error in [ProviderError::Refused(rejected), ProviderError::Claims(ClaimError::Form(forged))] {
             let text = error.to_string();
             assert!(text.len() < 400 && text.contains("a INFO forged x") && text.ends_with(" bytes)"), "{text}");
         }

@@ -96,12 +96,12 @@ impl KeySet {
     const MOST: usize = 100;
 
     /// A JWK set. Keys of kinds that are not known are left out.
-    pub fn parse(json: &[u8]) -> Result<Self, String> {
+    pub fn parse(json: &[u8]) -> Result<Self, serde_json::Error> {
         #[derive(Deserialize)]
         struct Set {
             keys: Vec<serde_json::Value>,
         }
-        let set: Set = serde_json::from_slice(json).map_err(|e| format!("not a set of keys: {e}"))?;
+        let set: Set = serde_json::from_slice(json)?;
         let keys = set.keys.into_iter().take(Self::MOST).filter_map(|key| serde_json::from_value(key).ok());
         Ok(Self(keys.filter(|key: &Key| key.usage.as_deref().is_none_or(|usage| usage == "sig")).collect()))
     }

@@ -1,25 +1,39 @@
-//! Login through an OpenID provider (OpenID Connect Core 1.0, the code flow).
+//! Login through an identity provider (OpenID Connect Core 1.0, authorization code flow).
 //!
-//! A machine that waits for a decision shows its user a page of this server
-//! (`/register/{id}`, or `/auth/{id}` for an SSH session). With a provider the page sends the
-//! browser there; it comes back to `/oidc/callback`, and whoever the provider says has
-//! logged in confirms that the machine is theirs. Each step may meet another replica: what
-//! a step needs of the one before travels with the browser, sealed, and what is decided is
-//! a command as any other decision. In the same way people sign in to the web console (`/console/login`).
+//! A client that needs a login or an SSH check shows its user a page of this server, `/register/{id}` or `/auth/{id}`.
+//! The page redirects to the provider, the browser returns to `/oidc/callback`, and the user confirms the request. The
+//! console uses the same flow at `/console/login`. Each step may reach a different replica, so the browser carries the
+//! state between steps in encrypted form. The routes and pages are in `quorumscale-pages`.
 //!
-//! | file | what |
+//! | Module | Contents |
 //! |---|---|
-//! | `login`, `error` | the steps, and why one may fail |
-//! | `seal`, `used` | what the browser carries, and what binds it to the browser; once |
-//! | `provider` | discovery, codes for tokens, keys, user information |
-//! | `jws`, `claims` | whether a token is signed, and meant for this login |
-//! | `access_rules`, `identity` | who may log in, and which user they are |
-//! | `addresses` | which user an email address belongs to |
+//! | `login`, `error` | the steps of a login, and their errors |
+//! | `seal`, `used_attempts` | the encrypted state that the browser carries, and replay protection |
+//! | `provider`, `grant_error` | discovery, the token endpoint, signing keys and user information |
+//! | `jws`, `claims` | validation of a token's signature and claims |
+//! | `access_rules` | the `allowed_*` lists |
+//! | `identity`, `addresses` | the user that a subject or an email address belongs to |
 //! | `user_access` | a user's groups and role |
-//! | `refresh`, `refusals` | periodic checks with refresh tokens, and what a refusal means |
-//! | `refresh_health` | warnings and metrics about these checks |
-//! | `role_review` | takes roles away when the settings no longer grant them |
+//! | `refresh`, `refusals`, `refresh_health` | periodic checks with refresh tokens, their failures, and their metrics |
+//! | `role_review` | revokes roles that the settings no longer grant |
 //! | `stored_names` | applies `trust_usernames` to names from earlier releases |
+//! | `excerpt` | makes text from a provider safe to log |
+//!
+//! # How a provider's groups reach the policy
+//!
+//! Paths are relative to `src/`.
+//!
+//! 1. `oidc/claims.rs` reads the claim named by `groups_claim` from the ID token and the user information.
+//! 2. `oidc/user_access.rs` renames each group to `group:NAME@PROVIDER` and derives the user's role.
+//! 3. A login (`oidc/login.rs`) or a periodic refresh (`oidc/refresh.rs`) writes both with
+//!    [`Command::SetUserAccess`](quorumscale_state::Command::SetUserAccess). Every replica then has them in the user's
+//!    [`UserAccess`](quorumscale_state::UserAccess).
+//! 4. `Person::of` in `policy/tailnet.rs` copies the groups into the policy's view of the user whenever the user changes.
+//! 5. `policy/selector.rs` compiles a `group:NAME@PROVIDER` that the policy does not define to
+//!    `Selector::ProviderGroup`, and `Selectors::of_person` sets that selector for the personal nodes of each member.
+//!
+//! `tagOwners` ([`Policy::may_own`](quorumscale_policy::Policy::may_own)) and `autoApprovers`
+//! (`policy/auto_approvers.rs`) check the same list of groups directly.
 
 #![forbid(unsafe_code)]
 
@@ -30,6 +44,7 @@ mod error;
 mod excerpt;
 #[cfg(test)]
 mod fuzz_tests;
+mod grant_error;
 mod identity;
 mod jws;
 mod login;

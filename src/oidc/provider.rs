@@ -2,6 +2,7 @@
 
 use super::claims::{ClaimError, Claims, ExpectedClaims};
 use super::excerpt;
+use super::grant_error::{ErrorResponse, GrantError};
 use super::jws::{KeySet, TokenError};
 use arc_swap::ArcSwapOption;
 use base64::Engine;
@@ -78,9 +79,8 @@ pub enum ProviderError {
     NotFound,
     #[error("the provider answers {status} at {what}: {}", excerpt(.reason))]
     Answer { what: &'static str, status: u16, reason: String },
-    /// The code of the login, or this server's own secret.
     #[error("the provider refused the request: {}", excerpt(.0))]
-    Refused(String),
+    Refused(GrantError),
     #[error("the provider's token is not valid: {}", excerpt(.0))]
     Token(#[from] TokenError),
     #[error("the provider's token is not valid: {}", excerpt(.0))]
@@ -90,7 +90,7 @@ pub enum ProviderError {
 impl ProviderError {
     /// Returns true if the provider rejected the code or refresh token itself (RFC 6749, section 5.2).
     pub fn is_invalid_grant(&self) -> bool {
-        matches!(self, Self::Refused(reason) if reason.starts_with("invalid_grant"))
+        matches!(self, Self::Refused(GrantError::Rejected(response)) if response.is_invalid_grant())
     }
 
     /// Whether the same question may have an answer in a moment.
@@ -222,7 +222,7 @@ impl Provider {
         grant.extend(client.pkce.map(|_| ("code_verifier", exchange.verifier)));
         let tokens = redeem(&self.http, &metadata, client, &grant).await?;
         if tokens.id_token.is_empty() {
-            return Err(ProviderError::Refused("it gave no id token".into()));
+            return Err(ProviderError::Refused(GrantError::MissingIdToken));
         }
         let content = self.verify(&metadata, &tokens.id_token).await?;
         let expected = ExpectedClaims {
@@ -264,7 +264,7 @@ impl Provider {
         } else if metadata.userinfo_endpoint.is_some() && !tokens.access_token.is_empty() {
             Claims { issuer: self.issuer.clone(), subject: subject.into(), ..Claims::default() }
         } else {
-            return Err(ProviderError::Refused("it gave neither an id token nor user information".into()));
+            return Err(ProviderError::Refused(GrantError::MissingClaims));
         };
         if claims.subject != subject {
             return Err(ClaimError::Subject.into());
@@ -318,7 +318,11 @@ impl Provider {
             cached.asked_for_token = Some(Instant::now());
         }
         let parse = |body: &[u8]| {
-            KeySet::parse(body).map_err(|reason| ProviderError::Answer { what: WHAT, status: 200, reason })
+            KeySet::parse(body).map_err(|error| ProviderError::Answer {
+                what: WHAT,
+                status: 200,
+                reason: format!("not a set of keys: {error}"),
+            })
         };
         match self.get(WHAT, &metadata.jwks_uri, None).await.and_then(|body| parse(&body)) {
             Ok(keys) => (cached.keys, cached.asked) = (Arc::new(keys), Some(Instant::now())),
@@ -387,7 +391,7 @@ async fn redeem(
         let reply = http.ask(ask).await?;
         // What a provider takes in general, it may not take from this client, and each says that in its own way.
         // About the code it speaks only if it knows the client.
-        let is_refused = reply.status.is_client_error() && !oauth_error(&reply.body).starts_with("invalid_grant");
+        let is_refused = reply.status.is_client_error() && !ErrorResponse::parse(&reply.body).is_invalid_grant();
         if !by_header || !is_refused {
             break reply;
         }
@@ -398,11 +402,11 @@ async fn redeem(
         return Err(ProviderError::Answer { what: "its tokens", status: reply.status.as_u16(), reason });
     }
     if !reply.status.is_success() {
-        return Err(ProviderError::Refused(oauth_error(&reply.body)));
+        return Err(ProviderError::Refused(GrantError::Rejected(ErrorResponse::parse(&reply.body))));
     }
     serde_json::from_slice(&reply.body)
         // The parser's message may quote a token.
-        .map_err(|_| ProviderError::Refused("the response is not a JSON object with tokens".into()))
+        .map_err(|_| ProviderError::Refused(GrantError::MalformedResponse))
 }
 
 /// The form, and the header that says who asks, if the form does not.
@@ -428,20 +432,6 @@ fn basic(client: &ProviderClient<'_>) -> String {
     let encode = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
     let both = Sensitive::new(format!("{}:{}", encode(client.id), encode(client.secret)));
     format!("Basic {}", BASE64.encode(both.as_bytes()))
-}
-
-/// RFC 6749, section 5.2. Never the whole answer, which may have anything in it.
-fn oauth_error(body: &[u8]) -> String {
-    #[derive(Default, Deserialize)]
-    struct TokenEndpointError {
-        #[serde(default)]
-        error: String,
-        #[serde(default)]
-        error_description: String,
-    }
-    let refusal: TokenEndpointError = serde_json::from_slice(body).unwrap_or_default();
-    let text = format!("{} {}", refusal.error, refusal.error_description);
-    text.trim().into()
 }
 
 fn secret<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Sensitive<String>, D::Error> {

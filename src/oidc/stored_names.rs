@@ -25,7 +25,7 @@ impl Oidc {
                 continue;
             }
             if via.rules.usernames == Usernames::Untrusted {
-                if let Err(error) = self.replace_unverified_names(via).await {
+                if let Err(error) = self.rename_unverified_users(via).await {
                     tracing::warn!(%error, "failed to replace a user name that looks like an address");
                 }
             } else if !has_warned && let Some(user) = cluster.view().users().find(|user| needs_review(user, via)) {
@@ -40,7 +40,7 @@ impl Oidc {
         }
     }
 
-    pub async fn replace_unverified_names(&self, via: &DiscoveredProvider) -> Result<(), WriteError> {
+    pub(super) async fn rename_unverified_users(&self, via: &DiscoveredProvider) -> Result<(), WriteError> {
         let cluster = &self.environment.cluster;
         let view = cluster.view();
         for user in view.users().filter(|user| needs_review(user, via)) {

@@ -1,4 +1,4 @@
-//! A provider inside the test, which says whatever a test wants it to say.
+//! A fake identity provider, and access to this crate's internals for the login tests in `quorumscale-pages`.
 
 pub use crate::addresses::Addresses;
 pub use crate::provider::Provider;
@@ -363,6 +363,14 @@ impl crate::Oidc {
 
     pub fn policies(&self) -> &quorumscale_policy::CompiledPolicies {
         &self.environment.policies
+    }
+
+    /// Runs one round of the periodic review of stored user names.
+    pub async fn replace_unverified_names(
+        &self,
+        via: &crate::DiscoveredProvider,
+    ) -> Result<(), quorumscale_cluster::WriteError> {
+        self.rename_unverified_users(via).await
     }
 }
 

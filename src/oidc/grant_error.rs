@@ -1,0 +1,63 @@
+//! Errors of the provider's token endpoint.
+
+use serde::Deserialize;
+use std::fmt;
+
+/// The provider did not exchange a code or a refresh token for usable tokens.
+#[derive(Debug, thiserror::Error)]
+pub enum GrantError {
+    /// The provider rejected the grant, or this server's client credentials.
+    #[error("{0}")]
+    Rejected(ErrorResponse),
+    #[error("the response is not a JSON object with tokens")]
+    MalformedResponse,
+    #[error("it gave no id token")]
+    MissingIdToken,
+    #[error("it gave neither an id token nor user information")]
+    MissingClaims,
+}
+
+/// The body of an error response (RFC 6749, section 5.2).
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct ErrorResponse {
+    pub(super) error: String,
+    pub(super) error_description: String,
+}
+
+impl ErrorResponse {
+    /// Parses a body. Both fields are empty if it is malformed.
+    pub(super) fn parse(body: &[u8]) -> Self {
+        serde_json::from_slice(body).unwrap_or_default()
+    }
+
+    /// Returns true if the error code is `invalid_grant`. The code may be followed by more text, and is read from the
+    /// description if the `error` field is empty.
+    pub(super) fn is_invalid_grant(&self) -> bool {
+        let code = if self.error.trim().is_empty() { &self.error_description } else { &self.error };
+        code.trim_start().starts_with("invalid_grant")
+    }
+}
+
+impl fmt::Display for ErrorResponse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(format!("{} {}", self.error, self.error_description).trim())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_grant_is_recognized_by_its_code() {
+        for (body, expected) in [
+            (r#"{"error": "invalid_grant", "error_description": "expired"}"#, true),
+            (r#"{"error_description": "invalid_grant: expired"}"#, true),
+            (r#"{"error": "invalid_client", "error_description": "invalid_grant"}"#, false),
+            ("invalid_grant", false),
+        ] {
+            assert_eq!(ErrorResponse::parse(body.as_bytes()).is_invalid_grant(), expected, "{body}");
+        }
+    }
+}
