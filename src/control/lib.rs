@@ -1,10 +1,10 @@
-//! The control protocol: what Tailscale clients ask of this server.
+//! The control protocol between Tailscale clients and this server.
 //!
-//! A client fetches the server's key (`server_key`, `/key`), dials `/ts2021`
-//! (`upgrade`), proves its machine key there (`noise`), and speaks HTTP/2
-//! inside (`connection`): registrations and maps (`machine`). This edge parses
-//! and authenticates; what a request changes is a command to [`Cluster`], and what
-//! a client sees of its tailnet comes from [`Hub`].
+//! A client fetches the server's key from `/key` (`server_key`), connects to `/ts2021` (`upgrade`, limited by
+//! `admission`) and proves its machine key in a Noise handshake (`noise`). It then sends HTTP/2 requests over that
+//! connection (`connection`) to register and to receive its network map (`machine`).
+//!
+//! This crate parses and authenticates requests. Changes go to [`Cluster`] as commands, and maps come from [`Hub`].
 
 #![forbid(unsafe_code)]
 
@@ -18,6 +18,7 @@ mod server_key;
 mod upgrade;
 
 pub use cork::{Cork, Corked};
+// For the simulated clients in `quorumscale-swarm` and for benchmarks; not a stable interface.
 #[doc(hidden)]
 pub use noise::{InitiateError, Initiator, RecordEncryptor, respond};
 

@@ -1,16 +1,17 @@
-//! Network maps: sends the open map streams of this replica what changes.
+//! Network maps: sends changes to the open map streams of this replica.
 //!
-//! [`Hub`] is what other modules use. A change goes this way: `distribute` follows the cluster and adds the change to
+//! Other crates use [`Hub`]. A change takes this path: `distribute` follows the cluster and adds the change to
 //! the `mailbox` of each stream whose client sees it; the `update_scheduler` wakes these streams together; each
 //! `stream` takes its changes when its client reads, has the newest state rendered (`render`), and frames it (`frame`).
 //!
-//! | module | what it is |
+//! | Module | Contents |
 //! |---|---|
 //! | `registry`, `session` | the streams of this replica; a node is online while it has a session |
-//! | `report_batcher` | what clients report, in few commands |
+//! | `report_batcher` | batches client reports into commands |
 //! | `reconnect_storm` | whether many clients connect at about the same time |
 //! | `full_map_limiter` | how many full maps are sent at a time, and when |
-//! | `propagation_timer`, `meters` | what is measured |
+//! | `propagation_timer`, `meters` | metrics |
+//! | `derpmap`, `dialplan` | the relay map, and the addresses at which clients reach the replicas |
 
 #![forbid(unsafe_code)]
 
@@ -35,6 +36,7 @@ mod splice;
 mod stream;
 mod update_scheduler;
 
+// For benchmarks; not a stable interface.
 #[doc(hidden)]
 pub use bench::{RenderBench, compressed_len};
 pub use client_activity::ClientActivity;

@@ -6,7 +6,7 @@ use metrics::{Counter, Gauge, Histogram, counter, describe_counter, describe_gau
 use metrics::{gauge, histogram};
 use std::sync::LazyLock;
 
-/// Looked up once. Must not be used before [`crate::metrics::install`], or nothing is counted.
+/// Looked up once. Must not be used before the metrics recorder is installed, or nothing is counted.
 pub(super) static METERS: LazyLock<StreamMeters> = LazyLock::new(StreamMeters::new);
 
 pub(super) struct StreamMeters {

@@ -57,14 +57,12 @@ impl Aead {
 mod tests {
     use super::*;
 
+    /// On a processor without the fast implementation, both ciphers are the portable one.
     #[test]
-    fn the_fast_cipher_is_the_portable_one() {
-        if !*IS_FAST {
-            eprintln!("skipped: this processor runs portable code only");
-            return;
-        }
+    fn selected_cipher_matches_portable_cipher_and_rejects_wrong_tags() {
         let key = rand::random();
-        let ciphers = [Aead::fast(&key), Aead::portable(&key)];
+        let ciphers = [Aead::new(&key), Aead::portable(&key)];
+        assert_eq!(matches!(ciphers[0], Aead::Fast(_)), *IS_FAST);
         for length in (0..300).chain([1000, 4077]) {
             let nonce = rand::random();
             let text: Vec<u8> = (0..length).map(|_| rand::random()).collect();

@@ -133,12 +133,10 @@ mod tests {
         assert_eq!(derive(&FastResolver), derive(&DefaultResolver));
     }
 
+    /// On a processor without the fast implementation, both resolvers are the portable one.
     #[test]
-    fn the_fast_curve_is_the_portable_one() {
-        if !*IS_FAST {
-            eprintln!("skipped: this processor runs portable code only");
-            return;
-        }
+    fn selected_curve_agrees_with_portable_curve() {
+        let selected = resolver();
         let pair = |resolver: &dyn CryptoResolver, private: &[u8; 32]| {
             let mut pair = resolver.resolve_dh(&DHChoice::Curve25519).unwrap();
             pair.set(private);
@@ -146,14 +144,22 @@ mod tests {
         };
         for _ in 0..200 {
             let (ours, theirs): ([u8; 32], [u8; 32]) = (rand::random(), rand::random());
-            let (fast, portable) = (pair(&FastResolver, &ours), pair(&DefaultResolver, &ours));
-            assert_eq!(fast.pubkey(), portable.pubkey());
+            let (own, portable) = (pair(&*selected, &ours), pair(&DefaultResolver, &ours));
+            assert_eq!(own.pubkey(), portable.pubkey());
             let (mut one, mut other) = ([0; 56], [0; 56]);
-            // Not only points that a client would send.
-            fast.dh(&theirs, &mut one).unwrap();
+            // Random bytes include points that no client would send.
+            own.dh(&theirs, &mut one).unwrap();
             portable.dh(&theirs, &mut other).unwrap();
             assert_eq!(one, other);
+
+            let peer = pair(&DefaultResolver, &theirs);
+            own.dh(peer.pubkey(), &mut one).unwrap();
+            peer.dh(own.pubkey(), &mut other).unwrap();
+            assert_eq!(one, other, "both sides derive the same secret");
         }
-        assert!(pair(&FastResolver, &[7; 32]).dh(&[0; 32], &mut [0; 32]).is_err());
+        if *IS_FAST {
+            // Only the fast implementation rejects a point of low order.
+            assert!(pair(&*selected, &[7; 32]).dh(&[0; 32], &mut [0; 32]).is_err());
+        }
     }
 }
