@@ -23,6 +23,9 @@ fn is_yaml(text: &str) -> bool {
     })
 }
 
+/// The prefix of syntax errors.
+pub(super) const SYNTAX_ERROR: &str = "parsing HuJSON:";
+
 /// A text that was read, for messages with line and column.
 pub(super) struct Document<'a> {
     text: &'a str,
@@ -53,7 +56,7 @@ impl<'a> Document<'a> {
         let syntax = |e: jsonc_parser::errors::ParseError| {
             let (line, column) = (e.line_display(), e.column_display());
             let hint = if is_yaml(text) { YAML } else { "" };
-            PolicyError::new(format!("parsing HuJSON: hujson: line {line}, column {column}: {}{hint}", e.kind()))
+            PolicyError::new(format!("{SYNTAX_ERROR} hujson: line {line}, column {column}: {}{hint}", e.kind()))
         };
         let parsed = parse_to_ast(text, &CollectOptions::default(), &strict()).map_err(syntax)?;
         let document = Self { text, root: None };

@@ -133,14 +133,22 @@ enum TagGranter {
     Role(String),
 }
 
-/// Why a text is no policy; with line and column where there is one.
+/// A text is not a valid policy. The message includes the line and column if they are known.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct PolicyError(pub String);
 
+/// The prefix of errors in the text itself, as opposed to failed tests and exceeded budgets.
+const INVALID: &str = "parsing policy: ";
+
 impl PolicyError {
     fn new(what: String) -> Self {
-        Self(format!("parsing policy: {what}"))
+        Self(format!("{INVALID}{what}"))
+    }
+
+    /// Returns the reason if the text is not a valid policy, unless it is a HuJSON syntax error.
+    pub fn invalid_content(&self) -> Option<&str> {
+        self.0.strip_prefix(INVALID).filter(|reason| !reason.starts_with(hujson::SYNTAX_ERROR))
     }
 }
 

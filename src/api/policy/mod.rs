@@ -106,11 +106,9 @@ pub fn refused(action: impl Into<String>, error: &PolicyError) -> ApiError {
 /// In Headscale's words for a text that is JSON, but no policy. Headplane looks for them, or for `parsing HuJSON:`, to
 /// show a fault beside its editor; other errors replace the whole page, and what was typed there.
 fn parse_error_text(error: PolicyError) -> PolicyError {
-    match error.0.strip_prefix("parsing policy: ") {
-        Some(fault) if !fault.starts_with("parsing HuJSON:") => {
-            PolicyError(format!("parsing policy from bytes: {fault}"))
-        }
-        _ => error,
+    match error.invalid_content() {
+        Some(reason) => PolicyError(format!("parsing policy from bytes: {reason}")),
+        None => error,
     }
 }
 
