@@ -1,19 +1,18 @@
-//! A person's browser as far as logins need one: it keeps cookies, follows redirects and
-//! fills in forms.
+//! A minimal browser for login flows: it stores cookies, follows redirects and submits forms.
 
 use super::http::{Reply, request};
 use std::collections::BTreeMap;
 
-/// The longest way of redirects that any login takes.
+/// An upper bound on the redirects in any login flow.
 const MAX_REDIRECTS: usize = 10;
 
 #[derive(Clone, Default)]
 pub struct Browser {
-    /// By host, name and path.
+    /// Keyed by host, name and path.
     cookies: BTreeMap<(String, String, String), String>,
 }
 
-/// A page, and where it was.
+/// A page and its final URL.
 #[derive(Debug)]
 pub struct Visited {
     pub url: String,
@@ -21,7 +20,7 @@ pub struct Visited {
 }
 
 impl Browser {
-    /// One request, without following where the answer points to.
+    /// Sends one request without following redirects.
     pub async fn ask(&mut self, method: &str, url: &str, body: &str) -> Reply {
         let (host, path) = parts(url);
         let path = path.split('?').next().unwrap_or_default().to_owned();
@@ -55,12 +54,12 @@ impl Browser {
         };
     }
 
-    /// Follows redirects to the first page; one to a URL that `stop` knows is not followed.
+    /// Follows redirects until it reaches a page, or a URL for which `stop` returns true.
     pub async fn follow(&mut self, url: &str, stop: impl Fn(&str) -> bool) -> Visited {
         self.go("GET", url, "", stop).await
     }
 
-    /// Fills in the only form of a page, and follows as [`Browser::follow`] does.
+    /// Submits the page's only form, then follows redirects like [`Browser::follow`].
     pub async fn submit(&mut self, page: &Visited, fields: &str, stop: impl Fn(&str) -> bool) -> Visited {
         let url = absolute(&page.url, &attribute(&page.reply.body, "action"));
         self.go("POST", &url, fields, stop).await
@@ -82,7 +81,7 @@ impl Browser {
         panic!("more than {MAX_REDIRECTS} redirects, the last to {url}");
     }
 
-    /// Takes the cookies of one host to another: as if both were one name's addresses.
+    /// Copies cookies from one host to another, as if both were addresses of the same hostname.
     pub fn moves(&mut self, from: &str, to: &str) {
         let taken: Vec<_> = self.cookies.iter().filter(|((host, ..), _)| host == from).collect();
         let taken: Vec<_> =
@@ -92,14 +91,14 @@ impl Browser {
 }
 
 impl Visited {
-    /// The value of the page's hidden field, as a form sends it.
+    /// Returns the page's hidden confirmation field, form-encoded.
     pub fn token(&self) -> String {
         const FIELD: &str = "headscale_register_confirm";
         format!("{FIELD}={}", attribute(&self.reply.body, &format!("name=\"{FIELD}\" value")))
     }
 }
 
-/// `HOST:PORT` and the rest.
+/// Splits a URL into `HOST:PORT` and the rest.
 fn parts(url: &str) -> (String, String) {
     let (_, rest) = url.split_once("://").unwrap_or_else(|| panic!("{url} is a URL"));
     let (host, path) = rest.split_once('/').unwrap_or((rest, ""));

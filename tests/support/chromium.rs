@@ -1,4 +1,4 @@
-//! Chromium, driven as the W3C's WebDriver says.
+//! Drives Chromium through the W3C WebDriver protocol.
 
 use super::http::{request, request_within};
 use super::process::Process;
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 const STARTED: Duration = Duration::from_secs(60);
 const CLOSED: Duration = Duration::from_secs(10);
 
-/// One window. Browser and driver end with the test.
+/// A browser window. The browser and its driver exit on drop.
 pub struct Chromium {
     session: String,
     process: Process,
@@ -78,18 +78,18 @@ impl Chromium {
         }
     }
 
-    /// Runs a function's body in the page, and gives what it returns.
+    /// Runs a function body in the page and returns its result.
     pub async fn run(&self, script: &str) -> Value {
         self.command("POST", "/execute/sync", json!({ "script": script, "args": [] })).await
     }
 
-    /// What a person reads.
+    /// Returns the page's title and visible text.
     pub async fn text(&self) -> String {
         let text = self.run("return document.title + '\\n' + (document.body ? document.body.innerText : '')").await;
         text.as_str().unwrap_or_default().to_owned()
     }
 
-    /// Presses the first button or link with this text, once it is there.
+    /// Waits for a button or link that starts with this text, and clicks the first match.
     pub async fn press(&self, text: &str) {
         let script = format!(
             "const all = [...document.querySelectorAll('dialog[open] button, dialog[open] a')]
@@ -104,7 +104,7 @@ impl Chromium {
         }
     }
 
-    /// Types into the first field that fits, as a person does: the page is told of it.
+    /// Sets the value of the first matching field and fires an `input` event, as typing would.
     pub async fn fill(&self, selector: &str, text: &str) {
         let script = format!(
             "const field = document.querySelector({selector:?}); field.value = {};
@@ -118,14 +118,14 @@ impl Chromium {
         self.command("POST", "/window/rect", json!({ "width": width, "height": height })).await;
     }
 
-    /// `light` or `dark`, as the system would ask for it.
+    /// Emulates a system color scheme of `light` or `dark`.
     pub async fn color_scheme(&self, scheme: &str) {
         let media = json!({ "features": [{ "name": "prefers-color-scheme", "value": scheme }] });
         let command = json!({ "cmd": "Emulation.setEmulatedMedia", "params": media });
         self.command("POST", "/goog/cdp/execute", command).await;
     }
 
-    /// What is in the window, as a PNG file.
+    /// Returns a PNG screenshot of the window.
     pub async fn screenshot(&self) -> Vec<u8> {
         use base64::Engine;
         let image = self.command("GET", "/screenshot", Value::Null).await;
@@ -147,7 +147,7 @@ impl Chromium {
 }
 
 impl Chromium {
-    /// Ends the session; answered when the browser is gone. Not async: it is for `drop`.
+    /// Deletes the session and waits for the browser to exit. This is synchronous so that `drop` can call it.
     fn close(&self) -> std::io::Result<()> {
         let rest = self.session.trim_start_matches("http://");
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -160,7 +160,7 @@ impl Chromium {
 
 impl Drop for Chromium {
     fn drop(&mut self) {
-        // The driver ends its browser when it is asked to, and not when it is killed.
+        // Killing the driver would leave the browser running.
         if let Err(error) = self.close() {
             eprintln!("Chromium may still run: {error}");
         }

@@ -14,13 +14,13 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-/// A cluster that is not healthy by then will not be.
+/// How long to wait for a cluster to become healthy.
 const HEALTHY: Duration = Duration::from_secs(60);
 
-/// A graceful stop hands over leadership first, and waits for clients.
+/// Allows time for a graceful shutdown, which transfers leadership and drains clients.
 const STOPPED: Duration = Duration::from_secs(30);
 
-/// Tests run side by side, except for those that need the whole machine.
+/// Tests share this lock to run in parallel. Those that need the whole machine take it exclusively.
 static MACHINE: RwLock<()> = RwLock::const_new(());
 
 enum Share {
@@ -28,32 +28,32 @@ enum Share {
     All { _guard: RwLockWriteGuard<'static, ()> },
 }
 
-/// What is not as usual.
+/// Options for a test cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// No other cluster runs meanwhile: for tests that put a load on the machine.
+    /// Prevents other clusters from running at the same time. Intended for load tests.
     pub alone: bool,
-    /// More lines for every replica's configuration, in which `ADDRESS` is the replica's.
+    /// Extra configuration for every replica. `ADDRESS` is replaced with the replica's address.
     pub config: String,
-    /// What is in every replica's `policy.hujson` before it starts; nothing names that file unless `config` does.
+    /// The initial contents of each replica's `policy.hujson`. The file is used only if `config` refers to it.
     pub policy: String,
-    /// What is in every replica's environment: it goes before the file.
+    /// Environment variables for every replica. They override the configuration file.
     pub environment: Vec<(String, String)>,
-    /// More lines for its `cluster:` section, indented by two.
+    /// Extra lines for the `cluster:` section, indented by two spaces.
     pub cluster_config: String,
-    /// Each replica has network namespaces of its own: needs root. See [`Network`].
+    /// Runs each replica in a separate network namespace. Requires root. See [`Network`].
     pub network: bool,
     /// The initial distance between the replicas: see [`Distances`]. Cannot be combined with `network`.
     pub distance: Option<Distance>,
-    /// Each replica's data has a small disk of its own: needs root. See [`super::Disk`].
+    /// Stores each replica's data on a separate small disk. Requires root. See [`super::Disk`].
     pub disks: bool,
-    /// Each replica has a clock of its own: needs libfaketime.
+    /// Gives each replica an adjustable clock. Requires libfaketime.
     pub clocks: bool,
-    /// Writes and syncs of each replica's data can be made to fail: see [`FailingDisk`].
+    /// Enables injecting write and sync errors. See [`FailingDisk`].
     pub failing_disks: bool,
-    /// Clients are told not to check the relay's certificate: Tailscale's Rust client cannot pin one.
+    /// Disables verification of the relay's certificate, because Tailscale's Rust client cannot pin one.
     pub insecure_relay: bool,
-    /// Headscale's own example is every replica's configuration, with a `cluster:` section.
+    /// Configures each replica with Headscale's example file plus a `cluster:` section.
     pub headscales_example: bool,
     /// The binary of an earlier release, which replicas run until [`Cluster::upgrade`].
     pub release: Option<std::path::PathBuf>,
@@ -68,13 +68,13 @@ impl Settings {
 
 pub struct Cluster {
     replicas: Vec<Replica>,
-    /// The replicas that formed it, with their peer addresses.
+    /// The IDs and peer addresses of the initial members.
     founders: Vec<(u64, Ipv4Addr)>,
-    /// The middle octets of addresses, where the replicas are all on this machine's loopback.
+    /// The middle two octets of the replicas' addresses when they run on loopback.
     loopback: [u8; 2],
     secret: String,
     settings: Settings,
-    // After the replicas: they are dropped first.
+    // Declared after `replicas` so that the replicas are dropped first.
     network: Option<Network>,
     distances: Option<Distances>,
     dir: TempDir,
@@ -82,7 +82,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// `size` replicas, healthy, on loopback addresses that no other test uses.
+    /// Starts `size` replicas on loopback addresses that no other test uses, and waits until they are healthy.
     pub async fn start(size: u64) -> Cluster {
         Self::start_with(size, Settings::default()).await
     }
@@ -115,7 +115,7 @@ impl Cluster {
         cluster
     }
 
-    /// Starts one more replica, which is no member until `cluster add` says so; returns when it listens to peers.
+    /// Starts another replica and waits until its peer port is open. It is not a member until `cluster add` is run.
     pub async fn start_spare(&mut self) -> u64 {
         let id = self.replicas.len() as u64 + 1;
         self.spare(id);
@@ -154,7 +154,7 @@ impl Cluster {
         &mut self.replicas[id as usize - 1]
     }
 
-    /// Where clients and the API reach it.
+    /// Returns the URL at which a replica serves clients and the API.
     pub fn url(&self, id: u64) -> String {
         self.replica(id).url()
     }
@@ -163,12 +163,12 @@ impl Cluster {
         self.replica(id).address
     }
 
-    /// The same, of one that may not be there yet.
+    /// Returns the client address of a replica, which need not exist yet.
     pub fn address_of(&self, id: u64) -> Ipv4Addr {
         addresses(self.network.as_ref(), self.loopback, id).0
     }
 
-    /// Where peers reach it.
+    /// Returns the address that a replica advertises to its peers.
     pub fn peer_address(&self, id: u64) -> String {
         format!("{}:{}", self.replica(id).peer, self.settings.advertised_port())
     }
@@ -178,22 +178,22 @@ impl Cluster {
         self.distances.as_ref().expect("a cluster with distances")
     }
 
-    /// What is done to packets; needs [`Settings::network`].
+    /// Returns the network, for injecting faults. Requires [`Settings::network`].
     pub fn network(&self) -> &Network {
         self.network.as_ref().expect("a cluster with a network of its own")
     }
 
-    /// What is done to a replica's disk; needs [`Settings::disks`].
+    /// Returns a replica's disk. Requires [`Settings::disks`].
     pub fn disk(&self, id: u64) -> &Disk {
         self.replica(id).disk()
     }
 
-    /// What fails of a replica's writes; needs [`Settings::failing_disks`].
+    /// Returns a replica's I/O error injector. Requires [`Settings::failing_disks`].
     pub fn failing_disk(&self, id: u64) -> &FailingDisk {
         self.replica(id).failing_disk.as_ref().expect("a cluster whose disks can fail")
     }
 
-    /// How many seconds a replica's clock is ahead; needs [`Settings::clocks`].
+    /// Sets a replica's clock offset in seconds. Requires [`Settings::clocks`].
     pub fn set_clock(&self, id: u64, ahead: i64) {
         self.replica(id).set_clock(ahead);
     }
@@ -219,12 +219,12 @@ impl Cluster {
         self.healthy().await;
     }
 
-    /// SIGKILL.
+    /// Kills a replica with SIGKILL.
     pub fn kill(&mut self, id: u64) {
         self.replica_mut(id).kill();
     }
 
-    /// SIGTERM, and waits for the end.
+    /// Sends SIGTERM to a replica and waits for it to exit.
     pub async fn stop(&mut self, id: u64) {
         let mut process = self.replica_mut(id).take();
         process.signal("TERM");
@@ -237,7 +237,7 @@ impl Cluster {
         );
     }
 
-    /// Until it has ended by itself, for which it has a reason: gives its log.
+    /// Waits for a replica to exit with status 1, and returns its log.
     pub async fn ends(&mut self, id: u64) -> String {
         let mut process = self.replica_mut(id).take();
         eventually(&format!("replica {id} ends"), HEALTHY, || process.ended().is_some()).await;
@@ -245,7 +245,7 @@ impl Cluster {
         process.output()
     }
 
-    /// Changes its configuration; it counts from its next start on.
+    /// Edits a replica's configuration file. The change takes effect at the next start.
     pub fn reconfigure(&self, id: u64, from: &str, to: &str) {
         let path = self.replica(id).config();
         let text = std::fs::read_to_string(&path).expect("its configuration");
@@ -253,12 +253,12 @@ impl Cluster {
         std::fs::write(path, text.replacen(from, to, 1)).expect("its configuration can be written");
     }
 
-    /// Where it keeps its files.
+    /// Returns a replica's working directory.
     pub fn replica_dir(&self, id: u64) -> std::path::PathBuf {
         self.replica(id).dir.clone()
     }
 
-    /// Sends a signal, such as `TERM`, and waits for nothing.
+    /// Sends a signal, such as `TERM`, without waiting for its effect.
     pub fn signal(&mut self, id: u64, name: &str) {
         self.replica_mut(id).process().signal(name);
     }
@@ -275,12 +275,12 @@ impl Cluster {
         assert!(set.is_ok_and(|status| status.success()), "prlimit sets {files}");
     }
 
-    /// Whether its process has ended by itself.
+    /// Returns true if a replica's process has exited.
     pub fn has_ended(&mut self, id: u64) -> bool {
         self.replica_mut(id).process().ended().is_some()
     }
 
-    /// Forgets a process that has ended; whether it had.
+    /// Marks a replica as stopped if its process has exited, and returns true in that case.
     pub fn forget_if_ended(&mut self, id: u64) -> bool {
         let replica = self.replica_mut(id);
         let ended = replica.runs() && replica.process().ended().is_some();
@@ -294,12 +294,12 @@ impl Cluster {
         self.replica(id).runs()
     }
 
-    /// Everything that a replica has logged.
+    /// Returns a replica's complete log.
     pub fn log(&self, id: u64) -> String {
         self.replica(id).log()
     }
 
-    /// Freezes it: its sockets stay open, and nothing answers.
+    /// Suspends a replica with SIGSTOP. Its sockets stay open but unresponsive.
     pub fn freeze(&mut self, id: u64) {
         self.replica_mut(id).process().signal("STOP");
     }
@@ -310,7 +310,7 @@ impl Cluster {
 
     // ---- Command line ----
 
-    /// A command, by replica `id`'s socket.
+    /// Runs a CLI command against replica `id`'s Unix socket.
     pub fn run(&self, id: u64, arguments: &[&str]) -> Output {
         self.command(id, arguments).output().expect("the binary runs")
     }
@@ -322,17 +322,17 @@ impl Cluster {
         command
     }
 
-    /// A command with these words and no configuration file.
+    /// Runs a CLI command without a configuration file.
     pub fn run_anywhere(&self, environment: &[(&str, &str)], arguments: &[&str]) -> Output {
         let mut command = Replica::command(self.dir.path());
         command.envs(environment.iter().copied()).args(arguments);
         command.output().expect("the binary runs")
     }
 
-    /// The output of a command that succeeds, without its last newline.
+    /// Runs a command that must succeed, and returns its output without trailing newlines.
     #[track_caller]
     pub fn ok(&self, id: u64, arguments: &[&str]) -> String {
-        // As long as the server tries a write, and more: it may have been lost with its leader.
+        // Outlast the server's own retries, since a write may be lost when the leader fails.
         let patient = self.command(id, arguments).env("HEADSCALE_CLI_TIMEOUT", "30s").output();
         let output = patient.expect("the binary runs");
         let errors = String::from_utf8_lossy(&output.stderr);
@@ -340,7 +340,7 @@ impl Cluster {
         String::from_utf8_lossy(&output.stdout).trim_end_matches('\n').into()
     }
 
-    /// What a command that fails says on standard error; it has printed nothing else, and its exit code is 1.
+    /// Runs a command that must exit with status 1 and print nothing to stdout, and returns its stderr.
     #[track_caller]
     pub fn fails(&self, id: u64, arguments: &[&str]) -> String {
         let output = self.run(id, arguments);
@@ -350,19 +350,19 @@ impl Cluster {
         errors
     }
 
-    /// The output of a command with `-o json`.
+    /// Runs a command with `-o json` and parses the output.
     #[track_caller]
     pub fn json(&self, id: u64, arguments: &[&str]) -> Value {
         let text = self.ok(id, &[arguments, &["-o", "json"]].concat());
         serde_json::from_str(&text).unwrap_or_else(|e| panic!("{arguments:?} prints JSON: {e}: {text}"))
     }
 
-    /// `cluster status`, if the replica runs. It has an answer without a quorum too, but fails.
+    /// Returns `cluster status` if the replica is running. Without a quorum, the command fails but still prints it.
     pub fn status(&self, id: u64) -> Option<Value> {
         serde_json::from_slice(&self.run(id, &["cluster", "status", "-o", "json"]).stdout).ok()
     }
 
-    /// Nodes as replica `id` lists them.
+    /// Lists the nodes on replica `id`.
     #[track_caller]
     pub fn nodes(&self, id: u64) -> Vec<Value> {
         match self.json(id, &["nodes", "list"]) {
@@ -371,12 +371,12 @@ impl Cluster {
         }
     }
 
-    /// As [`Cluster::ok`], for a command line whose arguments have no spaces.
+    /// Splits a command line at whitespace and runs it with [`Cluster::ok`].
     pub fn cli(&self, id: u64, line: &str) -> String {
         self.ok(id, &line.split_whitespace().collect::<Vec<_>>())
     }
 
-    /// Checks that such a command line fails with this text.
+    /// Splits a command line at whitespace and asserts that it fails with an error containing `text`.
     pub fn refuses(&self, id: u64, line: &str, text: &str) {
         let error = self.fails(id, &line.split_whitespace().collect::<Vec<_>>());
         assert!(error.contains(text), "{line}: {error}");
@@ -393,7 +393,7 @@ impl Cluster {
         self.ok(id, &["policy", "set", "-f", &self.file("next-policy.hujson", text)]);
     }
 
-    /// Kills the leader of three replicas, and returns another one when it takes writes again.
+    /// Kills the leader of a three-replica cluster, waits until writes are accepted again, and returns a survivor.
     pub async fn kill_leader(&mut self) -> u64 {
         let leader = self.leader(1).await;
         self.kill(leader);
@@ -414,7 +414,7 @@ impl Cluster {
         Cluster::start_with(3, Settings { network: true, ..Settings::default() }).await
     }
 
-    /// A user, by name; gives its id.
+    /// Creates a user and returns its ID.
     #[track_caller]
     pub fn create_user(&self, id: u64, name: &str) -> String {
         let user = self.json(id, &["users", "create", name]);
@@ -431,7 +431,7 @@ impl Cluster {
         self.change(by, &["cluster", "promote", &id.to_string()]).await;
     }
 
-    /// Who does not answer in time is refused, and may be tried again.
+    /// Retries a membership change, which is rejected if the target replica does not respond in time.
     async fn change(&self, by: u64, arguments: &[&str]) {
         let deadline = std::time::Instant::now() + HEALTHY;
         loop {
@@ -451,7 +451,7 @@ impl Cluster {
 
     // ---- Waiting ----
 
-    /// Until every running replica is healthy, in the eyes of each of them, and there is a leader.
+    /// Waits until every running replica reports a leader and sees all other running replicas as healthy.
     pub async fn healthy(&mut self) {
         let running: Vec<u64> = self.replicas.iter().filter(|r| r.runs()).map(|r| r.id).collect();
         let deadline = std::time::Instant::now() + HEALTHY;
@@ -467,7 +467,7 @@ impl Cluster {
 
     async fn all_serve(&self, running: &[u64]) -> bool {
         for id in running {
-            // What speaks TLS gives no answer, and is taken at its word.
+            // A replica that serves TLS fails this plain HTTP request, so only its CLI status counts.
             let ready = request("GET", &format!("{}/readyz", self.url(*id)), &[], b"").await;
             if ready.is_ok_and(|reply| reply.status == 503) || !self.is_healthy(*id, running) {
                 return false;
@@ -498,9 +498,9 @@ impl Cluster {
         }
     }
 
-    /// Until a replica that is no member yet can be added.
+    /// Waits until a new replica listens on its peer port and can be added.
     pub async fn listens(&self, id: u64) {
-        // Seen from its process: the port may be in a namespace of its own.
+        // Read the socket table through the process, which may be in another network namespace.
         let sockets = format!("/proc/{}/net/tcp", self.replica(id).process_id());
         let peer = self.replica(id).peer;
         let is_it = |line: &str| listens_to_peers(line, peer);
@@ -508,14 +508,14 @@ impl Cluster {
         eventually(&format!("replica {id} listens to peers"), HEALTHY, listens).await;
     }
 
-    /// Who leads, as replica `id` sees it; waits until there is one.
+    /// Waits until replica `id` reports a leader, and returns it.
     pub async fn leader(&self, id: u64) -> u64 {
-        // One that was killed still counts until the next is elected.
+        // A killed leader is still reported until its successor is elected.
         let leader = || self.status(id)?["leader"].as_u64().filter(|leader| self.runs(*leader));
         eventually_some("a leader", HEALTHY, leader).await
     }
 
-    /// Until `nodes list` on replica `id` shows this node as online or not.
+    /// Waits until `nodes list` on replica `id` shows the node with the given online status.
     pub async fn shows_online(&self, id: u64, node: &str, online: bool, within: Duration) {
         let what = format!("replica {id} shows {node} with online {online}");
         eventually(&what, within, || self.nodes(id).iter().any(|n| n["givenName"] == node && n["online"] == online))
@@ -545,8 +545,8 @@ fn end_of(log: &str) -> String {
     lines[lines.len().saturating_sub(25)..].join("\n")
 }
 
-/// Whether a line of `/proc/PID/net/tcp` is a listening socket (state 0A) at this address
-/// and port 7946: other clusters of these tests have the port, too.
+/// Returns true if a line of `/proc/PID/net/tcp` is a socket listening (state 0A) on `peer`, port 7946. The address
+/// matters because other test clusters use the same port.
 fn listens_to_peers(line: &str, peer: Ipv4Addr) -> bool {
     let mut words = line.split_whitespace().skip(1);
     let (local, _remote, state) = (words.next(), words.next(), words.next());
@@ -554,20 +554,20 @@ fn listens_to_peers(line: &str, peer: Ipv4Addr) -> bool {
     state == Some("0A") && local.is_some_and(|local| local == format!("{address:08X}:{:04X}", 7946))
 }
 
-/// Where clients reach a replica, and where its peers do.
+/// Returns a replica's client and peer addresses.
 fn addresses(network: Option<&Network>, [a, b]: [u8; 2], id: u64) -> (Ipv4Addr, Ipv4Addr) {
     let loopback = Ipv4Addr::new(127, a, b, u8::try_from(id).expect("few replicas"));
     network.map_or((loopback, loopback), |n| (n.client_address(id), n.peer_address(id)))
 }
 
-/// Loopback addresses for servers that a test sets up by itself.
+/// Loopback addresses for tests that start their own servers.
 pub struct Loopback {
     octets: [u8; 2],
     _share: Share,
 }
 
 impl Loopback {
-    /// In a network that no other test has.
+    /// Picks a loopback network that no other test uses.
     pub async fn new() -> Loopback {
         let _share = Share::One { _guard: MACHINE.read().await };
         Loopback { octets: free_network(), _share }
@@ -578,19 +578,19 @@ impl Loopback {
     }
 }
 
-/// The middle octets of a loopback network in which nothing listens.
+/// Returns the middle two octets of an unused loopback network.
 fn free_network() -> [u8; 2] {
     loop {
         let [a, b]: [u8; 2] = rand::random();
-        // 127.0.0.x is what people use.
+        // Leave 127.0.0.x to the developer's own servers.
         if a != 0 && std::net::TcpListener::bind((Ipv4Addr::new(127, a, b, 1), 8080)).is_ok() {
             return [a, b];
         }
     }
 }
 
-/// A thousand connections at once need more files than most shells allow; it is a
-/// limit of the process, and the servers inherit it.
+/// Raises this process's open file limit, which the servers inherit. The default in most shells is too low for a
+/// thousand concurrent connections.
 fn raise_file_limit() {
     static ONCE: std::sync::Once = std::sync::Once::new();
     ONCE.call_once(|| {

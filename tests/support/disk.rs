@@ -1,10 +1,10 @@
-//! A small disk for one replica's data: a file with a file system, mounted where the
-//! data is, so that it can be filled and halted without a word to anybody else.
+//! A small loop-mounted file system for one replica's data, which tests can fill or freeze without affecting other
+//! processes.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Enough for a run of minutes above every reserve; the file takes only what is written.
+/// Leaves room for several minutes of writes above the free space reserves. The image file is sparse.
 const SIZE: u64 = 1 << 30;
 
 pub struct Disk {
@@ -13,7 +13,7 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Mounts a new one at `mounted`, with its file beside; or says why it cannot be done here.
+    /// Creates a disk image next to `mounted` and mounts it there. Fails if this machine does not allow that.
     pub fn mount(mounted: &Path) -> Result<Disk, String> {
         let image = mounted.with_extension("image");
         std::fs::create_dir_all(mounted).map_err(|e| format!("{}: {e}", mounted.display()))?;
@@ -24,8 +24,8 @@ impl Disk {
         Ok(Disk { mounted: mounted.into(), ballast: mounted.join("ballast") })
     }
 
-    /// Lets go of disks whose files were below `dir`, and whose owner was killed while they were
-    /// halted: the kernel keeps those until somebody resumes them.
+    /// Releases the disks with images under `dir` whose owner was killed while they were frozen. The kernel keeps such
+    /// disks until they are thawed.
     pub fn release_below(dir: &Path) {
         let Ok(devices) = std::fs::read_dir("/sys/block") else { return };
         for device in devices.flatten() {
@@ -35,7 +35,7 @@ impl Disk {
             }
             let (device, mounted) = (text(&Path::new("/dev").join(device.file_name())), text(&dir.join("released")));
             std::fs::create_dir_all(&mounted).ok();
-            // Each may be done already.
+            // Ignore errors, since any of these steps may already be done.
             for (program, arguments) in [
                 ("mount", &[&*device, &*mounted][..]),
                 ("fsfreeze", &["--unfreeze", &mounted]),
@@ -47,36 +47,36 @@ impl Disk {
         }
     }
 
-    /// How many bytes are free.
+    /// Returns the free space in bytes.
     pub fn free(&self) -> u64 {
         let output = Command::new("df").args(["--output=avail", "-B1"]).arg(&self.mounted).output();
         let output = output.map(|o| String::from_utf8_lossy(&o.stdout).into_owned()).unwrap_or_default();
         output.lines().nth(1).and_then(|line| line.trim().parse().ok()).expect("df says what is free")
     }
 
-    /// Takes all space that is left.
+    /// Uses up all free space.
     pub fn fill(&self) {
         let free = self.free();
-        // The file's own bookkeeping takes some: then a little less fits.
+        // The file's metadata takes some space, so retry with slightly smaller sizes.
         let fits = (0..64).any(|step| {
             let size = free.saturating_sub(step * 65_536).to_string();
             run("fallocate", &["-l", &size, &text(&self.ballast)]).is_ok()
         });
         assert!(fits, "the disk can be filled");
-        // And the rest, byte by byte, as another program would.
+        // Fill the remainder with ordinary writes.
         let more = std::fs::File::options().create(true).append(true).open(self.ballast.with_extension("more"));
         if let Ok(mut more) = more {
             while std::io::Write::write_all(&mut more, &[0; 4096]).is_ok() {}
         }
     }
 
-    /// Gives the space back.
+    /// Frees the space that `fill` used.
     pub fn empty(&self) {
         std::fs::remove_file(&self.ballast).ok();
         std::fs::remove_file(self.ballast.with_extension("more")).ok();
     }
 
-    /// Whatever is written waits until [`Self::resume`].
+    /// Blocks all writes until [`Self::resume`] is called.
     pub fn halt(&self) {
         run("fsfreeze", &["--freeze", &text(&self.mounted)]).ok();
     }

@@ -1,19 +1,18 @@
-//! A disk whose writes or syncs fail when they are told to: a small library that is
-//! preloaded into the server's process (`failing_disk.c`).
+//! Injects write and sync errors through a small library (`failing_disk.c`) that is preloaded into the server.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/failing_disk.c");
 
-/// What fails.
+/// The kind of operation that fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failing {
     Syncs,
     Writes,
 }
 
-/// The disk of one replica. Its process sees it once it was started with [`FailingDisk::prepare`].
+/// The error injector for one replica. It affects processes set up with [`FailingDisk::prepare`].
 pub struct FailingDisk {
     library: PathBuf,
     data: PathBuf,
@@ -21,7 +20,7 @@ pub struct FailingDisk {
 }
 
 impl FailingDisk {
-    /// Of the data in `data`; its own files are in `dir`, which is elsewhere.
+    /// Creates an injector for the files under `data`. It keeps its own files in `dir`, which must be outside `data`.
     pub fn new(dir: &Path, data: &Path) -> FailingDisk {
         let library = dir.join("failing-disk.so");
         let mut compiler = Command::new("cc");
@@ -31,13 +30,13 @@ impl FailingDisk {
         FailingDisk { library, data: data.into(), switch: dir.join("failing-disk") }
     }
 
-    /// Gives a process this disk.
+    /// Configures a command to preload the library.
     pub fn prepare(&self, command: &mut Command) {
         command.env("LD_PRELOAD", &self.library);
         command.env("FAILING_DISK", &self.data).env("FAILING_DISK_SWITCH", &self.switch);
     }
 
-    /// From now on these fail.
+    /// Starts failing the given operations.
     pub fn fail(&self, what: Failing) {
         let letter = match what {
             Failing::Syncs => "s",
@@ -46,7 +45,7 @@ impl FailingDisk {
         std::fs::write(&self.switch, letter).expect("the switch can be set");
     }
 
-    /// Nothing fails any more. Gives the calls that failed, each with its file.
+    /// Stops injecting errors, and returns the failed calls with their paths.
     pub fn heal(&self) -> Vec<String> {
         std::fs::remove_file(&self.switch).expect("the switch was set");
         let log = self.switch.with_extension("log");

@@ -1,4 +1,4 @@
-//! Tailscale nodes in a process of Tailscale's Go library (`tests/clients/tsclient`).
+//! Runs Tailscale nodes in one process that embeds Tailscale's Go library (`tests/clients/tsclient`).
 
 use super::programs::program;
 use super::wait::{eventually, eventually_some};
@@ -13,9 +13,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// A client that joins needs a few seconds; five times that, on a busy machine, and more.
+/// Joining takes a few seconds, but much longer on a busy machine.
 const RUNNING: Duration = Duration::from_secs(90);
-/// The program itself gives up on a command after 30 s.
+/// Exceeds `tsclient`'s own command timeout of 30 s.
 const ANSWER: Duration = Duration::from_secs(40);
 
 /// A process with any number of nodes.
@@ -27,7 +27,7 @@ pub struct Fleet {
     dir: TempDir,
 }
 
-/// How a node joins.
+/// Options for joining a node to the tailnet.
 #[derive(Clone, Debug)]
 pub struct Up {
     control: String,
@@ -55,7 +55,7 @@ impl Up {
 }
 
 impl Fleet {
-    /// `environment` is for all of its nodes.
+    /// Starts the process. `environment` applies to all of its nodes.
     pub fn start(environment: &[(&str, &str)]) -> Fleet {
         let dir = tempfile::Builder::new().prefix("quorumscale-fleet-").tempdir().expect("a directory");
         let log = File::create(dir.path().join("log")).expect("a log");
@@ -79,7 +79,7 @@ impl Fleet {
         Fleet { child, input, said, next: AtomicU64::new(1), dir }
     }
 
-    /// Starts a node, which has the fleet's next directory, or the one that it had before.
+    /// Starts a node. A name that was used before keeps its state directory.
     pub async fn up(&self, name: &str, up: Up) -> Tsnet<'_> {
         let node = Tsnet { fleet: self, name: name.into(), since: self.heard() };
         let command = json!({
@@ -90,7 +90,7 @@ impl Fleet {
         node
     }
 
-    /// A node that was started before.
+    /// Returns a handle to a node that is already started.
     pub fn node(&self, name: &str) -> Tsnet<'_> {
         Tsnet { fleet: self, name: name.into(), since: 0 }
     }
@@ -112,13 +112,13 @@ impl Fleet {
         self.said.lock().expect("no panic while held").len()
     }
 
-    /// The newest of what was said after the first `since` lines.
+    /// Returns the newest matching output line, ignoring the first `since` lines.
     fn find(&self, since: usize, is_it: impl Fn(&Value) -> bool) -> Option<Value> {
         let said = self.said.lock().expect("no panic while held");
         said.iter().skip(since).rev().find(|value| is_it(value)).cloned()
     }
 
-    /// What its nodes have logged.
+    /// Returns the log of all nodes.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(self.dir.path().join("log")).unwrap_or_default()).into_owned()
     }
@@ -146,7 +146,7 @@ impl Drop for Fleet {
 pub struct Tsnet<'a> {
     fleet: &'a Fleet,
     name: String,
-    /// How much the fleet had said when this node was started.
+    /// The number of lines that the fleet had printed when this node started.
     since: usize,
 }
 
@@ -155,14 +155,14 @@ impl Tsnet<'_> {
         &self.name
     }
 
-    /// Until it is in the tailnet; gives its addresses, IPv4 first.
+    /// Waits until the node is running, and returns its addresses, IPv4 first.
     pub async fn running(&self) -> Vec<IpAddr> {
         let value = self.event("running", RUNNING).await;
         let addresses = value.as_array().expect("a list of addresses");
         addresses.iter().map(|a| a.as_str().and_then(|a| a.parse().ok()).expect("an address")).collect()
     }
 
-    /// Whether it is in the tailnet by then.
+    /// Returns true if the node is running before the timeout.
     pub async fn runs_within(&self, within: Duration) -> bool {
         let until = tokio::time::Instant::now() + within;
         while self.said("running").is_none() {
@@ -174,17 +174,17 @@ impl Tsnet<'_> {
         true
     }
 
-    /// The page to visit.
+    /// Waits for the login URL and returns it.
     pub async fn auth_url(&self) -> String {
         self.event("auth_url", RUNNING).await.as_str().expect("text").into()
     }
 
-    /// What the server says of a failed login.
+    /// Waits for a login to fail, and returns the server's error message.
     pub async fn login_error(&self) -> String {
         self.event("login_error", RUNNING).await.as_str().expect("text").into()
     }
 
-    /// Until it says that it is in this state, such as `NeedsLogin`.
+    /// Waits until the node reports a state, such as `NeedsLogin`.
     pub async fn state(&self, state: &str) {
         eventually(&format!("{} is {state}", self.name), RUNNING, || self.said("state").is_some_and(|s| s == state))
             .await;
@@ -210,8 +210,8 @@ impl Tsnet<'_> {
         Ok(self.call("get", json!({ "url": url })).await?.as_str().unwrap_or_default().into())
     }
 
-    /// Fetches the page of a node by its address, which says the node's name.
-    /// A first try may fail while the tunnel is made.
+    /// Fetches a peer's page by address and checks that it contains the peer's name. Retries while the tunnel is being
+    /// established.
     pub async fn reaches(&self, address: IpAddr, name: &str) {
         let url = match address {
             IpAddr::V4(address) => format!("http://{address}/"),
@@ -229,17 +229,17 @@ impl Tsnet<'_> {
         panic!("{} reaches {name} at {url}: {last}", self.name);
     }
 
-    /// `state`, `self` and `peers` as the node sees them; see `tsclient`.
+    /// Returns the node's `state`, `self` and `peers`. See `tsclient`.
     pub async fn status(&self) -> Value {
         self.call("status", json!({})).await.unwrap_or_else(|e| panic!("{}: status: {e}", self.name))
     }
 
-    /// A ping; `kind` is `disco`, `TSMP` or `ICMP`. Gives how it was answered.
+    /// Sends a `disco`, `TSMP` or `ICMP` ping, and returns the result.
     pub async fn ping(&self, address: IpAddr, kind: &str) -> Result<Value, String> {
         self.call("ping", json!({ "ip": address.to_string(), "type": kind })).await
     }
 
-    /// Makes the relay with this address its home; gives the region's code.
+    /// Selects the relay at this address as the node's home, and returns the region code.
     pub async fn home(&self, address: &str) -> String {
         let code = self.call("home", json!({ "address": address })).await;
         code.unwrap_or_else(|e| panic!("{}: home at {address}: {e}", self.name)).as_str().unwrap_or_default().into()
@@ -249,7 +249,7 @@ impl Tsnet<'_> {
         self.call("logout", json!({})).await.unwrap_or_else(|e| panic!("{}: logout: {e}", self.name));
     }
 
-    /// Stops the node; the server only sees that it is gone.
+    /// Stops the node without logging out.
     pub async fn close(self) {
         self.call("close", json!({})).await.unwrap_or_else(|e| panic!("{}: close: {e}", self.name));
     }

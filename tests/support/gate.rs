@@ -1,4 +1,4 @@
-//! A port that leads to another one when the test wants it to.
+//! A TCP proxy that holds connections until the test opens it.
 
 use std::net::Ipv4Addr;
 use tokio::net::{TcpListener, TcpStream};
@@ -12,7 +12,7 @@ pub struct Gate {
 }
 
 impl Gate {
-    /// Takes connections at one address; each waits until the gate is open, then leads to the other.
+    /// Accepts connections on `at`, and forwards them to `to` once the gate is open.
     pub async fn start(at: (Ipv4Addr, u16), to: (Ipv4Addr, u16)) -> Gate {
         let listener = TcpListener::bind(at).await.expect("the gate's port is free");
         let (asks, asked) = watch::channel(false);
@@ -33,7 +33,7 @@ impl Gate {
         Gate { asked, open, _task: AbortOnDropHandle::new(task) }
     }
 
-    /// Until somebody waits at it.
+    /// Waits for the first connection.
     pub async fn asked(&self) {
         let asked = self.asked.clone().wait_for(|asked| *asked).await.is_ok();
         assert!(asked, "the gate listens");

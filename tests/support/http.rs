@@ -1,4 +1,4 @@
-//! Plain HTTP requests, as anyone may send them.
+//! A plain HTTP client.
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
@@ -7,7 +7,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use std::time::Duration;
 
-/// No answer of the server takes longer, or is larger, in these tests.
+/// Limits on the duration and size of a response.
 const WITHIN: Duration = Duration::from_secs(20);
 const LARGEST: usize = 4 << 20;
 
@@ -29,12 +29,12 @@ impl Reply {
     }
 }
 
-/// Sends a request on a connection of its own.
+/// Sends a request on a new connection.
 pub async fn request(method: &str, url: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Reply, String> {
     request_within(WITHIN, method, url, headers, body).await
 }
 
-/// The same, for those who may take longer.
+/// Sends a request on a new connection, with a custom timeout.
 pub async fn request_within(
     within: Duration,
     method: &str,

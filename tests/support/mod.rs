@@ -1,5 +1,5 @@
-//! What the end-to-end tests are made of: clusters of real server processes,
-//! real clients, and a driver that speaks the clients' protocol itself.
+//! Shared support for end-to-end tests: clusters of real server processes, real clients, and a lightweight client that
+//! implements only the control protocol.
 //!
 //! ```ignore
 //! let cluster = Cluster::start(3).await;
@@ -9,9 +9,7 @@
 //! laptop.running().await;
 //! ```
 //!
-//! Replicas share nothing but sockets and files: each is a process of the
-//! binary that is shipped, on a loopback address of its own, with a directory
-//! of its own.
+//! Each replica is a separate process that runs the server binary, with its own loopback address and directory.
 
 mod browser;
 mod chromium;

@@ -1,39 +1,36 @@
-//! Replicas in network namespaces of their own, so that every packet between two of
-//! them can be dropped, lost or slowed, in one direction or both.
+//! Runs replicas in separate network namespaces, so that traffic between any two can be blocked, dropped at random or
+//! delayed, in one or both directions.
 //!
-//! Each replica has two networks. By the first it is reached by clients, from the
-//! namespace of the test; by the second, a bridge in a namespace of its own, by the
-//! other replicas. Faults are in the second, so clients reach a replica that its
-//! peers have lost.
+//! Each replica is on two networks. Clients use the first, from the test's namespace. Peers use the second, a bridge in
+//! another namespace. Faults apply only to the peer network, so clients can still reach a partitioned replica.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
 
-/// What every name of a namespace begins with; the process's number follows, so that what a killed run left is known.
+/// The prefix of all namespace names. The process ID follows it, which identifies leftovers from killed runs.
 pub(super) const PREFIX: &str = "qs-";
 
-/// The peers' port.
 const PEER_PORT: &str = "7946";
 
-/// What a slow link lets through: Raft's traffic under load waits in its queue.
+/// A rate limit for slow links, low enough that Raft traffic queues up under load.
 const SLOW: &[&str] = &["tbf", "rate", "192kbit", "burst", "3kb", "latency", "300ms"];
-/// The same where the kernel can delay packets.
+/// A delay for slow links, which is preferred if the kernel supports netem.
 const DELAYED: &[&str] = &["netem", "delay", "40ms", "15ms"];
-/// How many packets a lossy link loses.
+/// The fraction of packets that a lossy link drops.
 const LOST: &str = "0.15";
 
 pub struct Network {
-    /// What the names of this network's namespaces and links begin with.
+    /// The unique part of this network's namespace names.
     name: String,
-    /// The second octets of the clients' and of the peers' network.
+    /// The middle two octets of the client network. The peer network differs in the last bit.
     octets: [u8; 2],
     attached: Mutex<BTreeSet<u64>>,
 }
 
 impl Network {
-    /// A network without replicas; or why there cannot be one here.
+    /// Creates an empty network. Fails if this machine does not allow that.
     pub fn new() -> Result<Network, String> {
         remove_leftovers();
         let token: [u8; 2] = rand::random();
@@ -47,7 +44,7 @@ impl Network {
         inside(&hub, &["iptables", "-w", "-n", "-L", "INPUT"])?;
         ip(&["-n", &hub, "link", "add", "bridge", "type", "bridge"])?;
         ip(&["-n", &hub, "link", "set", "bridge", "up"])?;
-        // Where the test itself is in a new namespace, its loopback is down.
+        // Loopback is down if the test itself runs in a new namespace.
         ip(&["link", "set", "lo", "up"])?;
         Ok(network)
     }
@@ -57,7 +54,7 @@ impl Network {
         Network::new().unwrap_or_else(|reason| panic!("this test needs root, ip and iptables: {reason}"))
     }
 
-    /// Gives a replica its namespace.
+    /// Creates a replica's namespace and connects it to both networks.
     pub fn attach(&self, id: u64) -> Result<(), String> {
         if !self.attached.lock().expect("nobody panics while it is held").insert(id) {
             return Ok(());
@@ -95,30 +92,30 @@ impl Network {
         self.peer_address(id)
     }
 
-    /// Runs a shell command in a namespace. It has to succeed.
+    /// Runs a shell command in a namespace, and panics if it fails.
     pub fn shell(&self, id: u64, script: &str) {
         inside(&self.replica(id), &["sh", "-ec", script]).expect("the command succeeds");
     }
 
-    /// Starts a web server in a namespace that answers on port 80 with the address of each visitor.
+    /// Starts a web server on port 80 in a namespace. It responds with the caller's address.
     pub fn serve_visitor_address(&self, id: u64, dir: &std::path::Path) -> super::Process {
         let script =
             "require('http').createServer((q, a) => a.end(`from ${q.socket.remoteAddress};`)).listen(80, '0.0.0.0')";
         super::Process::start(self.command(id).args(["node", "-e", script]), &dir.join(format!("web{id}.log")))
     }
 
-    /// Where clients reach a replica.
+    /// Returns a replica's address on the client network.
     pub fn client_address(&self, id: u64) -> Ipv4Addr {
         Ipv4Addr::new(10, self.octets[0], self.octets[1], u8::try_from(id).expect("few replicas"))
     }
 
-    /// Where other replicas reach it.
+    /// Returns a replica's address on the peer network.
     pub fn peer_address(&self, id: u64) -> Ipv4Addr {
         let [_, second, third, last] = self.client_address(id).octets();
         Ipv4Addr::new(10, second, third ^ 1, last)
     }
 
-    /// What runs a program as a replica: a command that its name and arguments are added to.
+    /// Returns a command that runs its arguments in a replica's namespace.
     pub fn command(&self, id: u64) -> Command {
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/run/netns/{}", self.replica(id)));
@@ -127,50 +124,50 @@ impl Network {
 
     // ---- Faults ----
 
-    /// What one replica sends does not arrive at another.
+    /// Drops packets from one replica to another.
     pub fn cut(&self, from: u64, to: u64) {
         self.rule(to, &["-A", "INPUT", "-s", &self.peer_address(from).to_string(), "-j", "DROP"]);
     }
 
-    /// Neither hears the other.
+    /// Drops packets between two replicas in both directions.
     pub fn part(&self, one: u64, other: u64) {
         self.cut(one, other);
         self.cut(other, one);
     }
 
-    /// Nothing that its peers send arrives.
+    /// Drops all of a replica's inbound peer traffic.
     pub fn deafen(&self, id: u64) {
         self.rule(id, &["-A", "INPUT", "-i", "peers", "-j", "DROP"]);
     }
 
-    /// Nothing that it sends to its peers arrives.
+    /// Drops all of a replica's outbound peer traffic.
     pub fn mute(&self, id: u64) {
         self.rule(id, &["-A", "OUTPUT", "-o", "peers", "-j", "DROP"]);
     }
 
-    /// Cut off from its peers in both directions.
+    /// Drops all of a replica's peer traffic.
     pub fn isolate(&self, id: u64) {
         self.deafen(id);
         self.mute(id);
     }
 
-    /// Its peers do not reach its port; it reaches theirs.
+    /// Blocks connections to a replica's peer port. It can still connect to its peers.
     pub fn close_port(&self, id: u64) {
         self.rule(id, &["-A", "INPUT", "-i", "peers", "-p", "tcp", "--dport", PEER_PORT, "-j", "DROP"]);
     }
 
-    /// It does not reach its peers' ports; they reach its own.
+    /// Blocks a replica's connections to its peers. They can still connect to it.
     pub fn close_ports_to(&self, id: u64) {
         self.rule(id, &["-A", "OUTPUT", "-o", "peers", "-p", "tcp", "--dport", PEER_PORT, "-j", "DROP"]);
     }
 
-    /// Packets from its peers get lost by chance.
+    /// Drops a random fraction of a replica's inbound peer traffic.
     pub fn lose(&self, id: u64) {
         let rule = ["-A", "INPUT", "-i", "peers", "-m", "statistic", "--mode", "random", "--probability", LOST];
         self.rule(id, &[&rule[..], &["-j", "DROP"]].concat());
     }
 
-    /// What it sends to its peers is late.
+    /// Delays a replica's outbound peer traffic.
     pub fn slow(&self, id: u64) {
         let add = ["-n", &self.replica(id), "qdisc", "replace", "dev", "peers", "root"].map(str::to_owned);
         let tc = |with: &[&str]| {
@@ -181,7 +178,7 @@ impl Network {
         tc(DELAYED).or_else(|_| tc(SLOW)).unwrap_or_else(|e| panic!("a slow link: {e}"));
     }
 
-    /// How many packets were dropped on their way to a replica.
+    /// Returns the number of inbound packets dropped at a replica.
     pub fn dropped(&self, id: u64) -> u64 {
         let mut command = Command::new("nsenter");
         let list = ["iptables", "-w", "-n", "-v", "-x", "-L", "INPUT"];
@@ -192,13 +189,13 @@ impl Network {
         text.lines().filter(|line| line.contains("DROP")).filter_map(count).sum()
     }
 
-    /// Ends all faults.
+    /// Removes all faults.
     pub fn heal(&self) {
         for id in self.attached.lock().expect("nobody panics while it is held").iter() {
             self.rule(*id, &["-F"]);
             let mut command = Command::new("tc");
             command.args(["-n", &self.replica(*id), "qdisc", "del", "dev", "peers", "root"]);
-            // There may be none.
+            // This fails if the link was not slowed.
             run(command).ok();
         }
     }
@@ -218,7 +215,7 @@ impl Network {
         self.namespace(&id.to_string())
     }
 
-    /// The test's end of a replica's link to its clients; at most 15 characters.
+    /// Returns the interface name of the test's end of a replica's client link. Linux allows 15 characters.
     fn link(&self, id: u64) -> String {
         let [second, third] = self.octets;
         format!("qs{second}x{third}x{id}")
@@ -234,12 +231,12 @@ impl Drop for Network {
     }
 }
 
-/// Ends what a run that was killed has left: its replicas, and their namespaces.
+/// Removes the namespaces and processes that killed runs left behind.
 fn remove_leftovers() {
     let Ok(list) = std::fs::read_dir("/run/netns") else { return };
     for name in list.flatten().filter_map(|entry| entry.file_name().into_string().ok()) {
         let Some(rest) = name.strip_prefix(PREFIX) else { continue };
-        // The process's number, then four digits of chance.
+        // The name starts with the process ID, followed by four random hex digits.
         let pid = rest.split('-').next().and_then(|own| own.get(..own.len().checked_sub(4)?));
         let runs = |pid: &str| std::path::Path::new("/proc").join(pid).exists();
         if pid.is_some_and(|pid| !pid.is_empty() && pid.bytes().all(|b| b.is_ascii_digit()) && !runs(pid)) {
@@ -248,7 +245,7 @@ fn remove_leftovers() {
     }
 }
 
-/// Removes a namespace, and with it all that runs there.
+/// Kills all processes in a namespace and removes it.
 pub(super) fn remove(namespace: &str) {
     if let Ok(output) = Command::new("ip").args(["netns", "pids", namespace]).output() {
         for pid in String::from_utf8_lossy(&output.stdout).split_whitespace() {
@@ -258,7 +255,7 @@ pub(super) fn remove(namespace: &str) {
     ip(&["netns", "del", namespace]).ok();
 }
 
-/// A network `10.x.y.0/24`, and the one beside it, that this machine does not have.
+/// Returns the `x` and `y` of two adjacent `10.x.y.0/24` networks that are unused on this machine.
 fn free_octets() -> [u8; 2] {
     let taken = Command::new("ip").args(["-4", "-o", "addr"]).output().map(|output| output.stdout).unwrap_or_default();
     let taken = String::from_utf8_lossy(&taken).into_owned();

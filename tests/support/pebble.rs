@@ -1,4 +1,4 @@
-//! A CA that is not ours: Debian's `pebble`, with its name server `pebble-challtestsrv`.
+//! A third-party ACME CA: Debian's `pebble` and its name server, `pebble-challtestsrv`.
 
 use super::http::request;
 use super::process::Process;
@@ -13,15 +13,15 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Both are there within a second.
+/// Both usually start within a second.
 const STARTED: Duration = Duration::from_secs(30);
 
-/// Where the CA asks, instead of 80 and 443, which need root.
+/// The ports on which the CA validates challenges. Ports 80 and 443 would require root.
 pub const HTTP_PORT: u16 = 5002;
 pub const TLS_PORT: u16 = 8080;
 
 pub struct Pebble {
-    /// Where it and its name server are; nothing answers its questions there.
+    /// The address of the CA and its name server. Nothing responds to challenges on this address.
     pub address: Ipv4Addr,
     dir: TempDir,
     ca: Process,
@@ -29,8 +29,8 @@ pub struct Pebble {
 }
 
 impl Pebble {
-    /// Its certificates are good for `lifetime`. It finds every name at its own address, until
-    /// [`Pebble::point`].
+    /// Starts a CA that issues certificates valid for `lifetime`. Every name resolves to the CA's address until
+    /// [`Pebble::point`] changes it.
     pub async fn start(lifetime: Duration) -> Pebble {
         Self::start_with(lifetime, None, None).await
     }
@@ -40,7 +40,7 @@ impl Pebble {
         Self::start_with(Duration::from_secs(24 * 3600), None, Some(name_server)).await
     }
 
-    /// It opens accounts only for this customer: the key's name, and the key in base64 for URLs.
+    /// Starts a CA that requires external account binding with this key ID and base64url-encoded key.
     pub async fn for_customer(key_id: &str, hmac_key: &str) -> Pebble {
         Self::start_with(Duration::from_secs(24 * 3600), Some((key_id, hmac_key)), None).await
     }
@@ -76,8 +76,8 @@ impl Pebble {
         let mut ca = Command::new("pebble");
         ca.arg("-config").arg(dir.path().join("config.json")).arg("-dnsserver");
         ca.arg(name_server.unwrap_or((address, 8053).into()).to_string());
-        // No proof of another order counts for the next, so that each shows who answers.
-        // Of the nonces that it refuses on purpose, three in a row end an attempt.
+        // Disable authorization reuse so that every order is validated. Keep deliberate nonce rejections rare, because
+        // three in a row abort an attempt.
         ca.env("PEBBLE_VA_NOSLEEP", "1").env("PEBBLE_AUTHZREUSE", "0").env("PEBBLE_WFE_NONCEREJECT", "1");
         let ca = Process::start(&mut ca, &dir.path().join("ca.log"));
         let pebble = Pebble { address, dir, ca, names };
@@ -87,29 +87,29 @@ impl Pebble {
         pebble
     }
 
-    /// For `acme_url`.
+    /// Returns the directory URL, for `acme_url`.
     pub fn directory(&self) -> String {
         format!("https://{}:14000/dir", self.address)
     }
 
-    /// The CA's own certificate, PEM.
+    /// Returns the CA's root certificate in PEM format.
     pub async fn root(&self) -> String {
         let trusted = std::fs::read_to_string(self.own_certificate()).expect("its certificate");
         let asked = get_by_tls((self.address, 15000), &self.address.to_string(), &trusted, "/roots/0").await;
         asked.expect("pebble tells its root").0.body
     }
 
-    /// For `SSL_CERT_FILE` of those that speak with the CA.
+    /// Returns the path of the CA's HTTPS certificate, for `SSL_CERT_FILE` in ACME clients.
     pub fn own_certificate(&self) -> PathBuf {
         self.dir.path().join("cert.pem")
     }
 
-    /// The name server, `IP:PORT`.
+    /// Returns the name server's address as `IP:PORT`.
     pub fn name_server(&self) -> String {
         format!("{}:8053", self.address)
     }
 
-    /// From now on, the name is at these addresses and no other.
+    /// Replaces the A records of a name.
     pub async fn point(&self, name: &str, at: &[Ipv4Addr]) {
         let body = serde_json::json!({ "host": format!("{name}."), "addresses": at }).to_string();
         for what in ["clear-a", "add-a"] {
@@ -118,7 +118,7 @@ impl Pebble {
         }
     }
 
-    /// How many orders it has had.
+    /// Returns the number of orders that the CA has received.
     pub fn orders(&self) -> usize {
         self.ca.output().lines().filter(|line| line.contains("orders in the db")).count()
     }

@@ -1,4 +1,4 @@
-//! A PostgreSQL server, as Debian installs it, for one test.
+//! A temporary PostgreSQL server, run from Debian's package.
 
 use super::process::Process;
 use super::wait::eventually;
@@ -9,17 +9,17 @@ use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// The only user, and its password; the database is the one that is always there.
+/// The credentials of the only user, and the default database.
 pub const USER: &str = "headscale";
 pub const PASSWORD: &str = "sesame";
 pub const DATABASE: &str = "postgres";
 
-/// It starts within a second or two.
+/// The server usually starts within two seconds.
 const STARTED: Duration = Duration::from_secs(30);
-/// Nobody's: PostgreSQL does not run as root.
+/// The ID of the `nobody` user. PostgreSQL refuses to run as root.
 const NOBODY: u32 = 65534;
 
-/// It listens on a socket and, with TLS and without, on [`Self::port`] of localhost.
+/// A server that listens on a Unix socket and on [`Self::port`] of localhost, where TLS is optional.
 pub struct Postgres {
     pub port: u16,
     process: Process,
@@ -52,17 +52,17 @@ impl Postgres {
         server
     }
 
-    /// The directory of its socket.
+    /// Returns the directory that contains the Unix socket.
     pub fn socket(&self) -> PathBuf {
         self.dir.path().join("data")
     }
 
-    /// The certificate of the CA that signed the server's.
+    /// Returns the path of the CA certificate that signed the server's certificate.
     pub fn ca(&self) -> PathBuf {
         self.dir.path().join("ca.pem")
     }
 
-    /// Runs statements; the error is what it said.
+    /// Runs SQL statements. On failure, returns `psql`'s stderr.
     pub fn psql(&self, statements: &str) -> Result<(), String> {
         let file = self.dir.path().join("statements.sql");
         std::fs::write(&file, statements).expect("a file");
@@ -76,7 +76,7 @@ impl Postgres {
 
 impl Drop for Postgres {
     fn drop(&mut self) {
-        // Killed, it would leave shared memory behind.
+        // SIGKILL would leak shared memory.
         self.process.signal("QUIT");
         for _ in 0..50 {
             if self.process.ended().is_some() {
@@ -87,7 +87,7 @@ impl Drop for Postgres {
     }
 }
 
-/// A program of the newest release that is installed.
+/// Returns a command for a program of the newest installed release. Under root, it runs as `nobody`.
 fn as_nobody(program: &str) -> Command {
     let releases = std::fs::read_dir("/usr/lib/postgresql").expect("Debian's postgresql is installed: see tools/check");
     let newest = releases.flatten().map(|entry| entry.path()).max().expect("a release");
@@ -106,7 +106,7 @@ fn own(path: &Path) {
     }
 }
 
-/// For localhost, by a CA that nobody knows.
+/// Writes a certificate for localhost, signed by a new private CA.
 fn certify(dir: &Path, data: &Path) {
     let key = || KeyPair::generate().expect("a key");
     let mut params = CertificateParams::default();

@@ -1,4 +1,4 @@
-//! A child process that dies with the test, and whose output is in a file.
+//! A child process that logs to a file and is killed on drop.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts it with both outputs appended to `log`.
+    /// Spawns the command with stdout and stderr appended to `log`.
     pub fn start(command: &mut Command, log: &Path) -> Process {
         let file = File::options().create(true).append(true).open(log).expect("the log can be written");
         let errors = file.try_clone().expect("the log's handle can be shared");
@@ -23,12 +23,12 @@ impl Process {
         self.child.id()
     }
 
-    /// `None` while it runs.
+    /// Returns the exit status, or `None` if the process is still running.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().expect("a child can be waited for")
     }
 
-    /// SIGKILL, and waits for its end.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
         self.child.kill().ok();
         self.child.wait().ok();
@@ -39,7 +39,7 @@ impl Process {
         signal(self.id(), name);
     }
 
-    /// Everything it has said.
+    /// Returns the output so far.
     pub fn output(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
@@ -52,7 +52,7 @@ impl Drop for Process {
 }
 
 fn signal(pid: u32, name: &str) {
-    // The shell's own: a program of this name is not on every machine.
+    // Use the shell builtin, since not every machine has a `kill` binary.
     let status = Command::new("sh").args(["-c", &format!("kill -{name} {pid}")]).status();
     assert!(status.is_ok_and(|s| s.success()), "kill -{name} {pid}");
 }

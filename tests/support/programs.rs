@@ -1,11 +1,11 @@
-//! Client programs that are built outside of cargo, by `tools/clients`.
+//! Client programs that `tools/clients` builds outside of Cargo.
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
-/// The path of `tsclient`, `tailscale`, `tailscaled`, `rust-client`, the OpenID provider's script or Headscale's example.
-/// Where `make test` has not built them, the first test to ask does.
+/// Returns the path of `tsclient`, `tailscale`, `tailscaled`, `rust-client`, the OIDC provider's script or Headscale's
+/// example configuration. The first call builds them unless `make test` already has.
 pub fn program(name: &str) -> PathBuf {
     static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
     let directory = DIRECTORY.get_or_init(|| match std::env::var_os("QUORUMSCALE_CLIENTS") {

@@ -1,4 +1,4 @@
-//! An OpenID provider that is not ours: npm's `oidc-provider` (`tests/oidc-provider`).
+//! A third-party identity provider: npm's `oidc-provider` (`tests/oidc-provider`).
 
 use super::browser::{Browser, Visited};
 use super::process::Process;
@@ -8,10 +8,10 @@ use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Node.js starts within seconds, on a busy machine too.
+/// Node.js starts within seconds, even on a busy machine.
 const STARTED: Duration = Duration::from_secs(60);
 
-/// It ends with the test.
+/// A provider process that is killed on drop.
 pub struct Provider {
     pub issuer: String,
     _process: Process,
@@ -23,7 +23,7 @@ impl Provider {
         Self::start_at(0).await
     }
 
-    /// On this port of 127.0.0.1.
+    /// Starts the provider on this port of 127.0.0.1.
     pub async fn start_at(port: u16) -> Provider {
         let dir = tempfile::Builder::new().prefix("quorumscale-provider-").tempdir().expect("a directory");
         let mut command = Command::new("node");
@@ -34,25 +34,24 @@ impl Provider {
         Provider { issuer, _process: process, _dir: dir }
     }
 
-    /// Lines of a replica's configuration that name it.
+    /// Returns the `oidc:` configuration section for this provider.
     pub fn config(&self, more: &str) -> String {
         config(&self.issuer, more)
     }
 
-    /// Changes an account: `groups=a,b`, or `disabled`. The account `all` can be disabled to disable everyone at once.
+    /// Changes an account with `groups=a,b` or `disabled`. Disabling the account `all` disables every account.
     pub async fn change(&self, account: &str, change: &str) {
         super::request("POST", &format!("{}/people/{account}?{change}", self.issuer), &[], b"")
             .await
             .expect("the provider answers");
     }
 
-    /// Logs in at the page that `location` leads to, and comes back to where the provider
-    /// sends browsers: that address, not yet visited.
+    /// Follows `location` and logs in. Returns the callback URL that the provider redirects to, without visiting it.
     pub async fn log_in(&self, browser: &mut Browser, location: &str, account: &str) -> String {
         let is_back = |url: &str| url.contains("/oidc/callback?");
         let page = browser.follow(location, is_back).await;
         if is_back(&page.url) {
-            // It knows this browser already.
+            // The browser already has a session with the provider.
             return page.url;
         }
         assert!(page.reply.body.contains("name=\"login\""), "the provider's page: {page:?}");
@@ -62,7 +61,7 @@ impl Provider {
     }
 }
 
-/// The same, of one that does not run.
+/// Returns the `oidc:` configuration section for an issuer, which need not be running.
 pub fn config(issuer: &str, more: &str) -> String {
     format!(
         "oidc:\n  issuer: {issuer}\n  client_id: quorumscale\n  client_secret: \"a secret: with + signs\"\n  \

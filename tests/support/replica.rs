@@ -12,23 +12,23 @@ use std::process::Command;
 /// The server under test.
 const BINARY: &str = env!("CARGO_BIN_EXE_quorumscale");
 
-/// The library that lies to a program about the time, as Debian installs it.
+/// The path at which Debian installs libfaketime.
 const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
 
 pub struct Replica {
     pub id: u64,
-    /// Where clients reach it.
+    /// The address for clients.
     pub address: Ipv4Addr,
-    /// Where other replicas do.
+    /// The address for other replicas.
     pub peer: Ipv4Addr,
     pub dir: PathBuf,
-    /// What the server's command line begins with: a program that runs it elsewhere.
+    /// A wrapper command that runs the server, such as `nsenter`.
     pub runner: Option<Command>,
     /// The server binary, if it is not the one under test.
     pub release: Option<PathBuf>,
-    /// Whether its clock is what [`Self::set_clock`] says.
+    /// Whether [`Self::set_clock`] affects the server's clock.
     pub own_clock: bool,
-    /// What its writes and syncs go through, if they are to fail.
+    /// The injector for write and sync errors, if enabled.
     pub failing_disk: Option<FailingDisk>,
     environment: Vec<(String, String)>,
     process: Option<Process>,
@@ -52,12 +52,12 @@ impl Replica {
         }
     }
 
-    /// Whether a replica can have a clock of its own here.
+    /// Returns true if libfaketime is installed.
     pub fn can_have_own_clock() -> bool {
         Path::new(FAKETIME).exists()
     }
 
-    /// Gives its data a small disk of its own, before its first start.
+    /// Mounts a small disk on the data directory. Call this before the first start.
     pub fn mount_disk(&mut self) -> Result<(), String> {
         self.disk = Some(Disk::mount(&self.dir.join("data"))?);
         Ok(())
@@ -67,15 +67,15 @@ impl Replica {
         self.disk.as_ref().unwrap_or_else(|| panic!("replica {} has no disk of its own", self.id))
     }
 
-    /// How many seconds its clock is ahead, from now on; needs `own_clock`.
+    /// Sets the clock offset in seconds. Requires `own_clock`.
     pub fn set_clock(&self, ahead: i64) {
         let (new, file) = (self.dir.join("clock.new"), self.dir.join("clock"));
         let written = std::fs::write(&new, format!("{ahead:+}")).and_then(|()| std::fs::rename(new, file));
         written.expect("the clock can be set");
     }
 
-    /// Writes its configuration, which is what `cluster/nodeN.yaml` is for a person.
-    /// `peers` are the replicas that form the cluster, with their peer addresses.
+    /// Writes the configuration file, the equivalent of `cluster/nodeN.yaml`. `peers` lists the initial members and
+    /// their peer addresses.
     pub fn configure(&mut self, peers: &[(u64, Ipv4Addr)], secret: &str, settings: &Settings) {
         std::fs::create_dir_all(&self.dir).expect("a directory for the replica");
         std::fs::write(self.dir.join("secret"), secret).expect("its secret");
@@ -118,8 +118,8 @@ impl Replica {
         std::fs::write(self.config(), format!("{server}{cluster}{config}")).expect("its configuration");
     }
 
-    /// The file that Headscale's operators begin with, changed as docs/guides/migrating.md says, and where this machine has
-    /// one directory and one address for each replica.
+    /// Returns Headscale's example configuration with the changes from docs/guides/migrating.md, adapted to this
+    /// replica's directory and address.
     fn headscales_example(&self) -> String {
         let example = std::fs::read_to_string(program("headscale-config.yaml")).expect("Headscale's example");
         let (address, dir) = (self.address.to_string(), self.dir.display().to_string());
@@ -128,13 +128,13 @@ impl Replica {
             ("0.0.0.0:3478", &format!("{address}:3478")),
             ("/var/lib/headscale/", &format!("{dir}/data/")),
             ("/var/run/headscale/", &format!("{dir}/")),
-            // With relays, which are off there, and none of Tailscale's, which is elsewhere.
+            // Enable the built-in relay, which the example disables. Tailscale's relays are removed below.
             ("  server:\n", "  server:\n    listen_addr: ADDRESS:8443\n"),
             ("    enabled: false\n", "    enabled: true\n"),
             ("    private_key_path: ", "    # private_key_path: "),
             ("    ipv4: ", "    # ipv4: "),
             ("    ipv6: ", "    # ipv6: "),
-            // So that a test can change it.
+            // Let tests change the policy.
             ("  mode: file\n", "  mode: database\n"),
             ("    - https://controlplane.tailscale.com/derpmap/default\n", ""),
         ];
@@ -178,7 +178,7 @@ impl Replica {
         self.process = Some(Process::start(&mut command, &self.log_file()));
     }
 
-    /// The binary, with nothing in its environment that could decide instead of the file.
+    /// Returns a command for the binary, without environment variables that would override the configuration file.
     pub fn command(dir: &Path) -> Command {
         Self::command_of(BINARY.as_ref(), dir)
     }
@@ -202,13 +202,13 @@ impl Replica {
         self.process.is_some()
     }
 
-    /// As when power is lost, but for what the disk holds.
+    /// Kills the process with SIGKILL. Unlike a power failure, this does not lose unsynced writes.
     pub fn kill(&mut self) {
         self.process().kill();
         self.process = None;
     }
 
-    /// Asks it to stop, and forgets it; the caller waits with [`Process::ended`].
+    /// Marks the replica as stopped and returns its process. The caller stops it and polls [`Process::ended`].
     pub fn take(&mut self) -> Process {
         self.process.take().unwrap_or_else(|| panic!("replica {} does not run", self.id))
     }
@@ -222,7 +222,7 @@ impl Replica {
     }
 }
 
-/// Takes everything out of a command's environment that the server reads.
+/// Removes all of the server's settings from a command's environment.
 pub fn without_settings(command: &mut Command) {
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();
@@ -234,7 +234,7 @@ pub fn without_settings(command: &mut Command) {
 
 impl Drop for Replica {
     fn drop(&mut self) {
-        // A process that waits for its disk cannot end.
+        // A process that is blocked on a frozen disk cannot exit.
         if let Some(disk) = &self.disk {
             disk.resume();
         }

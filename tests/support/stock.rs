@@ -20,11 +20,11 @@ pub struct Tailscaled {
 /// How long `tailscale up` waits before it gives up.
 const UP: &str = "--timeout=40s";
 const JOINED: Duration = Duration::from_secs(90);
-/// What `--tun` takes instead of a device's name.
+/// The `--tun` value that disables the tunnel device.
 const NO_DEVICE: &str = "userspace-networking";
 
 impl Tailscaled {
-    /// Without a tunnel device, so that no root is needed.
+    /// Starts the daemon without a tunnel device, which would require root.
     pub async fn start() -> Tailscaled {
         Self::start_by(Command::new(program("tailscaled")), NO_DEVICE).await
     }
@@ -36,8 +36,8 @@ impl Tailscaled {
         Self::start_by(command, NO_DEVICE).await
     }
 
-    /// In a replica's network namespace, where it may have a tunnel device of this name. What the daemon itself has
-    /// started ends with the namespace.
+    /// Starts the daemon in a replica's network namespace, optionally with a tunnel device. Its child processes are
+    /// killed when the namespace is removed.
     pub async fn start_beside(network: &Network, replica: u64, device: Option<&str>) -> Tailscaled {
         let mut command = network.command(replica);
         command.arg(program("tailscaled"));
@@ -50,7 +50,7 @@ impl Tailscaled {
         Self::start_by(runner, NO_DEVICE).await
     }
 
-    /// In a namespace in which this file is `/etc/resolv.conf`.
+    /// Starts the daemon in a host's namespace with this file mounted as `/etc/resolv.conf`.
     pub async fn start_resolving(network: &Network, host: u64, resolv_conf: &str) -> Tailscaled {
         let mut command = network.command(host);
         command.args([
@@ -79,7 +79,7 @@ impl Tailscaled {
         daemon
     }
 
-    /// Kills the daemon and starts it with the same state. It forgets the replicas' addresses, but not its login URL.
+    /// Kills the daemon and restarts it with the same state. It loses the replicas' addresses but keeps its login URL.
     pub async fn restart(&mut self) {
         self.process.kill();
         std::fs::remove_file(self.socket()).expect("the old socket can be removed");
@@ -102,28 +102,28 @@ impl Tailscaled {
         self.dir.path().join("sock")
     }
 
-    /// The program `tailscale`, and the socket to give it.
+    /// Returns the paths of the `tailscale` binary and the daemon's socket.
     pub fn client(&self) -> (PathBuf, PathBuf) {
         (program("tailscale"), self.socket())
     }
 
-    /// A `tailscale` command, to its end.
+    /// Runs a `tailscale` command to completion.
     pub fn tailscale(&self, arguments: &[&str]) -> Output {
         self.command(arguments).output().expect("tailscale runs")
     }
 
-    /// Joins with a key and these flags.
+    /// Joins the tailnet with an auth key and extra flags.
     pub fn join(&self, server: &str, name: &str, key: &str, more: &[&str]) {
         let (name, key) = (format!("--hostname={name}"), format!("--authkey={key}"));
         self.up(server, &[&[name.as_str(), &key], more].concat()).expect("tailscale up succeeds");
     }
 
-    /// Waits until a `tailscale` command prints a text.
+    /// Waits until a `tailscale` command prints `text`.
     pub async fn prints(&self, arguments: &[&str], text: &str) {
         self.wait_for(arguments, text, true).await;
     }
 
-    /// Waits until a `tailscale` command prints something, but not this text.
+    /// Waits until a `tailscale` command prints output that does not contain `text`.
     pub async fn omits(&self, arguments: &[&str], text: &str) {
         self.wait_for(arguments, text, false).await;
     }
@@ -141,7 +141,7 @@ impl Tailscaled {
         }
     }
 
-    /// Returns the page on port 80 of an address, through the tailnet, or nothing if that takes more than three seconds.
+    /// Fetches the page on port 80 of an address through the tailnet. Returns an empty string after three seconds.
     pub fn fetch(&self, address: &str) -> String {
         use std::io::Write;
         let (input, mut request) = std::io::pipe().expect("a pipe");
@@ -157,7 +157,7 @@ impl Tailscaled {
         command
     }
 
-    /// `tailscale up --reset` with these, and what it printed if it succeeded or failed.
+    /// Runs `tailscale up --reset` with extra flags, and returns its output on both success and failure.
     pub fn up(&self, server: &str, more: &[&str]) -> Result<String, String> {
         let login = format!("--login-server={server}");
         let dns: &[&str] = if more.contains(&"--accept-dns") { &[] } else { &["--accept-dns=false"] };
@@ -166,7 +166,7 @@ impl Tailscaled {
         if output.status.success() { Ok(text) } else { Err(text) }
     }
 
-    /// `tailscale up` in the background, for logins that wait for somebody.
+    /// Runs `tailscale up` in the background, for interactive logins.
     pub fn start_up(&self, server: &str, more: &[&str]) -> Process {
         let login = format!("--login-server={server}");
         let arguments = [&["up", "--reset", &login, "--accept-dns=false"], more].concat();
@@ -177,12 +177,12 @@ impl Tailscaled {
         self.process.output()
     }
 
-    /// Stops all that it does. Its connections stay open.
+    /// Suspends the daemon with SIGSTOP. Its connections stay open.
     pub fn freeze(&self) {
         self.process.signal("STOP");
     }
 
-    /// After [`Tailscaled::freeze`].
+    /// Resumes the daemon after [`Tailscaled::freeze`].
     pub fn thaw(&self) {
         self.process.signal("CONT");
     }
@@ -198,14 +198,14 @@ impl Drop for Tailscaled {
     }
 }
 
-/// Tailscale's Rust client in a process of its own (`tests/rust-client`).
+/// A process that runs Tailscale's Rust client (`tests/rust-client`).
 pub struct RustClient {
     process: Process,
     _dir: TempDir,
 }
 
 impl RustClient {
-    /// `more` as the program takes it: a key, `--get IP:PORT`, `--serve`.
+    /// Starts the client. `more` may contain an auth key, `--get IP:PORT` and `--serve`.
     pub fn start(server: &str, name: &str, more: &[&str]) -> RustClient {
         let dir = tempfile::Builder::new().prefix("quorumscale-rust-client-").tempdir().expect("a directory");
         let mut command = Command::new(program("rust-client"));
@@ -214,7 +214,7 @@ impl RustClient {
         RustClient { process: Process::start(&mut command, &dir.path().join("log")), _dir: dir }
     }
 
-    /// The value of an event; fails the test if the program reports an error instead.
+    /// Waits for an event and returns its value. Panics if the client reports an error instead.
     pub async fn event(&mut self, kind: &str) -> String {
         let found = eventually_some(&format!("the Rust client says {kind:?}"), JOINED, || self.find(kind)).await;
         found.unwrap_or_else(|error| panic!("the Rust client says {kind:?}, not: {error}\n{}", self.process.output()))

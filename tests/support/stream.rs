@@ -1,15 +1,15 @@
-//! A map stream, frame by frame (docs/contributing/protocol.md, "Framing").
+//! Decodes the frames of a map stream (docs/contributing/protocol.md, "Framing").
 
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use serde_json::Value;
 
-/// No right server sends a larger frame to these few nodes.
+/// A larger frame would be a server bug in tailnets this small.
 const LARGEST: usize = 16 << 20;
 
 pub struct MapStream {
     body: Incoming,
-    /// What has arrived of frames that are not whole.
+    /// Received bytes that have not been decoded yet.
     buffer: Vec<u8>,
 }
 
@@ -18,7 +18,7 @@ impl MapStream {
         MapStream { body, buffer: Vec::new() }
     }
 
-    /// The next message; at the stream's end, how it ended.
+    /// Returns the next message, or the reason why the stream closed.
     pub async fn next(&mut self) -> Result<Value, String> {
         loop {
             if let Some(frame) = self.take()? {
@@ -34,7 +34,7 @@ impl MapStream {
         }
     }
 
-    /// A whole frame, if one has arrived.
+    /// Removes and returns the next frame if it is complete.
     fn take(&mut self) -> Result<Option<Vec<u8>>, String> {
         let Some(head) = self.buffer.first_chunk::<4>() else { return Ok(None) };
         let length = u32::from_le_bytes(*head) as usize;

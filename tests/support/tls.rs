@@ -1,4 +1,4 @@
-//! Who connects by TLS, checks the certificate, and looks at it.
+//! An HTTPS client that verifies and returns the server's certificate.
 
 use super::http::Reply;
 use bytes::Bytes;
@@ -10,11 +10,11 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// No answer of the server takes longer in these tests.
+/// The timeout for a request.
 const WITHIN: Duration = Duration::from_secs(20);
 
-/// The answer to a GET, and the certificate that the server showed for `name`, which a CA in
-/// `roots` (PEM) must have signed.
+/// Sends a GET request and returns the response and the server's certificate. The certificate must be valid for `name`
+/// and signed by a CA in `roots` (PEM).
 pub async fn get_by_tls(
     (address, port): (Ipv4Addr, u16),
     name: &str,

@@ -1,6 +1,5 @@
-//! A client that is only its protocol: Noise and HTTP/2 inside of it, as many
-//! machines as a test wants. Written from the protocol (docs/contributing/protocol.md)
-//! and from nothing of the server's own code.
+//! A minimal control protocol client (HTTP/2 over Noise) that can simulate any number of machines. It is written from
+//! docs/contributing/protocol.md and shares no code with the server.
 
 use super::http::request;
 use super::stream::MapStream;
@@ -18,14 +17,14 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, split};
 use tokio::net::{TcpSocket, TcpStream};
 
-/// What the client claims to be: Tailscale 1.102.
+/// The capability version of Tailscale 1.102.
 const VERSION: u16 = 142;
-/// The largest plaintext of a record.
+/// The maximum plaintext size of a record.
 const RECORD: usize = 4096 - 3 - 16;
-/// A handshake or a request that takes longer has failed.
+/// The timeout for handshakes and requests.
 const WITHIN: Duration = Duration::from_secs(30);
 
-/// A machine with one node, by its keys.
+/// The keys of a machine with one node.
 #[derive(Clone)]
 pub struct Machine {
     pub name: String,
@@ -34,19 +33,19 @@ pub struct Machine {
     disco_key: String,
 }
 
-/// The server's answer to a registration.
+/// The server's response to a registration request.
 #[derive(Debug)]
 pub struct Registered {
     pub answer: Value,
 }
 
 impl Registered {
-    /// Empty when it was accepted.
+    /// Returns the error message, which is empty on success.
     pub fn error(&self) -> &str {
         self.answer["Error"].as_str().unwrap_or_default()
     }
 
-    /// Whether the machine is a node now.
+    /// Returns true if the machine is now an authorized node.
     pub fn accepted(&self) -> bool {
         self.answer["MachineAuthorized"] == true && self.error().is_empty() && self.auth_url().is_empty()
     }
@@ -67,13 +66,13 @@ impl Machine {
         }
     }
 
-    /// The machine key as the API prints it.
+    /// Returns the machine key in the API's format.
     pub fn key(&self) -> String {
         let public = x25519_dalek::PublicKey::from(&x25519_dalek::StaticSecret::from(self.private));
         format!("mkey:{}", hex::encode(public.as_bytes()))
     }
 
-    /// A registration's body, without `Auth`.
+    /// Returns the body of a registration request, without `Auth`.
     pub fn registration(&self) -> Value {
         json!({
             "Version": VERSION,
@@ -87,7 +86,7 @@ impl Machine {
         })
     }
 
-    /// A map request, as Tailscale's Go client sends it: `stream` or a lite update.
+    /// Returns a map request like that of Tailscale's Go client: streaming, or a lite update.
     pub fn map_request(&self, stream: bool) -> Value {
         json!({
             "Version": VERSION,
@@ -101,7 +100,7 @@ impl Machine {
         })
     }
 
-    /// Connects, registers with a pre-authenticated key, and hangs up.
+    /// Connects, registers with an auth key, and disconnects.
     pub async fn register(
         &self,
         server: Ipv4Addr,
@@ -115,7 +114,7 @@ impl Machine {
     }
 }
 
-/// `GET /key`.
+/// Fetches the server's Noise public key from `/key`.
 pub async fn server_key(url: &str) -> [u8; 32] {
     let reply = request("GET", &format!("{url}/key?v={VERSION}"), &[], b"").await.expect("/key answers");
     let text = reply.json()["publicKey"].as_str().expect("a public key").to_string();
@@ -123,7 +122,7 @@ pub async fn server_key(url: &str) -> [u8; 32] {
     hex::decode(digits).ok().and_then(|bytes| bytes.try_into().ok()).expect("32 bytes in hex")
 }
 
-/// HTTP/2 inside of a Noise connection.
+/// An HTTP/2 session over a Noise connection.
 pub struct Session {
     http: SendRequest<Full<Bytes>>,
 }
@@ -133,7 +132,7 @@ impl Session {
         Self::open_from(Ipv4Addr::UNSPECIFIED, server, server_key, machine).await
     }
 
-    /// From this address of the machine.
+    /// Opens a session from the given source address.
     pub async fn open_from(
         from: Ipv4Addr,
         server: Ipv4Addr,
@@ -145,7 +144,7 @@ impl Session {
             .unwrap_or_else(|_| Err(format!("{server}: no Noise connection within {} s", WITHIN.as_secs())))
     }
 
-    /// What a client sends first, as it is sent: the beginning of a handshake that is good.
+    /// Returns a valid handshake initiation message, base64-encoded as it is on the wire.
     pub fn initiation(server_key: &[u8; 32], machine: &Machine) -> String {
         Self::begin(server_key, machine).map(|(_, initiation)| initiation).unwrap_or_default()
     }
@@ -189,12 +188,12 @@ impl Session {
         Ok(Session { http })
     }
 
-    /// Sends JSON to an inner path.
+    /// Sends a POST request over the Noise connection.
     pub async fn post(&mut self, path: &str, body: &[u8]) -> Result<(u16, String), String> {
         self.ask("POST", path, body).await
     }
 
-    /// Gets an inner path.
+    /// Sends a GET request over the Noise connection.
     pub async fn get(&mut self, path: &str) -> Result<(u16, String), String> {
         self.ask("GET", path, b"").await
     }
@@ -216,12 +215,12 @@ impl Session {
             .unwrap_or_else(|_| Err(format!("{path}: no answer within {} s", WITHIN.as_secs())))
     }
 
-    /// Whether its connection has ended, so that a client would dial anew.
+    /// Returns true if the connection has closed, in which case a client would redial.
     pub fn is_closed(&self) -> bool {
         self.http.is_closed()
     }
 
-    /// Opens a map stream; the error is the answer's status, if there was one, and text.
+    /// Opens a map stream. If the server rejects the request, the error contains the status and body.
     pub async fn map(&mut self, machine: &Machine) -> Result<MapStream, String> {
         let request = http::Request::post("https://control/machine/map")
             .body(Full::new(Bytes::from(machine.map_request(true).to_string())))
@@ -247,8 +246,8 @@ impl Session {
     }
 }
 
-/// Asks for the upgrade with this handshake, whatever it is; gives the answer's
-/// status line and what follows its head, as far as it arrives before the end or `WITHIN`.
+/// Requests an upgrade with an arbitrary handshake, and returns the status line and the bytes after the headers. Fails
+/// unless the server closes the connection before `WITHIN` elapses.
 pub async fn raw_upgrade(server: Ipv4Addr, handshake: &str) -> Result<(String, Vec<u8>), String> {
     let mut stream = TcpStream::connect((server, 8080)).await.map_err(|e| e.to_string())?;
     ask(&mut stream, server, handshake).await?;
@@ -291,7 +290,7 @@ async fn ask(stream: &mut TcpStream, server: Ipv4Addr, handshake: &str) -> Resul
     stream.write_all(request.as_bytes()).await.map_err(|e| format!("{server}: {e}"))
 }
 
-/// The plaintext side of a connection; two tasks carry it through records.
+/// Returns the plaintext side of a connection. Two background tasks encrypt and decrypt its records.
 fn records(stream: TcpStream, mut send: Cipher, mut receive: Cipher) -> DuplexStream {
     let (ours, theirs) = tokio::io::duplex(64 * 1024);
     let (mut from_server, mut to_server) = stream.into_split();
@@ -299,7 +298,7 @@ fn records(stream: TcpStream, mut send: Cipher, mut receive: Cipher) -> DuplexSt
     tokio::spawn(async move { encrypt(&mut plain_out, &mut to_server, &mut send).await });
     tokio::spawn(async move {
         decrypt(&mut from_server, &mut plain_in, &mut receive).await.ok();
-        // HTTP/2 must see at once that the connection has ended.
+        // Signal EOF to HTTP/2 immediately.
         plain_in.shutdown().await.ok();
     });
     ours
@@ -349,7 +348,8 @@ where
     }
 }
 
-/// What follows the early payload (docs/contributing/protocol.md, "Early payload"); `None`: it has not all arrived.
+/// Returns the bytes after the early payload (docs/contributing/protocol.md, "Early payload"), or `None` if the payload
+/// is incomplete.
 fn after_early_payload(start: &[u8]) -> Option<&[u8]> {
     if start.len() < 9 {
         return None;

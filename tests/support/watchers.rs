@@ -1,6 +1,6 @@
-//! Nodes that hold their map streams, and move as Tailscale's Go client moves
-//! (docs/contributing/protocol.md, "How clients dial" and "End of a stream"), and that watch each other: every mark by which one
-//! could be told that another is offline is compared with where that one really is.
+//! Simulated nodes that hold map streams and reconnect like Tailscale's Go client
+//! (docs/contributing/protocol.md, "How clients dial" and "End of a stream"). Whenever a node receives a message that
+//! marks a peer as offline, the mark is compared with that peer's real state.
 
 use super::cluster::Cluster;
 use super::stream::MapStream;
@@ -15,97 +15,97 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
-/// Without a frame for so long a Go client gives a stream up.
+/// The Go client abandons a stream after this long without a frame.
 const WATCHDOG: Duration = Duration::from_secs(120);
-/// How long it waits before it tries again: n² times this, by chance half or half as much again.
+/// The delay before retry n is n² times this, with ±50% jitter.
 const BACK_OFF: Duration = Duration::from_millis(10);
 const MAX_BACK_OFF: Duration = Duration::from_secs(30);
-/// A dial without a plan.
+/// The dial timeout when there is no dial plan.
 const DIAL: Duration = Duration::from_secs(10);
-/// By then everybody has heard that a node is back.
+/// The time allowed for all peers to learn that a node has reconnected.
 const NEWS: Duration = Duration::from_secs(2);
-/// All streams are there by then, when nothing is wrong.
+/// The time allowed for all streams to open.
 const UP: Duration = Duration::from_secs(60);
 
-/// A stream that ended.
+/// A record of a closed stream.
 #[derive(Clone, Debug)]
 pub struct Ended {
     pub node: usize,
     pub at: Instant,
-    /// The replica that had it.
+    /// The replica that served the stream.
     pub replica: u64,
     pub why: String,
-    /// When, and where, the next one had its first map.
+    /// When the next stream delivered its first map, and from which replica.
     pub back: Option<(Instant, u64)>,
-    /// Requests that failed before.
+    /// The number of failed requests before the node reconnected.
     pub failed: u32,
 }
 
-/// A peer was shown as offline to another node.
+/// A record of one node seeing another as offline.
 #[derive(Clone, Debug)]
 pub struct Mark {
     pub at: Instant,
-    /// Who was told so, and of whom.
+    /// The node that received the mark. `of` is the node that was marked.
     pub by: usize,
     pub of: usize,
-    /// In which part of which message.
+    /// The message field that carried the mark.
     pub form: &'static str,
-    /// For how long the node had been without a stream; `None`: it had one.
+    /// How long the marked node had been disconnected, or `None` if it was connected.
     pub away: Option<Duration>,
-    /// How long it was away the last time, and for how long it had been back.
+    /// The length of the marked node's last disconnection, and the time since it reconnected.
     pub returned: Option<(Duration, Duration)>,
-    /// The replica that told it, and the one that has the node's stream.
+    /// The replica that sent the mark. `at_replica` serves the marked node's stream.
     pub told_by: Option<u64>,
     pub at_replica: Option<u64>,
 }
 
-/// Nodes that register at one time: what is tested comes afterwards.
+/// Limits concurrent registrations, which are not the subject of these tests.
 const JOINING: usize = 100;
 
-/// Any number of nodes; dropping it ends them.
+/// A group of simulated nodes, which stop when it is dropped.
 pub struct Watchers {
     shared: Arc<Shared>,
     _tasks: JoinSet<()>,
 }
 
 struct Shared {
-    /// The replicas, by address.
+    /// Maps addresses to replica IDs.
     replicas: HashMap<Ipv4Addr, u64>,
     server_key: [u8; 32],
-    /// The nodes' numbers here, by their ids.
+    /// Maps node IDs to watcher numbers.
     numbers: Mutex<HashMap<u64, usize>>,
     seen: Mutex<Seen>,
 }
 
 #[derive(Default)]
 struct Seen {
-    /// For each node.
+    /// Indexed by watcher number.
     places: Vec<Place>,
     ended: Vec<Ended>,
     marks: Vec<Mark>,
-    /// What no right server does.
+    /// Protocol violations by the server.
     wrong: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
 struct Place {
-    /// Where its stream is.
+    /// The replica that serves the node's stream.
     at: Option<u64>,
-    /// Since when it has been there, or nowhere.
+    /// When `at` last changed.
     since: Instant,
-    /// How long it was nowhere before that.
+    /// The length of the node's last disconnection.
     away: Option<Duration>,
-    /// The names of nodes, as it was told last.
+    /// The most recently received name of each node.
     names: HashMap<u64, String>,
 }
 
 impl Watchers {
-    /// Registers `count` nodes, each at one of the replicas `homes`, and returns when each has its stream.
+    /// Registers `count` nodes across the replicas in `homes`, and waits until each has a stream.
     pub async fn start(cluster: &Cluster, homes: &[u64], count: usize, auth_key: &str) -> Watchers {
         let now = Instant::now();
         let nowhere = Place { at: None, since: now, away: None, names: HashMap::new() };
         let shared = Arc::new(Shared {
-            // Also those that are yet to come.
+            // Include replicas that may be added later.
             replicas: (1..=u64::from(u8::MAX)).map(|id| (cluster.address_of(id), id)).collect(),
             server_key: server_key(&cluster.url(homes[0])).await,
             numbers: Mutex::default(),
@@ -135,7 +135,7 @@ impl Watchers {
         watchers
     }
 
-    /// Until every node has a stream.
+    /// Waits until every node has a stream.
     pub async fn all_up(&self) {
         let up = || self.shared.seen().places.iter().all(|place| place.at.is_some());
         eventually("every stream is up", UP, up).await;
@@ -145,16 +145,16 @@ impl Watchers {
         self.shared.seen().places.len()
     }
 
-    /// Streams that ended so far.
+    /// Returns the streams that have closed so far.
     pub fn ended(&self) -> Vec<Ended> {
         self.shared.seen().ended.clone()
     }
 
-    /// Offline marks of nodes that were there, or had not been away for longer than `grace`.
+    /// Returns the offline marks of nodes that were connected, or disconnected for less than `grace`.
     pub fn false_marks(&self, grace: Duration) -> Vec<Mark> {
         let wrong = |mark: &&Mark| match (mark.away, mark.returned) {
             (Some(away), _) => away < grace,
-            // Of one that was away for too long, the news that it is back may still be on its way.
+            // After a long disconnection, the update that the node is back may still be in flight.
             (None, Some((away, back))) => away < grace || back > NEWS,
             (None, None) => true,
         };
@@ -165,20 +165,20 @@ impl Watchers {
         self.shared.seen().wrong.clone()
     }
 
-    /// Nodes whose streams are at this replica.
+    /// Returns the nodes that are connected to this replica.
     pub fn at(&self, replica: u64) -> Vec<usize> {
         let places = &self.shared.seen().places;
         (0..places.len()).filter(|n| places[*n].at == Some(replica)).collect()
     }
 
-    /// A node's id in the cluster; it has had a map.
+    /// Returns a watcher's node ID. Panics if it has not received a map yet.
     pub fn id(&self, number: usize) -> u64 {
         let numbers = self.shared.numbers.lock().expect("nobody panics while it is held");
         let found = numbers.iter().find(|(_, n)| **n == number);
         *found.expect("it has had a map").0
     }
 
-    /// Nodes that have not been told yet that this one has that name.
+    /// Returns the watchers that have not yet seen node `id` under this name.
     pub fn unaware(&self, id: u64, name: &str) -> Vec<usize> {
         let places = &self.shared.seen().places;
         let knows = |place: &Place| place.names.get(&id).is_some_and(|known| known == name);
@@ -196,11 +196,11 @@ impl Shared {
     }
 }
 
-/// One node.
+/// A simulated node.
 struct Watcher {
     number: usize,
     machine: Machine,
-    /// The address of its login URL.
+    /// The address in the node's login URL.
     home: Ipv4Addr,
     plan: Vec<Candidate>,
     session: Option<(Session, u64)>,
@@ -234,7 +234,7 @@ impl Watcher {
         }
     }
 
-    /// Asks on the connection that is open, else dials.
+    /// Opens a map stream, reusing the current connection if there is one.
     async fn open(&mut self) -> Result<(MapStream, u64), String> {
         let open = self.session.take().filter(|(session, _)| !session.is_closed());
         let (mut session, replica) = match open {
@@ -245,7 +245,7 @@ impl Watcher {
             Ok(stream) => stream,
             Err(_) => return Err("map: no answer".into()),
         };
-        // A refusal leaves the connection as it is.
+        // An HTTP error leaves the connection usable.
         let refused = stream.as_ref().is_err_and(|e| e.starts_with("map: ") && e[5..].starts_with(['4', '5']));
         if stream.is_ok() || refused {
             self.session = Some((session, replica));
@@ -253,7 +253,7 @@ impl Watcher {
         Ok((stream?, replica))
     }
 
-    /// All candidates, each after its delay: the first that completes the upgrade.
+    /// Dials each candidate after its delay, and returns the first that completes the upgrade.
     async fn dial(&self) -> Result<(Session, u64), String> {
         let whole = self.plan.iter().map(|candidate| candidate.delay + candidate.timeout).max();
         let whole = whole.map_or(DIAL, |plan| (plan + Duration::from_secs(5)).clamp(DIAL / 2, DIAL * 6));
@@ -308,7 +308,7 @@ impl Watcher {
         seen.ended.push(Ended { node: self.number, at: now, replica, why, back: None, failed: 0 });
     }
 
-    /// A whole map: this node is there.
+    /// Handles the first, full map of a stream, which means that this node is connected.
     fn first(&mut self, message: &Value, replica: u64) {
         let failed = std::mem::take(&mut self.fails);
         let Some(id) = message["Node"]["ID"].as_u64() else {
@@ -319,7 +319,7 @@ impl Watcher {
         let known: Vec<u64> = {
             let seen = self.shared.seen();
             let numbers = self.shared.numbers.lock().expect("nobody panics while it is held");
-            // Those whom it knew: they were there before.
+            // Only peers that this node has seen before can be missing.
             numbers.keys().copied().filter(|id| seen.places[self.number].names.contains_key(id)).collect()
         };
         let peers: Vec<u64> = list(&message["Peers"]).iter().filter_map(|peer| peer["ID"].as_u64()).collect();
@@ -329,7 +329,7 @@ impl Watcher {
         let now = Instant::now();
         let mut seen = self.shared.seen();
         let place = &mut seen.places[self.number];
-        // Who was never there before was rightly offline until now.
+        // A node that connects for the first time was correctly offline until now.
         let was_there = !place.names.is_empty();
         place.away = place.at.is_none().then(|| if was_there { now - place.since } else { Duration::MAX });
         (place.at, place.since) = (Some(replica), now);
@@ -377,9 +377,9 @@ impl Watcher {
         }
     }
 
-    /// This node is told that another is offline.
+    /// Records that this node saw another as offline.
     fn mark(&self, id: u64, form: &'static str) {
-        // Other nodes may come and go; and who has never been there yet may be offline.
+        // Ignore nodes that are not watchers, and watchers that have never connected.
         let Some(of) = self.shared.number(id).filter(|of| *of != self.number) else { return };
         let mut seen = self.shared.seen();
         let place = &seen.places[of];
