@@ -1,4 +1,4 @@
-//! Replicas get their certificate from a CA that is not ours, and share it.
+//! Replicas obtain a certificate from a third-party ACME CA and share it.
 
 use crate::support::{
     Cluster, Fleet, Gate, HTTP_PORT, Pebble, Settings, TLS_PORT, Up, eventually, eventually_some, get_by_tls,
@@ -6,11 +6,11 @@ use crate::support::{
 use std::time::{Duration, Instant};
 
 const NAME: &str = "vpn.example.com";
-/// An attempt takes a few seconds, and a new leader as many.
+/// An order takes a few seconds, and so does an election.
 const SOON: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// Replicas as an operator of Headscale configures them.
+/// Starts a cluster with Headscale's ACME settings.
 async fn cluster(size: u64, pebble: &Pebble, challenge: &str) -> Cluster {
     let config = format!(
         "tls_letsencrypt_hostname: {NAME}\ntls_letsencrypt_challenge_type: {challenge}\n\
@@ -23,13 +23,13 @@ async fn cluster(size: u64, pebble: &Pebble, challenge: &str) -> Cluster {
     Cluster::start_with(size, Settings { config, environment, ..Settings::default() }).await
 }
 
-/// What `cluster status` warns of, once it has this in it.
+/// Waits until the warnings in `cluster status` contain `words`, and returns them.
 async fn warned(cluster: &Cluster, id: u64, words: &str) -> String {
     let find = || Some(cluster.status(id)?["warnings"].to_string()).filter(|warnings| warnings.contains(words));
     eventually_some(&format!("replica {id} warns of {words:?}"), SOON, find).await
 }
 
-/// The certificate that all of these replicas show, once it is one and the same, and not `before`.
+/// Waits until the replicas all serve the same certificate, other than `before`, and returns it.
 async fn shared(cluster: &Cluster, replicas: &[u64], root: &str, before: &[u8]) -> Vec<u8> {
     let until = Instant::now() + SOON;
     loop {
@@ -52,7 +52,7 @@ async fn the_leader_orders_a_certificate_a_follower_answers_the_ca_and_all_show_
     let root = pebble.root().await;
     let mut cluster = cluster(3, &pebble, "HTTP-01").await;
 
-    // The name leads elsewhere, so the CA refuses: what an operator reads on any replica.
+    // The name resolves elsewhere, so validation fails and every replica shows a warning.
     let leader = cluster.leader(1).await;
     let [one, two] = [leader % 3 + 1, (leader + 1) % 3 + 1];
     for id in [leader, one, two] {
@@ -65,14 +65,14 @@ async fn the_leader_orders_a_certificate_a_follower_answers_the_ca_and_all_show_
     let says = |id| cluster.log(id).contains("there is no certificate for vpn.example.com");
     assert!((1..=3).any(says), "who tried it says so: {}", cluster.log(leader));
 
-    // They see to the name, and want it now.
+    // Fix the DNS record and force an immediate retry.
     pebble.point(NAME, &[cluster.address(one)]).await;
     cluster.signal(two, "HUP");
     let shown = shared(&cluster, &[1, 2, 3], &root, &[]).await;
     let is_well = || cluster.status(two).is_some_and(|status| status["warnings"] == serde_json::json!([]));
     eventually("there is nothing to warn of", SOON, is_well).await;
 
-    // A replica that starts has it at once, without the CA.
+    // A restarted replica serves the certificate immediately, without contacting the CA.
     cluster.stop(one).await;
     cluster.start_replica(one);
     cluster.healthy().await;
@@ -98,7 +98,7 @@ async fn a_new_leader_goes_on_with_the_order_of_one_that_was_killed_and_renews_i
     let leader = cluster.leader(1).await;
     warned(&cluster, leader, "port 443 of every address of vpn.example.com must lead to").await;
 
-    // The CA has begun to ask when the leader dies, and gets its answer from another replica.
+    // The leader dies during validation, and another replica answers the challenge.
     let others = [leader % 3 + 1, (leader + 1) % 3 + 1];
     let gate = Gate::start((pebble.address, TLS_PORT), (cluster.address(others[0]), 8080)).await;
     pebble.point(NAME, &[pebble.address]).await;
@@ -132,7 +132,7 @@ async fn a_ca_that_only_knows_its_customers_is_told_who_asks() {
         cluster.stop(1).await;
         cluster.start_replica(1);
         cluster.healthy().await;
-        // The CA has refused before, and is left alone for a while.
+        // Skip the backoff that follows the earlier failure.
         cluster.signal(1, "HUP");
         match refusal {
             Some(refusal) => drop(warned(&cluster, 1, refusal).await),

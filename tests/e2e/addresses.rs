@@ -51,7 +51,7 @@ async fn addresses_stay_unique_while_they_are_assigned_during_registrations() {
         async |n: u64| fleet.up(&format!("web{n}"), Up::at(cluster.url(n % 3 + 1)).key(&key)).await.running().await;
     let assign = async {
         for n in 2..14 {
-            // Either this or a registration gets the next free address.
+            // This races with the registrations for the next free address.
             let output = cluster.run(n % 3 + 1, &["nodes", "set-ip", "-i", "1", &format!("100.64.0.{n}")]);
             assert!(
                 output.status.success() || String::from_utf8_lossy(&output.stderr).contains("belongs to node"),

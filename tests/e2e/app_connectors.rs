@@ -12,7 +12,7 @@ const POLICY: &str = r#"{
   ]}}],
 }"#;
 
-/// An address for documentation. It exists only in the test's namespaces, and only the connectors have a route to it.
+/// A documentation address that exists only in the test's namespaces. Only the connectors have a route to it.
 const APP: &str = "203.0.113.10";
 const WITHIN: Duration = Duration::from_secs(120);
 

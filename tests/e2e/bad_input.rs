@@ -1,4 +1,4 @@
-//! Whatever arrives: a clear error, nothing changed, nothing crashed.
+//! Malformed input produces a clear error, changes nothing and does not crash the server.
 
 use crate::support::{Cluster, Machine, Reply, Session, raw_upgrade, request, server_key};
 use base64::Engine;
@@ -10,7 +10,7 @@ async fn send(url: &str, method: &str, headers: &[(&str, &str)], body: &[u8]) ->
     request(method, url, headers, body).await.unwrap_or_else(|e| panic!("an answer: {e}"))
 }
 
-/// The replica is as well as before, and has no more than before.
+/// Asserts that the replica is still healthy and has no nodes or users.
 async fn unharmed(cluster: &Cluster) {
     let health = send(&format!("{}/health", cluster.url(1)), "GET", &[], b"").await;
     assert_eq!(health.status, 200, "{health:?}");

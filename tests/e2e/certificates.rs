@@ -11,7 +11,7 @@ use tokio::net::UdpSocket;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
-/// The port of the name servers. Port 53 needs root.
+/// The name servers' port. Port 53 would require root.
 const DNS_PORT: u16 = 8053;
 /// The timeout after which the resolver asks the next name server.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -70,7 +70,7 @@ impl Resolver {
     }
 }
 
-/// Returns the response of a name server, if it has an answer.
+/// Queries a name server. Returns `None` on a timeout or SERVFAIL.
 async fn ask(server: Ipv4Addr, question: &[u8]) -> Option<Vec<u8>> {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
     socket.connect((server, DNS_PORT)).await.ok()?;
@@ -153,7 +153,7 @@ async fn a_machine_gets_its_certificate_though_the_replica_that_it_asked_is_dead
         }
     }
 
-    // One for all names below its own, for which the CA wants two answers at a time.
+    // A wildcard certificate requires two TXT records at the same time.
     let policy = dir.path().join("policy.hujson");
     std::fs::write(&policy, POLICY).expect("a file");
     cluster.ok(others[1], &["policy", "set", "-f", policy.to_str().expect("text")]);
@@ -218,7 +218,8 @@ async fn fifty_machines_get_their_certificates_at_once() {
     cluster.set_policy(1, r#"{"acls": []}"#);
     let mut machines = Vec::new();
     for n in 0..50 {
-        // One pebble stops answering when it has many orders at a time. Each asks another replica than its machine does.
+        // Pebble hangs under many concurrent orders, so each node gets its own. It queries a different replica than the
+        // node uses.
         let pebble = Pebble::asking((cluster.address((n + 1) % 3 + 1), DNS_PORT).into()).await;
         machines.push((machine(&pebble, &cluster, n % 3 + 1, &format!("web{n}")).await, pebble));
     }

@@ -1,4 +1,4 @@
-//! Clients do not depend on any one replica: the virtual IP, and the report of a single point of failure.
+//! Client access without depending on one replica: the virtual IP and single point of failure warnings.
 
 use crate::support::lan::{Lan, PATIENCE, address_of, host_of};
 use crate::support::{Cluster, Settings, eventually};
@@ -29,7 +29,8 @@ fn auth_key(lan: &Lan) -> String {
     lan.cli(1, "preauthkeys create --user 1 --reusable")
 }
 
-/// Makes the holder the leader, which is the slowest case: its successor can only be chosen after an election.
+/// Transfers leadership to the holder of the address. This is the slowest case, because a takeover must wait for an
+/// election.
 async fn leading_holder(lan: &Lan, address: IpAddr) -> u64 {
     let holder = lan.holder(address, None).await;
     let leads = || {
@@ -62,7 +63,7 @@ async fn repair(lan: &mut Lan, fault: Fault, id: u64) {
     lan.start().await;
 }
 
-/// Inflicts each fault on the holder. While it lasts, one client restarts and a new one joins.
+/// Injects each fault into the holder, and checks that a client can restart and a new one can join during the fault.
 async fn survives(address: IpAddr, faults: &[Fault]) {
     let mut lan = lan_with(address);
     let _exclusive = lan.watch(address);

@@ -1,4 +1,4 @@
-//! A stock client shows what needs attention, until it is resolved.
+//! Stock clients show health messages until the cause is resolved.
 
 use crate::support::{Cluster, Settings, Tailscaled};
 use jiff::{SignedDuration, Timestamp};
@@ -23,7 +23,7 @@ async fn messages_come_and_go_with_their_causes_though_the_leader_dies() {
     let shown = cluster.cli(2, "nodes get -i 1");
     assert!(shown.contains("Routes not approved") && shown.contains("Update available: 1.999.0"), "{shown}");
 
-    // The cause ends while the client is away.
+    // Resolve the cause while the client is suspended.
     laptop.freeze();
     let at = cluster.kill_leader().await;
     cluster.cli(at, "nodes approve-routes -i 1 -r 10.7.0.0/24");
@@ -40,7 +40,7 @@ async fn messages_come_and_go_with_their_causes_though_the_leader_dies() {
     cluster.cli(at, "nodes approve -i 1");
     laptop.omits(STATUS, "nodes approve -i 1").await;
 
-    // This warning begins some seconds later, without a change of the state.
+    // This warning becomes due a few seconds later, without any state change.
     let expiry = Timestamp::now() + SignedDuration::from_hours(7 * 24) + SignedDuration::from_secs(3);
     cluster.cli(at, &format!("nodes expire -i 1 --expiry {expiry}"));
     laptop.prints(STATUS, "loses its connection on").await;

@@ -1,4 +1,4 @@
-//! The command line reaches any replica, and the next one when one is down.
+//! The CLI works against any replica and fails over when one is down.
 
 use crate::support::Cluster;
 

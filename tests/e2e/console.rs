@@ -1,4 +1,4 @@
-//! The web console as people use it, in Chromium, against real replicas and clients.
+//! Drives the web console in Chromium, against real replicas and clients.
 
 use crate::support::{Chromium, Cluster, Fleet, Up, request};
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ pub const PAGES: [(&str, &str); 16] = [
     ("audit", "#/audit"),
 ];
 
-/// Opens the console as an administrator, or with another role.
+/// Opens the console and signs in with the given role.
 async fn signed_in(cluster: &Cluster, replica: u64, role: &str) -> Chromium {
     let link = cluster.ok(replica, &["console", "--role", role, "--owner", "alice"]);
     let browser = Chromium::start().await;
@@ -108,7 +108,7 @@ async fn a_link_works_once_and_a_viewer_changes_nothing() {
     other.visit(link).await;
     other.shows("was used before or has expired", SHOWN).await;
 
-    // Whoever is signed out elsewhere is out here, too.
+    // Revoking the session through the API signs the browser out.
     let session = browser.run("return fetch('/api/v1/console/session').then((answer) => answer.json())").await;
     let key = cluster.ok(1, &["apikeys", "create"]);
     let end = format!("{}/api/v1/console/sessions/{}", cluster.url(1), session["id"].as_str().expect("an id"));
@@ -135,7 +135,7 @@ async fn the_link_of_a_waiting_machine_leads_to_it_through_the_sign_in() {
     browser.run("document.querySelector('form button').click()").await;
     browser.shows("laptop", SHOWN).await;
 
-    // The same by a link, which has no place for another one.
+    // Repeat with a sign-in link, which cannot carry a return address.
     let other = Chromium::start().await;
     other.visit(&page).await;
     other.press("Sign in to the console and approve").await;
@@ -177,7 +177,7 @@ async fn keys_invitations_and_backups_are_made_in_the_browser() {
     browser.press("Revoke").await;
     browser.shows("Nobody joins with the invitation", SHOWN).await;
 
-    // What the button does, but for the browser's own question where to save it.
+    // Send the button's request directly, to avoid the browser's save dialog.
     let take = "return fetch('/api/v1/cluster/snapshot', {method: 'POST',
             body: JSON.stringify({passphrase: 'correct horse'}), headers: {'Content-Type': 'application/json'}})
         .then((answer) => answer.blob()).then((file) => new Promise((done) => {
@@ -194,7 +194,8 @@ async fn keys_invitations_and_backups_are_made_in_the_browser() {
     assert!(found.status.success(), "{found:?}");
 }
 
-/// How long it takes is printed, not tested: what has to hold is that the page has few rows, however many machines there are.
+/// Timings are printed but not asserted. The requirement is that few rows are rendered, regardless of the machine
+/// count.
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_thousand_machines_are_a_page_like_any_other() {
     let cluster = Cluster::start(1).await;
@@ -250,7 +251,7 @@ async fn the_diagram_of_two_thousand_rules_shows_a_part_and_filters_to_the_rest(
     browser.shows("tag:t487 reaches tag:t490", SHOWN).await;
 }
 
-/// With `QUORUMSCALE_SCREENSHOTS=DIRECTORY` it leaves a picture of each page there; `tools/console-test` does that.
+/// Saves a screenshot of each page if `QUORUMSCALE_SCREENSHOTS` names a directory. See `tools/console-test`.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_page_fits_its_window_and_can_be_used_by_everybody() {
     let cluster = Cluster::start(3).await;
@@ -286,14 +287,14 @@ async fn every_page_fits_its_window_and_can_be_used_by_everybody() {
     inspect_all_forms(&browser, "sign-in").await;
 }
 
-/// Inspects a transient state of a page, but only if screenshots are wanted, because that takes seconds.
+/// Inspects a transient state of a page. This takes seconds, so it runs only when screenshots are requested.
 pub async fn capture(browser: &Chromium, name: &str) {
     if std::env::var_os("QUORUMSCALE_SCREENSHOTS").is_some() {
         inspect_all_forms(browser, name).await;
     }
 }
 
-/// Checks that the page fits its window and passes axe-core, and saves a screenshot if those are wanted.
+/// Checks that the page fits its window and passes axe-core, and saves a screenshot if requested.
 async fn inspect(browser: &Chromium, name: &str, form: &str) {
     if let Some(pictures) = std::env::var_os("QUORUMSCALE_SCREENSHOTS").map(PathBuf::from) {
         std::fs::write(pictures.join(format!("{name}-{form}.png")), browser.screenshot().await).expect("a file");
@@ -348,7 +349,7 @@ const POLICY: &str = r#"{
 }
 "#;
 
-/// Opens a page, presses a button, fills in the form that it opens, and sends it.
+/// Opens a page, clicks a button, and fills in and submits the resulting form.
 async fn submit(browser: &Chromium, page: &str, button: &str, fields: &[(&str, &str)]) {
     browser.run(&format!("location.hash = '#/{page}'")).await;
     browser.shows(button, SHOWN).await;
@@ -393,7 +394,8 @@ async fn an_administrator_manages_approvals_addresses_dns_and_wireguard_peers() 
     browser.shows("Line 1 allows it", SHOWN).await;
 }
 
-/// After a look at the measured round trips, the status is edited on its way to the page: the rest needs a real network.
+/// Checks the measured round trips, then patches the status response in the browser, because the other risks require a
+/// real network.
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_risks_are_shown() {
     let cluster = Cluster::start(3).await;
@@ -461,7 +463,7 @@ async fn settings_are_saved_reset_and_imported() {
     browser.until("document.querySelector('.target label')?.innerText === 'cluster.backup.directory'", SHOWN).await;
     capture(&browser, "settings-backups").await;
 
-    // One invalid value changes nothing, and the input is kept.
+    // An invalid value rejects the whole form, and the input is kept.
     browser.fill(&control("dns.search_domains"), "corp.example\nlab.example").await;
     browser.fill(&control("dns.nameservers.split"), "corp.example: [not an address]").await;
     browser.fill(&control("devices.approval"), "true").await;
@@ -477,7 +479,7 @@ async fn settings_are_saved_reset_and_imported() {
     assert!(cluster.cli(1, "settings get dns.search_domains").contains("lab.example"));
     assert!(cluster.cli(1, "settings get dns.nameservers.split").contains("192.0.2.53"));
 
-    // A change from elsewhere appears, and leaves the unsaved input of another form alone.
+    // An external change appears without discarding unsaved input in another form.
     cluster.cli(1, "settings set node.expiry 30d");
     browser.until(&format!("{}.value === '30d'", element("node.expiry")), SHOWN).await;
     save("devices.approval").await;

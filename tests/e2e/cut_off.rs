@@ -1,20 +1,19 @@
-//! Replicas that their peers do not hear, or that do not hear their peers: each in a
-//! network namespace of its own, which needs root.
+//! Full and one-way network partitions between replicas. These tests use network namespaces and require root.
 
 use crate::support::{Cluster, Fleet, Machine, Session, Settings, Up, Watchers, eventually, request, server_key};
 use std::time::{Duration, Instant};
 
-/// A replica gives up after about 5 s; asserted at five times that.
+/// Five times the roughly 5 s after which an isolated replica stops serving.
 const GIVES_UP: Duration = Duration::from_secs(25);
 const BACK: Duration = Duration::from_secs(60);
-/// Five times what another election may take.
+/// Five times the expected duration of an election.
 const ELECTED: Duration = Duration::from_secs(10);
-/// The default of `offline_grace`.
+/// The default `offline_grace`.
 const GRACE: Duration = Duration::from_secs(15);
 
 /// Starts three replicas in network namespaces.
 async fn cluster(alone: bool) -> Cluster {
-    // A slow disk would move the lead, too.
+    // Prevent a slow disk from triggering a leadership transfer.
     let cluster_config = "  slow_sync: 0\n".into();
     Cluster::start_with(3, Settings { network: true, alone, cluster_config, ..Settings::default() }).await
 }
@@ -72,13 +71,13 @@ async fn a_replica_that_is_cut_off_sends_its_clients_away_and_comes_back_by_itse
     let refused = cluster.fails(lost, &["users", "create", "bob"]);
     assert!(refused.contains("majority"), "a write is refused with the reason: {refused}");
     assert!(begun.elapsed() < GIVES_UP, "and not hung");
-    // The others have a majority.
+    // The other replicas still have a quorum.
     cluster.create_user(others(lost)[0], "carol");
 
     cluster.network().heal();
     let answers = || cluster.run(lost, &["health"]).status.success();
     eventually("it is well again by itself", BACK, answers).await;
-    // It reads through its leader before it has asked whether that leader hears it.
+    // Reads through the leader can succeed before the replica has confirmed that it is ready.
     let healed = Instant::now();
     while status(&url, "/readyz").await != 200 {
         assert!(healed.elapsed() < BACK, "it takes clients again");
@@ -161,7 +160,7 @@ async fn a_replica_that_comes_and_goes_starts_no_election_and_drops_no_stream() 
     let [flapping, witness] = others(leader);
     let watchers = Watchers::start(&cluster, &[leader, witness], 6, &key).await;
     let before = term(&cluster, witness);
-    // Longer and shorter than an election, in both directions and in one.
+    // Mix one-way and two-way partitions that are shorter and longer than an election timeout.
     for round in 0..12 {
         match round % 3 {
             0 => cluster.network().isolate(flapping),
@@ -197,14 +196,14 @@ async fn two_replicas_that_do_not_hear_each_other_still_follow_the_third() {
     assert_eq!(term(&cluster, leader), before, "no term was spent");
 }
 
-/// The Go client takes the first of its candidates that completes the upgrade.
+/// The Go client uses the first candidate that completes the upgrade.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
 async fn a_stock_client_whose_plan_names_a_replica_without_a_quorum_first_reaches_another_at_once() {
     let cluster = cluster(false).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
-    // Clients have orders of their own: of six, two have the lost one first.
+    // Dial plans differ by client: two of these six list the isolated replica first.
     let watchers = Watchers::start(&cluster, &[1, 2, 3], 6, &key).await;
     let fleet = Fleet::start(&[]);
     let lost = others(cluster.leader(1).await)[0];
@@ -217,7 +216,7 @@ async fn a_stock_client_whose_plan_names_a_replica_without_a_quorum_first_reache
     cluster.network().isolate(lost);
     let survivor = others(lost)[0];
     eventually("it has sent its clients away", GIVES_UP, || cluster.log(lost).contains("no quorum")).await;
-    // A stock client that failed once waits; one that does not is back long before the grace.
+    // A stock client backs off after a failed attempt. Without one, it reconnects well within the grace period.
     tokio::time::sleep(GRACE).await;
     for node in &nodes {
         cluster.shows_online(survivor, node.name(), true, Duration::from_secs(1)).await;

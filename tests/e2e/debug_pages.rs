@@ -1,4 +1,4 @@
-//! What somebody sees of a running process who is used to Go's debug pages.
+//! Debug pages at the paths that Go programs use.
 
 use crate::support::{Chromium, Cluster, request};
 use std::process::Command;
@@ -37,7 +37,7 @@ async fn gos_own_tool_reads_where_processor_time_goes() {
         tool.args(["tool", "pprof", "-top", &url]).current_dir(&dir).env("PPROF_TMPDIR", dir.path()).output()
     });
     while !tool.is_finished() {
-        // Something to do for the server.
+        // Keep the server busy.
         request("GET", &format!("{base}/metrics"), &[], b"").await.expect("an answer");
     }
     let output = tool.await.expect("it ends").expect("go runs");
@@ -65,7 +65,7 @@ async fn a_browser_draws_what_a_replica_does() {
     browser.shows("In touch with a quorum, leads", SHOWN).await;
     let drawn =
         "return [...document.querySelectorAll('.plot path')].filter(path => /L/.test(path.getAttribute('d'))).length";
-    // Lines need two answers.
+    // Drawing a line requires two samples.
     let begun = Instant::now();
     while browser.run(drawn).await.as_u64() < Some(6) {
         assert!(begun.elapsed() < SHOWN, "six lines are drawn: {}", browser.text().await);

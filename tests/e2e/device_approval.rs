@@ -1,4 +1,4 @@
-//! New devices wait for an administrator.
+//! With device approval, new nodes have no access until an administrator approves them.
 
 use crate::support::{Cluster, Fleet, Settings, Up, eventually};
 use std::time::Duration;
@@ -13,7 +13,7 @@ async fn a_new_device_has_no_access_until_it_is_approved_though_the_leader_dies(
     let old = fleet.up("old", Up::at(cluster.url(1)).key(&key)).await;
     let old_address = old.running().await[0];
 
-    // One replica's file is enough: a device cannot choose a replica that does not ask.
+    // Enabling approval on one replica is enough, so a node cannot bypass it by choosing another.
     cluster.stop(3).await;
     cluster.reconfigure(3, "approval: false", "approval: true");
     cluster.start_replica(3);

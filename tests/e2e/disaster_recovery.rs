@@ -6,7 +6,7 @@ use crate::support::{Cluster, Process, Settings, Tailscaled, eventually, eventua
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// Covers a backup interval of one minute, and a client's longest pause between attempts.
+/// Covers a backup interval of one minute, and a client's maximum backoff.
 const PATIENCE: Duration = Duration::from_secs(180);
 const KEY: &str = "0707070707070707070707070707070707070707070707070707070707070707";
 /// The end of the output of `setup`.

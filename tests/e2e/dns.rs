@@ -36,7 +36,7 @@ async fn clients_follow_records_name_servers_and_the_domain_when_the_leader_dies
     web.prints(&query("old.net.example.com"), "192.0.2.9").await;
     web.prints(&query("www.net.example.com"), "100.64.0.1").await;
 
-    // A machine does not get the name of a record, and a CNAME follows the nodes.
+    // A node cannot take a record's name, and a CNAME tracks the node that it points to.
     let _namesake = join(&cluster, "wiki").await;
     cluster.cli(3, "dns records add --name next --type CNAME --value wiki-1");
     web.prints(&query("next.net.example.com"), "100.64.0.2").await;

@@ -1,13 +1,13 @@
-//! How soon the next write succeeds. Promises are asserted at five times their value,
-//! since machines that run tests are busy, and printed as they are.
+//! Measures how soon writes succeed after a leader change. The targets are asserted at five times their value because
+//! test machines are busy. The measured times are printed.
 
 use crate::support::{Cluster, Settings, request};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
-/// After a SIGKILL of the leader, half of the times and nearly always.
+/// The median and worst-case targets after the leader is killed.
 const AFTER_A_KILL: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(2));
-/// After a planned transfer.
+/// The target after a planned leadership transfer.
 const AFTER_A_TRANSFER: Duration = Duration::from_millis(50);
 const BUSY: u32 = 5;
 const ROUNDS: usize = 7;
@@ -49,7 +49,7 @@ async fn the_next_write_succeeds_within_fifty_milliseconds_of_a_planned_transfer
     for round in 0..ROUNDS {
         let leader = cluster.leader(1).await;
         let to = leader % 3 + 1;
-        // Writes all the time, by the replica that has no part in it.
+        // Write continuously through the replica that is not involved in the transfer.
         let url = cluster.url(to % 3 + 1);
         let writer = tokio::spawn({
             let bearer = bearer.clone();
@@ -77,7 +77,7 @@ async fn the_next_write_succeeds_within_fifty_milliseconds_of_a_planned_transfer
                 assert_eq!(reply.json()["leader"], to, "{reply:?}");
                 break;
             }
-            // The other one did not take over in time: the answer is to try again.
+            // The target did not take over in time, so retry.
             assert!(asked.elapsed() < Duration::from_secs(30), "{reply:?}");
         }
         gaps.push(writer.await.expect("the writer ends"));

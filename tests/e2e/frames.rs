@@ -1,11 +1,10 @@
-//! A complete map of many peers is spliced from parts that were compressed apart
-//! (`src/netmap/splice.rs`); to a client that asks for no compression, it is plain JSON.
-//! Tailscale's own decoders read both.
+//! Tailscale's own decoders must read both encodings of a large full map: separately compressed parts that are spliced
+//! together (`src/netmap/splice.rs`), and plain JSON for clients that request no compression.
 
 use crate::support::{Cluster, Fleet, Machine, RustClient, Settings, Up, server_key};
 use futures::{StreamExt, stream};
 
-/// Enough for several blocks of neighbours (`src/netmap/render/peer_blocks.rs`).
+/// Enough peers to fill several blocks (`src/netmap/render/peer_blocks.rs`).
 const OTHERS: usize = 150;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -30,7 +29,7 @@ async fn a_spliced_map_is_whole_to_the_go_client_and_a_plain_one_to_the_rust_cli
     let seen = web.status().await;
     assert_eq!(seen["peers"].as_array().map(Vec::len), Some(OTHERS), "peers of the Go client: {seen}");
 
-    // It needs the last peer of its map for that.
+    // The fetch works only if the client decoded the last peer in its map.
     let get = format!("{address}:80");
     let mut crab = RustClient::start(&cluster.url(1), "crab", &[&key, "--get", &get, "--serve"]);
     crab.event("running").await;

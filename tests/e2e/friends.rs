@@ -1,14 +1,14 @@
-//! Programs that others made for Headscale keep working, at every replica. What they send and
-//! what they read of the answers is taken from their sources; the types are what they rely on.
+//! Third-party tools written for Headscale work against every replica. The requests, and the response fields and types
+//! that the tools rely on, were determined from their source code.
 
 use crate::support::{Cluster, Reply, request};
 use serde_json::{Value, json};
 
-/// A program that has an API key, and talks to one replica.
+/// A simulated tool that calls one replica with an API key.
 struct Friend {
     url: String,
     key: String,
-    /// Headers beside the key.
+    /// Headers to send in addition to the API key.
     headers: Vec<(&'static str, String)>,
 }
 
@@ -22,7 +22,7 @@ impl Friend {
         reply.unwrap_or_else(|error| panic!("{method} {path}: {error}"))
     }
 
-    /// A call that succeeds, and has in its answer what the program reads.
+    /// Sends a request that must succeed and return the fields in `reads`.
     async fn call(&self, method: &str, path: &str, body: Value, reads: &Value) -> Value {
         let reply = self.ask(method, path, &body).await;
         assert_eq!(reply.status, 200, "{}: {method} {path} {body}: {}", self.url, reply.body);
@@ -33,7 +33,7 @@ impl Friend {
         answer
     }
 
-    /// A call that fails with this status; what the program shows of it.
+    /// Sends a request that must fail with `status`, and returns the message that the tool would display.
     async fn refused(&self, method: &str, path: &str, body: Value, status: u16) -> String {
         let reply = self.ask(method, path, &body).await;
         assert_eq!(reply.status, status, "{method} {path}: {}", reply.body);
@@ -43,7 +43,7 @@ impl Friend {
         problem["message"].as_str().expect("a text for people").to_owned()
     }
 
-    /// A machine that waits for somebody to let it in.
+    /// Creates a pending registration and returns its auth ID.
     async fn waiting(&self, user: &str, name: &str) -> String {
         let key = format!("hskey-authreq-{}", hex::encode(rand::random::<[u8; 12]>()));
         let body = json!({"user": user, "key": key, "name": name, "routes": ["10.0.0.0/8", "10.9.0.0/16"]});
@@ -52,8 +52,9 @@ impl Friend {
     }
 }
 
-/// What the answer lacks. `reads` names types: `id` (digits), `time` (RFC 3339), `text`, `flag`, with a `?`
-/// where null will do. A list has something in it, and all of that fits.
+/// Describes the first mismatch between a response and the schema in `reads`. The types are `id` (digits), `time` (RFC
+/// 3339), `text`, `texts` and `flag`, and a trailing `?` allows null. A list must be nonempty, and every item must
+/// match.
 fn missing(answer: &Value, reads: &Value, at: &str) -> Option<String> {
     match reads {
         Value::Object(fields) => {
@@ -74,7 +75,7 @@ fn missing(answer: &Value, reads: &Value, at: &str) -> Option<String> {
                 "texts" => answer.as_array().is_some_and(|items| items.iter().all(Value::is_string)),
                 other => panic!("{other} is no type"),
             };
-            // What is not there at all is null here, too: an absent field is as good to these programs.
+            // These tools treat a missing field as null.
             let is_absent = answer.is_null() && kind.ends_with('?');
             (!fits && !is_absent).then(|| format!("{at} is {kind}"))
         }
@@ -109,7 +110,7 @@ fn key_of(cluster: &Cluster, id: u64) -> String {
     cluster.ok(id, &["apikeys", "create"])
 }
 
-/// github.com/tale/headplane, `app/server/headscale/api` and `app/routes`, as of 0.7.
+/// Mirrors github.com/tale/headplane 0.7 (`app/server/headscale/api` and `app/routes`).
 #[tokio::test(flavor = "multi_thread")]
 async fn headplane_does_all_it_does() {
     everywhere(async |cluster, id| {
@@ -121,14 +122,14 @@ async fn headplane_does_all_it_does() {
         };
         let none = Value::Null;
 
-        // What it may use it learns from the version, as `MAJOR.MINOR.PATCH`: tags are one list since 0.28.
+        // Headplane detects features from a `MAJOR.MINOR.PATCH` version. Tags have been a single list since 0.28.
         let version = friend.call("GET", "/version", none.clone(), &json!({"version": "text"})).await;
         let version = version["version"].as_str().expect("text").split(['-', '+']).next().expect("a part").to_owned();
         let parts: Vec<u32> = version.split('.').map(|part| part.parse().expect("a number")).collect();
         assert!(parts.len() == 3 && (parts[0], parts[1]) >= (0, 28), "{version}");
         assert_eq!(friend.ask("GET", "/health", &none).await.status, 200);
 
-        // Login: it looks for its own key, and wants to know when that expires.
+        // At login, it looks up the expiry of its own key.
         let keys = json!({"apiKeys": [{"prefix": "text", "expiration": "time"}]});
         let keys = friend.call("GET", "/api/v1/apikey", none.clone(), &keys).await;
         let is_own = |key: &Value| friend.key.starts_with(&key["prefix"].as_str().expect("text").replace('*', ""));
@@ -147,7 +148,7 @@ async fn headplane_does_all_it_does() {
         let expire = json!({"id": key["preAuthKey"]["id"]});
         friend.call("POST", "/api/v1/preauthkey/expire", expire, &json!({})).await;
 
-        // It sends the parameters twice.
+        // It sends the parameters in both the query and the body.
         let key = friend.waiting(&name, &name).await;
         let path = format!("/api/v1/node/register?user={name}&key={key}");
         let joined = friend.call("POST", &path, json!({"user": name, "key": key}), &json!({"node": node()})).await;
@@ -158,7 +159,7 @@ async fn headplane_does_all_it_does() {
         friend.call("POST", &format!("{path}/rename/{name}-x"), none.clone(), &json!({})).await;
         friend.call("POST", &format!("{path}/expire"), none.clone(), &json!({})).await;
 
-        // Each of these it tells apart by the status or by words.
+        // It distinguishes these errors by status or by message text.
         if id == 1 {
             let text = friend.refused("GET", "/api/v1/policy", none.clone(), 404).await;
             assert!(text.contains("acl policy not found"), "{text}");
@@ -185,8 +186,8 @@ async fn headplane_does_all_it_does() {
     .await;
 }
 
-/// github.com/GoodiesHQ/headscale-admin, `src/lib/common/api`, as of 0.26. It runs in the browser,
-/// and never says that its bodies are JSON. github.com/gurucomputing/headscale-ui does a part of the same.
+/// Mirrors github.com/GoodiesHQ/headscale-admin 0.26 (`src/lib/common/api`), which runs in the browser and never sets a
+/// JSON content type. github.com/gurucomputing/headscale-ui makes a subset of these calls.
 #[tokio::test(flavor = "multi_thread")]
 async fn headscale_admin_does_all_it_does() {
     everywhere(async |cluster, id| {
@@ -194,13 +195,13 @@ async fn headscale_admin_does_all_it_does() {
         let headers = vec![("content-type", "text/plain;charset=UTF-8".into()), ("origin", url.clone())];
         let mut friend = Friend { url, key, headers };
         let (none, empty) = (Value::Null, json!({}));
-        // Tags had three names up to 0.27; without any of them its page of nodes stays empty.
+        // Up to 0.27, tags were in three fields. The nodes page stays empty if any of them is missing.
         let mut node = node();
         for name in ["forcedTags", "validTags", "invalidTags"] {
             node[name] = "texts".into();
         }
 
-        // It changes its key for a new one, and names the old one in full.
+        // It rotates its API key, and passes the entire old key as the prefix.
         let created = json!({"expiration": "2099-01-02T03:04:05.678Z"});
         let new = friend.call("POST", "/api/v1/apikey", created, &json!({"apiKey": "text"})).await;
         friend.call("POST", "/api/v1/apikey/expire", json!({"prefix": friend.key}), &empty).await;
@@ -216,7 +217,7 @@ async fn headscale_admin_does_all_it_does() {
             friend.call("GET", &format!("/api/v1/user{filter}"), none.clone(), &json!({"users": [user()]})).await;
         }
 
-        // It asks for the keys of each user, and adds them up.
+        // It lists the auth keys of each user and concatenates them.
         let key =
             json!({"user": user_id, "reusable": false, "ephemeral": false, "expiration": "2099-01-02T03:04:05.678Z"});
         friend.call("POST", "/api/v1/preauthkey", key, &json!({"preAuthKey": pre_auth_key()})).await;
@@ -246,14 +247,14 @@ async fn headscale_admin_does_all_it_does() {
         let policy = json!({"policy": r#"{"tagOwners": {"tag:admin": []}}"#});
         friend.call("PUT", "/api/v1/policy", policy, &json!({"policy": "text"})).await;
         friend.call("GET", "/api/v1/policy", none.clone(), &json!({"policy": "text"})).await;
-        // Whatever the status is, it shows `message` of an answer that has `code`.
+        // It displays `message` from any response that has a `code`, regardless of the status.
         let text = friend.refused("PUT", "/api/v1/policy", json!({"policy": r#"{"acl": []}"#}), 409).await;
         assert!(text.contains("unknown field"), "{text}");
         let text = friend.refused("DELETE", &format!("/api/v1/user/{user_id}"), none.clone(), 409).await;
         assert!(text.contains("user not empty"), "{text}");
         let tagged = friend.call("POST", &format!("{path}/tags"), json!({"tags": ["tag:admin"]}), &answer).await;
         assert_eq!(tagged["node"]["forcedTags"], json!(["tag:admin"]));
-        // Headscale gives nodes to other users no more, either.
+        // Headscale has also removed moving nodes between users.
         friend.refused("POST", &format!("{path}/user"), json!({"user": "1"}), 404).await;
 
         friend.call("DELETE", &path, none.clone(), &empty).await;
@@ -265,8 +266,8 @@ async fn headscale_admin_does_all_it_does() {
     .await;
 }
 
-/// What clients do that are generated from Headscale 0.29's description (`gen/openapiv2`), as the one in
-/// github.com/awlsring/terraform-provider-headscale is, and the two above do not.
+/// Covers the remaining calls of clients generated from Headscale 0.29's OpenAPI description (`gen/openapiv2`), such as
+/// the one in github.com/awlsring/terraform-provider-headscale.
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_generated_for_headscale_0_29_do_the_rest() {
     everywhere(async |cluster, id| {
@@ -295,7 +296,7 @@ async fn clients_generated_for_headscale_0_29_do_the_rest() {
             let login = json!({"authId": friend.waiting(&name, &name).await});
             friend.call("POST", &format!("/api/v1/auth/{decision}"), login, &empty).await;
         }
-        // When a login ends is in the query.
+        // The expiry is a query parameter.
         let path = format!("/api/v1/node/{}/expire", joined["node"]["id"].as_str().expect("an id"));
         let until = "2099-01-02T03:04:05Z";
         let expires =

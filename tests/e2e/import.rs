@@ -1,4 +1,4 @@
-//! A tailnet moves in from Headscale, and none of its clients notices.
+//! Importing a tailnet from Headscale is transparent to its clients.
 
 use crate::support::{Cluster, Fleet, Settings, Tailscaled, Up, eventually, server_key};
 use quorumscale::tailcfg::PrivateKey;
@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A client that lost its server tries again every half minute at worst.
+/// A disconnected client retries at least every 30 seconds.
 const BACK: Duration = Duration::from_secs(120);
 
 const POLICY: &str = r#"{
@@ -15,7 +15,7 @@ const POLICY: &str = r#"{
   "acls": [{"action": "accept", "src": ["*"], "dst": ["*:*"]}],
 }"#;
 
-/// As Headscale 0.29 writes it.
+/// The SQLite schema of Headscale 0.29.
 pub const SCHEMA: &str = "
     CREATE TABLE migrations(id text, PRIMARY KEY(id));
     CREATE TABLE users(id integer PRIMARY KEY AUTOINCREMENT, name text, display_name text, email text,
@@ -35,8 +35,8 @@ pub const SCHEMA: &str = "
     CREATE TABLE database_versions(id integer PRIMARY KEY, version text NOT NULL, updated_at datetime);
     INSERT INTO database_versions VALUES (1, 'v0.29.2', '2026-07-01 00:00:00+00:00');";
 
-/// Of keys that no other server ever saw in full, in URL-safe base64 as Headscale 0.29 makes them: the part that
-/// is shown, and what is there 32 times in the secret one.
+/// Made-up keys in Headscale 0.29's URL-safe base64 format: the visible prefix, and a pattern that is repeated 32 times
+/// to form the secret.
 const API_KEY: (&str, &str) = ("aG-ha_Zm-8Q2", "b-");
 const AUTH_KEY: (&str, &str) = ("-2c2_2Xc-c2_", "_D");
 
@@ -50,7 +50,7 @@ async fn a_tailnet_moves_in_and_no_client_logs_in_again_or_changes_its_address()
     let mut cluster = Cluster::start_with(3, settings).await;
     let (url, old_key) = (cluster.url(1), server_key(&cluster.url(1)).await);
 
-    // What the tailnet was under its old server, for which this cluster stands in.
+    // Build the original tailnet. This cluster stands in for the Headscale server.
     let alice = cluster.create_user(1, "alice");
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, POLICY).expect("a policy");
@@ -70,7 +70,7 @@ async fn a_tailnet_moves_in_and_no_client_logs_in_again_or_changes_its_address()
     let before = cluster.nodes(1);
     let headscale = headscale(&cluster, &noise_path, &before);
 
-    // The evening. One client is stopped meanwhile, the others go on and find nobody.
+    // Migrate. One client is stopped during the downtime, and the others keep retrying.
     laptop.close().await;
     for id in 1..=3 {
         cluster.stop(id).await;
@@ -102,7 +102,7 @@ async fn a_tailnet_moves_in_and_no_client_logs_in_again_or_changes_its_address()
         assert_eq!(server_key(&cluster.url(id)).await, old_key, "replica {id} is the server that clients know");
     }
 
-    // Everybody is back, the one that starts anew too, and nobody was asked to log in.
+    // All clients reconnect without logging in again, including the restarted one.
     let laptop = fleet.up("laptop", Up::at(url.clone())).await;
     assert_eq!(laptop.running().await, laptop_addresses);
     for name in ["desk", "server", "router"] {
@@ -117,7 +117,7 @@ async fn a_tailnet_moves_in_and_no_client_logs_in_again_or_changes_its_address()
     old_keys_open_doors(&cluster, &fleet, &url).await;
 }
 
-/// The keys' texts are as good as they were; a wrong one is as bad.
+/// Checks that imported keys still work and that a wrong key is rejected.
 async fn old_keys_open_doors(cluster: &Cluster, fleet: &Fleet, url: &str) {
     let api_key = |end: &str| format!("hskey-api-{}-{}{end}", API_KEY.0, &API_KEY.1.repeat(32)[..62]);
     let list =
@@ -135,12 +135,12 @@ async fn old_keys_open_doors(cluster: &Cluster, fleet: &Fleet, url: &str) {
     assert_eq!(taken, 1, "its address is nobody else's");
 }
 
-/// A directory with what a Headscale server would have written about these nodes.
+/// Creates a directory with the files that a Headscale server would have for these nodes.
 pub(super) fn headscale(cluster: &Cluster, noise: &Path, nodes: &[Value]) -> PathBuf {
     let dir = cluster.dir().join("headscale");
     std::fs::create_dir(&dir).expect("a directory");
     std::fs::copy(noise, dir.join("noise_private.key")).expect("the key");
-    // Paths as a package writes them: the files were copied from there.
+    // The key path is from the old server's package layout, as it would be in a copied configuration.
     let config = "server_url: https://hs.example.com\n\
         noise: { private_key_path: /var/lib/headscale-of-old/noise_private.key }\n\
         prefixes: { v4: 100.64.0.0/10, v6: fd7a:115c:a1e0::/48 }\n\
@@ -208,7 +208,7 @@ fn id_of(nodes: &[Value], name: &str) -> String {
     node["id"].as_str().expect("an id").to_owned()
 }
 
-/// What clients and administrators rely on.
+/// Compares the fields that clients and administrators rely on.
 fn same_nodes(before: &[Value], after: &[Value]) {
     assert_eq!(before.len(), after.len(), "{after:#?}");
     for (old, new) in before.iter().zip(after) {

@@ -1,4 +1,4 @@
-//! A large Headscale moves in as one change, too.
+//! A large Headscale database is imported atomically.
 
 use super::import::SCHEMA;
 use crate::support::Cluster;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 const NODES: u32 = 10_000;
-/// Each node came with a key for it alone, and Headscale keeps them all.
+/// Each node joined with a single-use key, and Headscale keeps all of them.
 const KEYS: u32 = NODES;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -25,7 +25,7 @@ async fn ten_thousand_nodes_move_in_as_one_change() {
     assert_eq!(cluster.nodes(2).len(), NODES as usize);
 }
 
-/// Writes its database and configuration; gives the path of that.
+/// Writes a large Headscale database and its configuration file, and returns the path of the latter.
 pub fn headscale(dir: &Path) -> String {
     std::fs::write(dir.join("noise_private.key"), PrivateKey::generate().reveal()).expect("a key");
     let config = "server_url: https://hs.example.com\n\
@@ -50,7 +50,7 @@ fn fill(db: &Connection) -> rusqlite::Result<()> {
          VALUES (?1, ?2, ?3, 1, true, 'null', ?4, ?4)",
     )?;
     for id in 1..=KEYS {
-        // A hash's form is all that is looked at before the key is used.
+        // Only the format of a hash is checked until the key is used.
         let hash = format!("$2a$10${}", &digits(27)[..53]);
         key.execute(params![id, format!("{id:012x}"), hash.into_bytes(), now])?;
     }
@@ -78,8 +78,7 @@ fn fill(db: &Connection) -> rusqlite::Result<()> {
     Ok(())
 }
 
-/// What a server with SSH says of itself that knows the latency to each of Tailscale's relays:
-/// the largest that is usual.
+/// Returns the largest typical `Hostinfo`: a server with SSH host keys and latencies to all of Tailscale's relays.
 fn hostinfo(name: &str) -> Value {
     let latencies = (1..=28).flat_map(|region| ["v4", "v6"].map(|family| (format!("{region}-{family}"), latency())));
     json!({
@@ -103,7 +102,7 @@ fn latency() -> Value {
     json!(f64::from(rand::random_range(5_000_000..300_000_000)) / 1e9)
 }
 
-/// Random bytes, in hex.
+/// Returns random bytes in hex.
 fn digits(bytes: usize) -> String {
     let bytes: Vec<u8> = (0..bytes).map(|_| rand::random()).collect();
     hex::encode(bytes)

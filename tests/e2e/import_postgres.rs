@@ -1,10 +1,10 @@
-//! What Headscale keeps on a PostgreSQL server moves in as what it keeps in a file.
+//! Importing from PostgreSQL gives the same result as importing from SQLite.
 
 use crate::support::{Cluster, Postgres, postgres};
 use quorumscale::tailcfg::PrivateKey;
 use std::path::{Path, PathBuf};
 
-/// As Headscale's migrations make the tables: their types, and no SQLite in them.
+/// The tables that Headscale's migrations create on PostgreSQL.
 const TABLES: &str = "
     CREATE TABLE users(id bigserial PRIMARY KEY, created_at timestamptz, updated_at timestamptz, deleted_at timestamptz,
         name text, display_name text, email text, provider_identifier text, provider text, profile_pic_url text);
@@ -21,7 +21,7 @@ const TABLES: &str = "
         data text);
     CREATE TABLE database_versions(id bigserial PRIMARY KEY, version text NOT NULL, updated_at timestamptz);";
 
-/// Of everything that has a form of its own: times, flags, bytes, numbers, JSON, nothing.
+/// Covers every type with a database-specific encoding: times, booleans, bytes, numbers, JSON and null.
 const ROWS: &str = r#"
     INSERT INTO database_versions(id, version) VALUES (1, 'v0.29.2');
     INSERT INTO users(name, provider_identifier, created_at) VALUES ('alice', NULL, '2025-01-02 03:04:05.678901+00:00'),
@@ -74,7 +74,7 @@ async fn a_database_on_postgresql_moves_in_as_the_same_in_a_file_does() {
     assert_eq!((&done["result"], &done["source"]), (&"Imported".into(), &"Headscale 0.29.2".into()), "{done}");
     assert_eq!((&done["counts"]["nodes"], &done["counts"]["preAuthKeys"]), (&2.into(), &2.into()), "{done}");
 
-    // The same rows in a file are the same import, to the last bit.
+    // The same rows in SQLite are recognized as an identical import.
     let file = rusqlite::Connection::open(dir.join("db.sqlite")).expect("a database");
     let tables = TABLES.replace("bigserial PRIMARY KEY", "integer PRIMARY KEY AUTOINCREMENT");
     file.execute_batch(&format!("{tables}{}", rows("blob"))).expect("the same tables");
@@ -82,7 +82,7 @@ async fn a_database_on_postgresql_moves_in_as_the_same_in_a_file_does() {
     let same = "Nothing to do: the same was imported before";
     assert_eq!(cluster.json(1, &refs(&import(&of_file, &[])))["result"], same);
 
-    // By its URL, and by TLS that checks who answers.
+    // Connect by URL, then with verified TLS.
     let url = |password: &str, more: &str| {
         format!("postgres://{}:{password}@localhost:{}/{}{more}", postgres::USER, server.port, postgres::DATABASE)
     };
@@ -108,7 +108,7 @@ fn rows(bytes: &str) -> String {
     ROWS.replace("BYTES", &format!("cast('{HASH}' AS {bytes})")).replace("KEY1", &key(1)).replace("KEY2", &key(2))
 }
 
-/// Headscale's configuration, with this section `database`.
+/// Writes a Headscale configuration with this `database` section, and returns its path.
 fn config(dir: &Path, name: &str, database: &str) -> PathBuf {
     let text = format!(
         "server_url: https://hs.example.com\n\

@@ -1,7 +1,7 @@
-//! What is promised to a user, shown on processes of the server and on real
-//! clients. One file for each promise; `tests/support` has what they are made of.
+//! End-to-end tests that run real server processes and real clients. Each module covers one feature or guarantee, and
+//! the shared helpers are in `tests/support`.
 
-// Shared with `tests/chaos`: each uses a part of it.
+// Shared with other test binaries, each of which uses only part of it.
 #[path = "../support/mod.rs"]
 #[allow(dead_code, unused_imports)]
 mod support;

@@ -1,17 +1,17 @@
-//! Replicas come and go, and everything stays.
+//! Data survives membership changes and restarts.
 
 use crate::support::{Cluster, Machine, Settings, server_key};
 use serde_json::Value;
 use tokio::task::JoinSet;
 
-/// More changes than the log keeps with the setting below.
+/// More changes than the log retains with the settings below.
 const CHANGES: usize = 600;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_joins_after_the_log_was_purged_replaces_the_leader() {
     let settings = Settings {
         alone: true,
-        // Snapshots so often that the log's beginning is gone when the new replica asks for it.
+        // Snapshot often, so that the start of the log is purged before the new replica joins.
         cluster_config: "  snapshot_every: 100\n  keep_log: 20\n".into(),
         ..Settings::default()
     };
@@ -69,7 +69,7 @@ async fn everything_is_there_after_a_restart_of_all_replicas() {
         assert_eq!(server_key(&cluster.url(id)).await, noise, "replica {id} is the same server to clients");
     }
 
-    // And once more without any warning.
+    // Repeat with SIGKILL.
     for id in 1..=3 {
         cluster.kill(id);
     }
@@ -84,7 +84,7 @@ async fn everything_is_there_after_a_restart_of_all_replicas() {
 
 async fn register_many(cluster: &Cluster, key: &str, count: usize) {
     let server = server_key(&cluster.url(1)).await;
-    // One after the other, so that each is a change of its own.
+    // Register sequentially in each lane, so that the changes are not batched together.
     let mut lanes = JoinSet::new();
     for lane in 0..3 {
         let (key, address) = (key.to_string(), cluster.address(lane as u64 + 1));

@@ -1,18 +1,17 @@
-//! What `/metrics` says of writes and map streams: every figure is there, with its help,
-//! and moves when what it measures happens.
+//! The metrics for writes and map streams are exported, have help text, and change with the events that they measure.
 
 use crate::support::{Cluster, Machine, Session, request, server_key};
 use std::time::{Duration, Instant};
 
 const SOON: Duration = Duration::from_secs(20);
 
-/// A replica's metrics, as text.
+/// Returns a replica's metrics in text format.
 async fn metrics(cluster: &Cluster, id: u64) -> String {
     let reply = request("GET", &format!("http://{}:9090/metrics", cluster.address(id)), &[], b"").await;
     reply.expect("metrics are served").body
 }
 
-/// The metrics, once they are as wanted.
+/// Polls the metrics until they satisfy `wanted`, and returns them.
 async fn until(what: &str, cluster: &Cluster, id: u64, wanted: impl Fn(&str) -> bool) -> String {
     let deadline = Instant::now() + SOON;
     loop {
@@ -25,7 +24,7 @@ async fn until(what: &str, cluster: &Cluster, id: u64, wanted: impl Fn(&str) -> 
     }
 }
 
-/// The sum of all series whose names start so.
+/// Returns the sum of all series that start with this prefix.
 fn value(text: &str, series: &str) -> f64 {
     let lines = text.lines().filter(|line| line.starts_with(series));
     lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()

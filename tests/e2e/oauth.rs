@@ -1,11 +1,11 @@
-//! Programs with an OAuth client work with any replica, and go on when one dies.
+//! OAuth clients work with any replica and survive the loss of one.
 
 use crate::support::{Cluster, Fleet, Reply, Tailscaled, Up, program, request};
 use serde_json::json;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-/// An election takes a second; five times that on a busy machine, and more.
+/// An election takes about a second, but much longer on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 const POLICY: &str = r#"{
@@ -21,7 +21,7 @@ async fn start() -> Cluster {
     cluster
 }
 
-/// A key for machines with this tag; asked until a leader is there, which makes it once.
+/// Creates an auth key with this tag, retrying until there is a leader. The idempotency key prevents duplicates.
 async fn create_key(url: &str, token: &str, tag: &str) -> Reply {
     let authorization = format!("Bearer {token}");
     let headers = [("authorization", authorization.as_str()), ("idempotency-key", tag)];
@@ -79,7 +79,7 @@ async fn tailscales_own_library_makes_clients_and_keys() {
     assert_eq!(cluster.nodes(3)[0]["tags"], json!(["tag:operator"]));
 }
 
-/// As a container does with `TS_AUTHKEY`.
+/// Containers do this with `TS_AUTHKEY`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_is_given_a_secret_as_its_key_gets_a_key_with_it() {
     let cluster = start().await;

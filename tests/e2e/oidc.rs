@@ -1,4 +1,4 @@
-//! People log in through an OpenID provider that is not ours, over replicas as they come.
+//! OIDC logins against a third-party identity provider, with each step on a different replica.
 
 use crate::support::{
     Browser, Cluster, Fleet, Machine, Provider, Reply, Session, Settings, Up, Visited, eventually, provider_config,
@@ -6,31 +6,30 @@ use crate::support::{
 };
 use std::time::Duration;
 
-/// A provider that is back is found within ten seconds.
+/// A provider that comes back is discovered within ten seconds.
 const FOUND: Duration = Duration::from_secs(50);
-/// A start waits half a minute for a provider that must be there.
+/// A replica waits 30 seconds at startup for a required provider.
 const GIVEN_UP: Duration = Duration::from_secs(90);
 
 async fn cluster(provider: &Provider, more: &str) -> Cluster {
     let cluster = Cluster::start_with(3, Settings { config: provider.config(more), ..Settings::default() }).await;
-    // They serve while they still look for it.
+    // Replicas start serving before discovery completes.
     let found = || (1..=3).all(|id| cluster.log(id).contains("found the OpenID provider"));
     eventually("all replicas have found the provider", FOUND, found).await;
     cluster
 }
 
-/// `HOST:PORT` of a replica.
+/// Returns a replica's `HOST:PORT`.
 fn host(cluster: &Cluster, id: u64) -> String {
     format!("{}:8080", cluster.address(id))
 }
 
-/// The same page at another replica.
+/// Rewrites a URL to point to another replica.
 fn at(cluster: &Cluster, url: &str, from: u64, to: u64) -> String {
     url.replacen(&cluster.url(from), &cluster.url(to), 1)
 }
 
-/// Begins at replica `begin`, comes back to replica `back`, and confirms at replica `end`:
-/// the last page.
+/// Starts a login on replica `begin`, sends the callback to `back` and confirms on `end`. Returns the final page.
 async fn log_in(
     cluster: &Cluster,
     provider: &Provider,
@@ -45,7 +44,7 @@ async fn log_in(
     assert!(location.starts_with(&provider.issuer), "{location}");
     let returned = provider.log_in(browser, &location, account).await;
     assert!(returned.starts_with(&cluster.url(begin)), "{returned}");
-    // As when one name has all addresses, and the browser takes another one.
+    // Simulate a hostname that resolves to all replicas, where the browser picks a different address.
     browser.moves(&host(cluster, begin), &host(cluster, back));
     let page = browser.follow(&at(cluster, &returned, begin, back), |_| false).await;
     if page.reply.status != 200 {
@@ -88,7 +87,7 @@ async fn a_login_begins_at_one_replica_comes_back_to_another_and_a_machine_waits
     }
     assert!(cluster.ok(1, &["audit", "list"]).contains(&format!("oidc {}/carol", provider.issuer)));
 
-    // Logged out and in again, now while the replica dies at which the login began.
+    // Log out and in again, and kill the replica on which the login started.
     laptop.logout().await;
     laptop.close().await;
     let laptop = fleet.up("laptop", Up::at(cluster.url(3))).await;
@@ -229,13 +228,13 @@ async fn an_ssh_session_is_let_through_by_a_login_of_the_one_whose_machine_it_co
     assert!(action.contains("\"accept\":true"), "{action}");
 }
 
-/// Somebody who is signed in to the console at any replica.
+/// A console session, which is valid on every replica.
 struct SignedIn {
     cookie: String,
 }
 
 impl SignedIn {
-    /// From the answer to the browser that came back.
+    /// Extracts the session from the response to the OIDC callback.
     fn from(answer: &Reply) -> Self {
         assert_eq!((answer.status, answer.header("location")), (302, "/console/"), "{}", answer.body);
         let cookie = answer.header("set-cookie").split(';').next().expect("a cookie").to_owned();
@@ -292,7 +291,7 @@ async fn people_sign_in_to_the_console_though_the_replica_dies_at_which_they_beg
         assert!(answer.status == 403 && answer.body.contains("ask an admin"), "{path}: {answer:?}");
     }
 
-    // He lets another machine of his in, and logs it out.
+    // Dave registers another node of his own, then expires it.
     let phone = fleet.up("phone", Up::at(cluster.url(3))).await;
     let url = phone.auth_url().await;
     let body = format!("{{\"authId\": {:?}}}", url.rsplit('/').next().expect("an id"));

@@ -1,4 +1,4 @@
-//! A login as a person goes through it, in Chromium.
+//! OIDC logins in Chromium.
 
 use crate::support::{Chromium, Cluster, Fleet, Provider, Settings, Up, eventually};
 use std::time::Duration;
@@ -26,7 +26,7 @@ async fn a_person_logs_in_and_confirms_in_a_real_browser() {
     browser.shows("Node registered", SHOWN).await;
     laptop.running().await;
 
-    // The provider knows the browser by now: the second machine needs one click.
+    // The browser now has a session with the provider, so the second node takes one click.
     browser.visit(&second).await;
     browser.shows("desk", SHOWN).await;
     let fits = "return document.documentElement.scrollWidth <= document.documentElement.clientWidth";
@@ -40,7 +40,8 @@ async fn a_person_logs_in_and_confirms_in_a_real_browser() {
     .await;
 }
 
-/// The provider is another site, so the console's cookie is set in an answer to which none of its kind is sent.
+/// The callback is a cross-site navigation, so the browser must accept the session cookie on a request that it would
+/// not send that cookie with.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_person_signs_in_to_the_console_in_a_real_browser() {
     let provider = Provider::start().await;
@@ -49,7 +50,7 @@ async fn a_person_signs_in_to_the_console_in_a_real_browser() {
     let found = || cluster.log(1).contains("found the OpenID provider");
     eventually("the replica has found the provider", SHOWN, found).await;
     let browser = Chromium::start().await;
-    // On a phone there is no room for the name.
+    // The phone layout hides the user's name.
     browser.resize(1280, 800).await;
     browser.visit(&format!("{}/console/login", cluster.url(1))).await;
     browser.shows("Log in", SHOWN).await;

@@ -95,7 +95,7 @@ async fn access_follows_the_provider_though_the_leader_dies() {
     assert!(cluster.cli(at, "users roles").contains("disabled"));
     assert!(cluster.cli(at, "audit list").contains("user.disable"));
 
-    // One login anywhere brings all of her machines back.
+    // A single login restores all of her nodes.
     provider.change("carol", "groups=staff").await;
     let _browser = log_in(&format!("{}/console/login", cluster.url(at)), None, "carol").await;
     laptop.prints(&["status"], "wiki").await;
@@ -115,7 +115,7 @@ async fn a_session_has_the_current_role_of_its_user() {
     let browser = log_in(&format!("{}/console/login", cluster.url(1)), None, CAROL).await;
     browser.shows("My machines", WITHIN).await;
 
-    // A member adds a machine with a key, renames it, and sees no other.
+    // A member adds a node with a key, renames it, and cannot see other nodes.
     browser.press("Add a machine").await;
     browser.shows("Join without a login", WITHIN).await;
     browser
@@ -217,7 +217,7 @@ async fn restore_keeps_decisions_and_starts_a_grace_period() {
     cluster.kill(1);
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data is lost");
 
-    // The provider refuses a token that was rotated after the backup in the same way.
+    // The provider responds the same way to a token that was rotated after the backup.
     provider.change("carol", "disabled").await;
     cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
     cluster.start_replica(1);

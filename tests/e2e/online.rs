@@ -1,9 +1,9 @@
-//! Who is online is the same on all replicas.
+//! All replicas agree on which nodes are online.
 
 use crate::support::{Cluster, Fleet, Up, eventually};
 use std::time::{Duration, Instant};
 
-/// The default of `offline_grace` is 15 s.
+/// Five times the default `offline_grace` of 15 s.
 const GONE: Duration = Duration::from_secs(75);
 const BACK: Duration = Duration::from_secs(60);
 
@@ -27,7 +27,7 @@ async fn every_replica_shows_who_is_online_and_who_went_away() {
         cluster.shows_online(id, "goes", false, GONE).await;
         cluster.shows_online(id, "stays", true, Duration::from_secs(1)).await;
     }
-    // The cluster knows first, and then tells its peer.
+    // The peer is notified after the cluster's state changes.
     let known = Instant::now();
     while stays.status().await["peers"][0]["online"] != false {
         assert!(known.elapsed() < BACK, "its peer knows");
@@ -52,7 +52,7 @@ async fn nodes_of_a_replica_that_dies_for_good_stay_online_by_another_one() {
     cluster.shows_online(1, "node", true, BACK).await;
 
     cluster.kill(3);
-    // Longer than the grace: what was left of the old session is gone by then.
+    // Outlast the grace period, so that the old session has expired.
     tokio::time::sleep(Duration::from_secs(20)).await;
     cluster.shows_online(1, "node", true, BACK).await;
     cluster.shows_online(2, "node", true, BACK).await;

@@ -1,4 +1,4 @@
-//! What an operator does when something is wrong: `docs/guides/operations.md` and `docs/guides/backups.md`, command by command.
+//! The recovery and maintenance procedures in `docs/guides/operations.md` and `docs/guides/backups.md`.
 
 use crate::support::{Cluster, Fleet, Machine, Settings, Up, eventually, eventually_some, request, server_key};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// A client that was cut off asks again within two minutes at worst.
+/// A disconnected client retries within two minutes.
 const BACK: Duration = Duration::from_secs(180);
 
 fn text(path: std::path::PathBuf) -> String {
@@ -46,7 +46,7 @@ async fn a_cluster_that_is_lost_comes_back_from_a_snapshot_and_its_clients_stay_
     let wrong = text(cluster.dir().join("wrong"));
     let error = cluster.fails(1, &["cluster", "snapshot", "inspect", &file, "--passphrase-file", &wrong]);
     assert!(error.contains("does not open with this passphrase"), "{error}");
-    // By the API, too, which a person uses from elsewhere.
+    // Backups can also be saved remotely through the API.
     let api_key = cluster.ok(1, &["apikeys", "create"]);
     let (again, server) = (text(cluster.dir().join("again")), [cluster.url(3), cluster.url(1)].join(","));
     let arguments = ["--server", &server, "--api-key", &api_key, "cluster", "snapshot", "save", &again];
@@ -141,7 +141,7 @@ async fn a_survivor_becomes_a_new_cluster_and_the_dead_cannot_come_back() {
     assert_eq!(cluster.nodes(1).len(), 30);
     assert_eq!(server_key(&cluster.url(1)).await, server);
 
-    // Both at once: without the survivor's refusal they would be a majority of the old cluster.
+    // Start both together. If the survivor did not reject them, they would form a majority of the old cluster.
     cluster.start_replica(2);
     cluster.start_replica(3);
     for id in [2, 3] {
@@ -201,13 +201,13 @@ async fn the_secret_is_changed_by_rolling_restarts_under_writes() {
 
     done.store(true, Ordering::Relaxed);
     let written = writer.await.expect("the writer ends");
-    // At least once between two restarts of one round.
+    // Expect at least one write between consecutive restarts.
     assert!(written.len() > 3, "it wrote all the time: {}", written.len());
     let users = cluster.json(2, &["users", "list"]);
     for name in &written {
         assert!(users.as_array().expect("users").iter().any(|user| user["name"] == **name), "{name} is there");
     }
-    // The old one opens nothing any more.
+    // The old secret no longer decrypts anything.
     cluster.stop(3).await;
     cluster.reconfigure(3, "secret_path: new\n", "secret_path: secret\n");
     cluster.start_replica(3);
@@ -215,7 +215,7 @@ async fn the_secret_is_changed_by_rolling_restarts_under_writes() {
     assert!(log.contains("do not open with the secret"), "{log}");
 }
 
-/// Creates users through whoever answers; gives those that were acknowledged.
+/// Creates users through any available replica until `done` is set, and returns the acknowledged names.
 async fn write_users(urls: Vec<String>, key: String, done: Arc<AtomicBool>) -> Vec<String> {
     let mut written = Vec::new();
     for n in 0.. {
@@ -283,7 +283,7 @@ async fn commands_that_are_typed_wrongly_change_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_scheduled_backup_brings_back_a_cluster_that_lost_every_replica() {
-    // Beside each replica's data, which will be lost.
+    // The backups are next to each replica's data directory, so they survive its deletion.
     let cluster_config = "  backup: { directory: backups, key_path: secret, interval: 1m }\n".to_owned();
     let mut cluster = Cluster::start_with(3, Settings { cluster_config, ..Settings::default() }).await;
     let last = |cluster: &Cluster| {
@@ -292,7 +292,7 @@ async fn a_scheduled_backup_brings_back_a_cluster_that_lost_every_replica() {
     };
     let first = eventually_some("the first backup is saved at once", BACK, || last(&cluster)).await;
     cluster.create_user(2, "alice");
-    // One that somebody has deleted does not count.
+    // Deleting the backup causes a new one to be saved.
     std::fs::remove_file(first["path"].as_str().expect("a path")).expect("the backup is there");
     let is_newer = |last: &Value| last["index"].as_u64() > first["index"].as_u64();
     let second = eventually_some("another one is saved", BACK, || last(&cluster).filter(is_newer)).await;

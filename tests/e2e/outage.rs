@@ -21,7 +21,7 @@ fn name(event: &Value) -> String {
     format!("{}{replica}{pending}", event["kind"].as_str().expect("a kind"))
 }
 
-/// Waits until a replica lists an event, and returns the names of all.
+/// Waits until a replica lists an event, and returns the names of all events.
 async fn recorded(cluster: &Cluster, id: u64, wanted: &str) -> Vec<String> {
     let find = || {
         let names: Vec<_> = events(cluster, id).iter().map(name).collect();
@@ -91,7 +91,7 @@ async fn console_shows_an_outage_and_recovers() {
     reader.shows("API key", SHOWN).await;
 }
 
-/// Checks that every page of an outage session loads, shows the age of its data, and offers no change.
+/// Checks that every page of an outage session loads, shows the age of its data, and is read-only.
 async fn read_only_pages(browser: &Chromium) {
     for (name, place) in PAGES {
         open_page(browser, place).await;

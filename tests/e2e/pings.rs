@@ -1,11 +1,11 @@
-//! Whether a client is there whose stream is open.
+//! Pings check whether a client with an open stream is responsive.
 
 use crate::support::{Cluster, Fleet, Settings, Tailscaled, Up, eventually, request};
 use std::time::Duration;
 
-/// Less than the 50 s after which a connection ends on which nobody answers.
+/// Less than the 50 s after which an unresponsive connection is closed.
 const FEW_PROBES: Duration = Duration::from_secs(20);
-/// Several rounds of probes, with their answers.
+/// Enough time for several rounds of probes.
 const A_FEW: Duration = Duration::from_secs(10);
 const JOINED: Duration = Duration::from_secs(60);
 
@@ -20,7 +20,7 @@ async fn a_stock_client_answers_where_its_stream_is_and_other_replicas_say_where
 
     let (mut answered, mut elsewhere) = (Vec::new(), Vec::new());
     for id in 1..=3 {
-        // The page has what this replica has applied: by then, the stream.
+        // The page reads local state, so wait until this replica has applied the session.
         cluster.shows_online(id, "laptop", true, JOINED).await;
         let url = format!("http://{}:9090/debug/ping?node=laptop", cluster.address(id));
         let reply = request("GET", &url, &[], b"").await.expect("the page is served");
@@ -49,7 +49,7 @@ async fn a_router_that_hangs_with_its_connection_open_hands_its_route_to_the_oth
         let node = nodes.iter().find(|node| node["givenName"] == format!("router-{n}")).expect("it is listed");
         cluster.ok(1, &["nodes", "approve-routes", "-i", &node["id"].to_string().replace('"', ""), "-r", LAN]);
     }
-    // Which of the two has the route, as every replica sees it.
+    // Returns true if all replicas agree that only router `n` serves the route.
     let has_it = |n: usize| {
         (1..=3).all(|id| {
             let nodes = cluster.nodes(id);
@@ -60,7 +60,7 @@ async fn a_router_that_hangs_with_its_connection_open_hands_its_route_to_the_oth
         })
     };
     eventually("the first router has the route", JOINED, || has_it(0)).await;
-    // Only who has answered before can fall silent.
+    // A router counts as unresponsive only if it has answered a probe before.
     tokio::time::sleep(A_FEW).await;
 
     routers[0].freeze();

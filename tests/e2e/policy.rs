@@ -1,17 +1,17 @@
-//! The policy as administrators and machines meet it on a cluster of three.
+//! Policy management and distribution in a cluster.
 
 use crate::support::{Cluster, Machine, MapStream, Session, Settings, eventually, server_key};
 use serde_json::Value;
 use std::time::{Duration, Instant};
 
-/// A change of the policy is promised to reach all streams within a second; asserted at five times that.
+/// Five times the one-second target for a policy change to reach all streams.
 const REACHED: Duration = Duration::from_secs(5);
-/// A policy file is looked at every two seconds; asserted at five times that.
+/// Five times the two-second interval at which the policy file is polled.
 const FOLLOWED: Duration = Duration::from_secs(10);
-/// As many as the promise is about.
+/// The number of streams that the target applies to.
 const STREAMS: usize = 1000;
 
-/// Of every replica's configuration, where the policy is in a file.
+/// The configuration that makes replicas read the policy from a file.
 const FILE_MODE: &str = "policy:\n  mode: file\n  path: policy.hujson\n";
 
 fn file(cluster: &Cluster, text: &str) -> String {
@@ -29,7 +29,7 @@ const CHECKED: &str = r#"{
 }
 "#;
 
-/// A machine with a key of this kind; gives the node's id.
+/// Registers a machine with an auth key, and returns its node ID.
 pub(super) async fn join(cluster: &Cluster, machine: &Machine, key: &str) -> u64 {
     let server = server_key(&cluster.url(1)).await;
     let registered = machine.register(cluster.address(1), &server, key).await.expect("a registration");
@@ -74,7 +74,7 @@ async fn an_ssh_session_waits_on_one_replica_its_page_is_on_another_and_a_third_
     let action: Value = serde_json::from_str(&text).expect("JSON");
     assert_eq!((status, &action["accept"]), (200, &Value::Bool(true)), "{action}");
 
-    // It is remembered everywhere.
+    // Every replica remembers the approval.
     let mut three = asks(3).await.expect("a session");
     let (_, text) = three.get(&path).await.expect("an answer");
     assert!(text.contains("\"accept\":true"), "{text}");
@@ -145,7 +145,7 @@ async fn in_file_mode_the_file_that_changed_last_is_in_force_on_all_and_others_a
 async fn a_changed_policy_reaches_a_thousand_streams_whole() {
     let cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let alice = cluster.create_user(1, "alice");
-    // Few peers for each: what is measured is the policy, not a thousand times a thousand nodes.
+    // Give each node few peers, to measure the policy change rather than a full mesh.
     let closed = r#"{"acls": [{"action": "accept", "src": ["x"], "dst": ["x:1"]}], "hosts": {"x": "100.64.0.1"}}"#;
     cluster.ok(1, &["policy", "set", "-f", &file(&cluster, closed)]);
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
@@ -207,7 +207,7 @@ async fn sighup_reads_the_policy_file_again_says_what_is_wrong_with_it_and_ends_
     })
     .await;
 
-    // A bad file is told once, and again when somebody asks by the signal.
+    // An invalid file is logged once, and again on each SIGHUP.
     std::fs::write(&path, "{ not a policy").expect("a policy file");
     let told = |cluster: &Cluster| cluster.log(1).matches("the policy file is not valid").count();
     eventually("it is told", FOLLOWED, || told(&cluster) == 1).await;
@@ -219,7 +219,7 @@ async fn sighup_reads_the_policy_file_again_says_what_is_wrong_with_it_and_ends_
     cluster.signal(1, "HUP");
     eventually("the mended file is in force", FOLLOWED, || in_force(&cluster, "{} // two")).await;
 
-    // Where the policy is in the database, the signal does nothing.
+    // The signal has no effect in database mode.
     settings.config.clear();
     let mut cluster = Cluster::start_with(1, settings).await;
     cluster.signal(1, "HUP");

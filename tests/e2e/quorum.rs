@@ -1,4 +1,4 @@
-//! Without a quorum nothing is promised, and everyone is told.
+//! Without a quorum, replicas reject requests and report why.
 
 use crate::support::{Cluster, Machine, eventually, request, server_key};
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ async fn without_a_quorum_nothing_is_written_and_clients_are_sent_elsewhere() {
 
     cluster.kill(1);
     cluster.kill(2);
-    // About 5 s of time_limit.
+    // Five times the roughly 5 s that a replica takes to report the loss.
     let deadline = Instant::now() + Duration::from_secs(25);
     while health(&cluster.url(3)).await == 200 {
         assert!(Instant::now() < deadline, "replica 3 says within 25 s that it is not well");
@@ -48,7 +48,7 @@ async fn a_leader_that_falls_silent_is_replaced_and_catches_up() {
     let leader = cluster.leader(1).await;
     let [one, two] = [1, 2, 3].into_iter().filter(|id| *id != leader).collect::<Vec<_>>()[..] else { unreachable!() };
 
-    // Its sockets stay open and its kernel acknowledges: the worst way to be gone.
+    // This is the hardest failure to detect: the sockets stay open and the kernel still acknowledges packets.
     cluster.freeze(leader);
     eventually("somebody else leads", Duration::from_secs(30), || {
         let Some(status) = cluster.status(one) else { return false };

@@ -1,4 +1,4 @@
-//! A thousand machines at once.
+//! Registrations under heavy concurrency and leader failures.
 
 use crate::support::{Cluster, Machine, Registered, Session, Settings, server_key};
 use serde_json::Value;
@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 
 const MACHINES: usize = 1000;
 
-/// All of them have one address here, and all but one show a key that is spent.
+/// Raises the rate limit, because all machines share one address and all but one present a used key.
 const FAILED_KEYS: &str = "limits:\n  failed_keys_per_minute: 60000\n";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,13 +121,13 @@ async fn what_a_client_reported_and_was_told_is_taken_outlives_the_leader_on_eve
         cluster.start_replica(leader);
         cluster.healthy().await;
         for id in 1..=3 {
-            // What had no answer may have been taken, too.
+            // An unacknowledged update may also have been applied.
             assert!(reported(&cluster, id, &server, &peer).await >= acknowledged, "replica {id}");
         }
     }
 }
 
-/// The port of the only other node's endpoint, as a replica tells `peer`.
+/// Returns the port of the other node's endpoint in the map that a replica sends to `peer`.
 async fn reported(cluster: &Cluster, replica: u64, server: &[u8; 32], peer: &Machine) -> u64 {
     let mut session = Session::open(cluster.address(replica), server, peer).await.expect("a session");
     let map = session.map(peer).await.expect("a stream").next().await.expect("a map");
@@ -135,7 +135,7 @@ async fn reported(cluster: &Cluster, replica: u64, server: &[u8; 32], peer: &Mac
     endpoint.rsplit_once(':').and_then(|(_, port)| port.parse().ok()).expect("a port")
 }
 
-/// Until it is in, as a client that keeps trying.
+/// Retries a registration across the replicas until it is accepted.
 async fn register_somewhere(machine: &Machine, addresses: &[Ipv4Addr; 3], first: usize, server: &[u8; 32], key: &str) {
     let mut last = None;
     for attempt in 0..200 {
@@ -149,7 +149,7 @@ async fn register_somewhere(machine: &Machine, addresses: &[Ipv4Addr; 3], first:
     panic!("{} registers: {last:?}", machine.name);
 }
 
-/// A verdict on the key. On a connection that broke a client asks again, at the next replica.
+/// Returns the first response to a registration, retrying on the next replica if the connection fails.
 async fn answer_from(
     machine: &Machine,
     addresses: &[Ipv4Addr; 3],

@@ -1,4 +1,4 @@
-//! Clients find another replica, and another relay, when theirs dies.
+//! Clients move to another replica and relay when theirs fails.
 
 use crate::support::{Cluster, Fleet, Up, eventually_some};
 use std::time::Duration;
@@ -10,7 +10,7 @@ async fn clients_of_a_replica_that_died_reach_each_other_again() {
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let fleet = Fleet::start(&[("TS_DEBUG_ALWAYS_USE_DERP", "1")]);
     let one = fleet.up("one", Up::at(cluster.url(1)).key(&key)).await;
-    // It is node 1, and the other node 2.
+    // Wait here so that the node IDs are 1 and 2.
     one.running().await;
     let two = fleet.up("two", Up::at(cluster.url(1)).key(&key)).await;
     let address = two.running().await[0];
@@ -27,7 +27,7 @@ async fn clients_of_a_replica_that_died_reach_each_other_again() {
     for name in ["one", "two"] {
         cluster.shows_online(3, name, true, Duration::from_secs(90)).await;
     }
-    // What changes from now on comes from another replica.
+    // Any further update must come from another replica.
     cluster.ok(2, &["nodes", "rename", "-i", "2", "renamed"]);
     let deadline = std::time::Instant::now() + Duration::from_secs(90);
     loop {

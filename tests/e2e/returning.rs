@@ -1,16 +1,16 @@
-//! How soon a replica that comes back serves its clients, and that none waits there in vain
-//! meanwhile: until the others know its new run, it refuses before the upgrade.
+//! Measures how soon a restarted replica serves clients. Until the cluster has recorded its restart, it must reject the
+//! upgrade instead of keeping clients waiting.
 
 use crate::support::{Cluster, Machine, Session, Settings, server_key};
 use std::time::{Duration, Instant};
 
 const ROUNDS: usize = 5;
-/// From the start of its process to a client's first map there; asserted at five times that.
+/// The target from process start to a client's first map. Asserted at five times this value.
 const BACK: Duration = Duration::from_secs(2);
-/// From an upgrade that was taken to the first map; asserted at five times that.
+/// The target from an accepted upgrade to the first map. Asserted at five times this value.
 const FIRST_MAP: Duration = Duration::from_secs(1);
 const BUSY: u32 = 5;
-/// Between attempts of a client.
+/// The delay between a client's attempts.
 const AGAIN: Duration = Duration::from_millis(10);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -30,7 +30,7 @@ async fn a_replica_that_returns_takes_clients_within_moments_and_keeps_none_wait
         let begun = Instant::now();
         cluster.start_replica(victim);
         loop {
-            // It refuses, or is not there yet; a client tries again.
+            // Retry while the replica is not listening or rejects the upgrade.
             let Ok(mut session) = Session::open(cluster.address(victim), &noise, &machine).await else {
                 assert!(begun.elapsed() < BACK * BUSY, "replica {victim} takes its client");
                 tokio::time::sleep(AGAIN).await;

@@ -1,4 +1,4 @@
-//! Revoked access ends on every replica and for stock clients, and stays revoked.
+//! Revocations take effect on every replica and for stock clients, and are permanent.
 
 use crate::support::{Cluster, Fleet, Settings, Tailscaled, Up, eventually, request};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Strangers who are slow, or who never finish what they began.
+//! Defenses against unauthenticated clients: stalled connections, forged hosts and origins, and log injection.
 
 use crate::support::{Cluster, Machine, Session, request, server_key};
 use std::time::Duration;
@@ -6,10 +6,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-/// The longest deadline is 30 s, for a body.
+/// Five times the longest server timeout, which is 30 s for a request body.
 const LATE: Duration = Duration::from_secs(150);
 
-/// Sends `first`, then `more` every two seconds; gives how long the server bore it.
+/// Sends `first`, then `more` every two seconds, and returns how long the server kept the connection open.
 async fn borne(address: (std::net::Ipv4Addr, u16), first: &[u8], more: &[u8]) -> Option<Duration> {
     let begun = Instant::now();
     let (mut read, mut write) = TcpStream::connect(address).await.expect("a connection").into_split();

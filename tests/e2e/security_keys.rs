@@ -1,5 +1,4 @@
-//! Keys and secrets on running replicas: where they are not to be found, and from when on
-//! they are not accepted.
+//! Running replicas never expose secrets, and stop accepting keys as soon as they are revoked.
 
 use crate::support::{Cluster, Machine, Session, Settings, eventually, request, server_key};
 use base64::Engine;
@@ -9,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// What answers the API with a key.
+/// Sends an API request with this key, and returns the status and body. The status is 0 if the request fails.
 async fn ask(cluster: &Cluster, id: u64, key: &str, path: &str) -> (u16, String) {
     let authorization = format!("Bearer {key}");
     let url = format!("{}/api/v1{path}", cluster.url(id));
@@ -30,7 +29,7 @@ fn files(directory: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Something that must not be found: its name, and the forms in which it could be.
+/// A secret that must not leak, with the encodings to search for.
 struct Hidden {
     name: &'static str,
     texts: Vec<String>,
@@ -48,7 +47,7 @@ impl Hidden {
         Self { name, texts, bytes }
     }
 
-    /// Of a key `hskey-KIND-PREFIX-SECRET`.
+    /// Extracts the secret from a key of the form `hskey-KIND-PREFIX-SECRET`.
     fn of_key(name: &'static str, key: &str) -> Self {
         Self::of(name, key.rsplit('-').next().expect("its secret part"))
     }
@@ -77,7 +76,7 @@ async fn no_secret_is_in_a_log_a_page_an_answer_a_file_or_a_backup() {
     let secret = std::fs::read_to_string(cluster.replica_dir(1).join("secret")).expect("the secret");
     const PASSPHRASE: &str = "correct horse battery staple";
 
-    // The surface: by the socket, by the network, by clients; what works and what does not.
+    // Exercise the Unix socket, the network API and the client protocol, with both valid and invalid input.
     let alice = cluster.create_user(1, "alice");
     let auth_key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let admin = cluster.ok(2, &["apikeys", "create", "--owner", "alice"]);
@@ -233,7 +232,7 @@ async fn a_key_is_accepted_by_no_replica_once_its_revocation_was_answered() {
         assert!(took < Duration::from_secs(30), "round {round}: revoking took {took:?}");
         cluster.healthy().await;
     }
-    // What was done is known everywhere, by the name of the user of the operating system.
+    // Every replica has the audit entries, attributed to the operating system user.
     let records = cluster.json(3, &["audit", "list", "--action", "apikey"]);
     let of = |name: &str| records.as_array().expect("a list").iter().filter(|it| it["action"] == name).count();
     assert_eq!((of("apikey.create"), of("apikey.expire"), of("apikey.delete")), (3, 2, 1), "{records}");
@@ -249,7 +248,7 @@ async fn a_replica_without_a_quorum_accepts_no_key_and_its_socket_still_answers(
     assert_eq!(ask(&cluster, 1, &key, "/user").await.0, 200);
     cluster.kill(2);
     cluster.kill(3);
-    // It may take its own word for a second.
+    // A replica may rely on its local state for up to a second.
     tokio::time::sleep(Duration::from_millis(1100)).await;
     for path in ["/user", "/user?stale=true", "/cluster"] {
         let (status, text) = ask(&cluster, 1, &key, path).await;

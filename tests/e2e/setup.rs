@@ -1,4 +1,4 @@
-//! Machines become a cluster with one command each, and a dead one is replaced with the same two.
+//! Creating a cluster and replacing a failed replica with `setup`, `cluster invite` and `join`.
 
 use crate::support::{Loopback, Network, Process, Replica, Tailscaled, eventually, eventually_some, without_settings};
 use serde_json::Value;
@@ -69,7 +69,7 @@ impl Machines {
         String::from_utf8_lossy(&output.stdout).contains(&format!(" {address}/"))
     }
 
-    /// The program on this machine, with these words.
+    /// Returns a command that runs the binary on this machine with these arguments.
     fn command(&self, machine: u64, line: &str) -> Command {
         std::fs::create_dir_all(self.dir(machine)).expect("a directory");
         let mut command = Replica::command(&self.dir(machine));
@@ -83,14 +83,14 @@ impl Machines {
         command
     }
 
-    /// `setup` or `join`, which goes on as the server.
+    /// Starts `setup` or `join`, which keeps running as the server.
     fn start(&self, machine: u64, line: &str) -> Process {
         let mut command = self.command(machine, line);
         command.args(["--address", &self.address(machine).to_string()]);
         Process::start(&mut command, &self.dir(machine).join("log"))
     }
 
-    /// The same, until it shows what to do next.
+    /// Starts `setup` or `join`, and waits until its output contains `shown`.
     pub async fn set_up(&self, machine: u64, line: &str, shown: &str) -> Process {
         let mut process = self.start(machine, line);
         eventually(&format!("{line:?} shows {shown:?}"), JOINED, || {
@@ -113,7 +113,7 @@ impl Machines {
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     }
 
-    /// What a command that fails says.
+    /// Runs a command that must fail, and returns its stderr.
     #[track_caller]
     pub fn fails(&self, machine: u64, line: &str) -> String {
         let output = self.run(machine, line);
@@ -121,7 +121,7 @@ impl Machines {
         String::from_utf8_lossy(&output.stderr).into_owned()
     }
 
-    /// What to type on a new machine, without the program's name.
+    /// Creates an invitation and returns the join command, without the program name.
     #[track_caller]
     pub fn invite(&self, machine: u64) -> String {
         let line = self.ok(machine, "cluster invite");
@@ -133,7 +133,7 @@ impl Machines {
         serde_json::from_slice(&self.run(machine, "cluster status -o json").stdout).unwrap_or_default()
     }
 
-    /// The voters that answer.
+    /// Returns the healthy voters.
     fn voters(&self, machine: u64) -> Vec<u64> {
         let members = self.status(machine)["members"].as_array().cloned().unwrap_or_default();
         let votes = |member: &&Value| member["role"] != "learner" && member["healthy"] == true;
@@ -169,7 +169,7 @@ async fn three_machines_become_a_cluster_with_one_command_each_and_a_dead_one_is
     machines.ok(2, "users create bob");
     assert!(machines.ok(3, "nodes list").contains("desk"), "work goes on");
 
-    // The same two commands.
+    // Replacing a replica uses the same two commands.
     eventually("the others see that it is dead", JOINED, || machines.voters(2) == [2, 3]).await;
     let output = machines.run(2, "cluster invite");
     let told = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -236,7 +236,7 @@ async fn setup_replaces_a_configuration_only_when_told_and_keeps_the_data() {
     let kept = std::fs::read_to_string(config.with_extension("yaml.before")).expect("the one before");
     assert_eq!(kept, before);
 
-    // By hand, as ever: what was written is a configuration like any other.
+    // The generated file is an ordinary configuration file.
     let answers = eventually_some("it is well", JOINED, || machines.run(1, "health").status.success().then_some(true));
     assert!(answers.await);
     assert_eq!(machines.ok(1, "configtest"), "");
@@ -284,7 +284,7 @@ async fn setup_rejects_a_virtual_ip_that_it_cannot_hold() {
     assert_eq!(std::fs::read_dir(machines.dir(1)).expect("a directory").count(), 0, "nothing was written");
 }
 
-/// A library that moves a program's clock by as many seconds as `SHIFTED_CLOCK` says.
+/// Builds a preload library that shifts a program's clock by `SHIFTED_CLOCK` seconds.
 fn shifted_clock(machines: &Machines) -> PathBuf {
     const SOURCE: &str = r#"
 #include <stdlib.h>

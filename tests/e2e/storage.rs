@@ -1,4 +1,4 @@
-//! What is on disk survives kills, and what the disk changed is not served.
+//! Durability across crashes, and behavior on corrupt, full and failing disks.
 
 use crate::support::{Cluster, Failing, Replica, Settings, eventually};
 use rocksdb::{DB, IteratorMode, Options};
@@ -6,13 +6,13 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// For what has no promised time.
+/// The timeout for steps that have no latency target.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Bytes that another program leaves on the disk: less than the reserve, and enough to go on.
+/// The free space to leave on the disk: below the reserve, but enough to keep running.
 const LEFT: u64 = 60 << 20;
 
-/// How often the one replica is killed.
+/// The number of times that the single replica is killed.
 const KILLS: usize = 12;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -25,7 +25,7 @@ async fn a_single_replica_that_is_killed_again_and_again_keeps_every_acknowledge
             cluster.create_user(1, &name);
             acknowledged.insert(name);
         }
-        // One more is under way when it dies: it may be there afterwards, or not.
+        // Kill the replica during another write, which may or may not be applied.
         let dir = cluster.dir().join("node1");
         let mut command = Replica::command(&dir);
         command.arg("-c").arg(dir.join("config.yaml")).args(["users", "create", &format!("doubtful{round}")]);
@@ -84,7 +84,7 @@ async fn a_disk_without_room_stops_writes_and_not_reads_and_heals_with_space() {
     eventually("writes are taken again", TIMEOUT, written).await;
     cluster.healthy().await;
 
-    // Nor does a start on a full disk ask for more than space.
+    // Starting on a full disk fails, and freeing space is the only fix needed.
     cluster.stop(1).await;
     cluster.disk(1).fill();
     cluster.start_replica(1);
@@ -122,7 +122,7 @@ async fn a_failing_sync_or_write_ends_that_replica_once_and_the_others_go_on() {
             assert!(begun.elapsed() < TIMEOUT, "replica {victim} goes on although its {what:?} fail");
         }
         let log = cluster.ends(victim).await.split_off(before);
-        // After a failed sync RocksDB takes no writes, so either may be what the replica ends with.
+        // RocksDB rejects writes after a failed sync, so the replica may exit with either error.
         let said = match what {
             Failing::Syncs => &["cannot be synced to disk", "the store cannot be written"][..],
             _ => &["the store cannot be written"],
@@ -153,7 +153,7 @@ async fn a_failing_sync_or_write_ends_that_replica_once_and_the_others_go_on() {
     assert!(cluster.run(1, &["cluster", "verify"]).status.success());
 }
 
-/// Bytes that are free there.
+/// Returns the free space at a path, in bytes.
 fn free(path: &std::path::Path) -> u64 {
     let output = std::process::Command::new("df").args(["--output=avail", "-B1"]).arg(path).output().expect("df runs");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -165,7 +165,7 @@ fn names(users: &Value) -> BTreeSet<String> {
     users.iter().filter_map(|user| user["name"].as_str().map(String::from)).collect()
 }
 
-/// Changes one byte of a stored record, as a bad disk might, while nobody has the store open.
+/// Changes one byte of a stored record, as a bad disk might. The store must be closed.
 fn corrupt_a_user(store: &std::path::Path) {
     let options = Options::default();
     let families = DB::list_cf(&options, store).expect("a database");

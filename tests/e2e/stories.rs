@@ -1,4 +1,4 @@
-//! The four ways in which a machine joins, each through another replica.
+//! The four ways to register a node (user-owned or tagged, interactively or with an auth key), across replicas.
 
 use crate::support::{Cluster, Fleet, Settings, Tsnet, Up, eventually};
 use serde_json::Value;
@@ -57,7 +57,7 @@ async fn machines_that_only_have_relays_reach_each_other_from_three_homes() {
     }
 }
 
-/// What happens to the leader before anybody joins.
+/// The fault that hits the leader before any node joins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Loss {
     Killed,
@@ -122,7 +122,7 @@ async fn all_four_with_one_lost(loss: Loss) {
 
 type Joined<'a> = Vec<(Tsnet<'a>, Vec<IpAddr>)>;
 
-/// Joins one machine in each way, at three replicas. Whoever approves is never where the client waits.
+/// Registers one node with each method. Approvals go to a different replica than the one on which the client waits.
 async fn all_four<'a>(cluster: &Cluster, fleet: &'a Fleet, at: [u64; 3]) -> Joined<'a> {
     let [one, two, three] = at;
     let alice = cluster.create_user(one, "alice");
@@ -130,7 +130,7 @@ async fn all_four<'a>(cluster: &Cluster, fleet: &'a Fleet, at: [u64; 3]) -> Join
     std::fs::write(&policy, POLICY).expect("a policy file");
     assert_eq!(cluster.ok(two, &["policy", "set", "-f", policy.to_str().expect("text")]), "Policy updated.");
 
-    // 1: personal, approved by an administrator.
+    // 1: user-owned, approved by an administrator.
     let laptop = fleet.up("laptop", Up::at(cluster.url(one))).await;
     let key = registration_key(&laptop.auth_url().await, &cluster.url(one));
     let said = cluster.ok(two, &["nodes", "register", "--user", "alice", "--key", &key]);
@@ -142,7 +142,7 @@ async fn all_four<'a>(cluster: &Cluster, fleet: &'a Fleet, at: [u64; 3]) -> Join
     let said = cluster.ok(three, &["auth", "register", "--user", "alice", "--auth-id", &key]);
     assert_eq!(said, "Node server registered");
 
-    // 3: personal, with a key.
+    // 3: user-owned, with an auth key.
     let key = cluster.ok(one, &["preauthkeys", "create", "--user", &alice]);
     let phone = fleet.up("phone", Up::at(cluster.url(three)).key(&key)).await;
 
@@ -158,7 +158,7 @@ async fn all_four<'a>(cluster: &Cluster, fleet: &'a Fleet, at: [u64; 3]) -> Join
     joined
 }
 
-/// The last part of the page's address, which is at the replica that the client asked.
+/// Extracts the registration key from a login URL, which must point to the replica that the client contacted.
 fn registration_key(auth_url: &str, server: &str) -> String {
     let key = auth_url.strip_prefix(&format!("{server}/register/"));
     key.unwrap_or_else(|| panic!("{auth_url} is a page of {server}")).into()
@@ -225,7 +225,7 @@ async fn a_machine_that_was_approved_while_its_replica_was_down_comes_up() {
     let key = registration_key(&laptop.auth_url().await, &cluster.url(3));
 
     cluster.kill(3);
-    // The leader may have been the one that died; the command waits for the next.
+    // The killed replica may have been the leader, so wait for an election.
     cluster.leader(1).await;
     cluster.ok(1, &["auth", "register", "--user", "alice", "--auth-id", &key]);
     cluster.start_replica(3);

@@ -1,5 +1,5 @@
-//! What nodes that hold their streams notice when replicas stop, die and return: nothing,
-//! on the others; and on these, a moment. `Watchers` move as stock clients do.
+//! Map streams during replica shutdowns, crashes and restarts. Streams on the affected replica move quickly, and all
+//! others stay open. `Watchers` reconnect like stock clients.
 
 use crate::support::{Cluster, Machine, Settings, Watchers, eventually, server_key};
 use std::collections::HashSet;
@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// The default of `offline_grace`.
+/// The default `offline_grace`.
 const GRACE: Duration = Duration::from_secs(15);
-/// Five times what a client of a killed process may need to be back.
+/// Five times the target for a client to reconnect after its replica is killed.
 const BACK: Duration = Duration::from_secs(10);
-/// A graceful stop is promised to take five seconds; asserted at five times that.
+/// Five times the five-second target for a graceful shutdown.
 const STOP: Duration = Duration::from_secs(25);
 
 async fn reusable_key(cluster: &Cluster) -> String {
@@ -41,7 +41,7 @@ async fn when_the_leader_dies_its_streams_move_and_no_other_stream_is_dropped() 
         watchers.ended().len() >= moving.len() && watchers.ended().iter().all(|ended| ended.back.is_some())
     })
     .await;
-    // Longer than the grace: what is left of the dead one's sessions is closed meanwhile.
+    // Outlast the grace period, so that the dead replica's remaining sessions are closed.
     tokio::time::sleep(GRACE + Duration::from_secs(3)).await;
 
     let ended = watchers.ended();
@@ -75,7 +75,7 @@ async fn a_restart_of_all_replicas_together_shows_no_node_offline() {
         (1..=3).for_each(|id| cluster.start_replica(id));
         cluster.healthy().await;
         watchers.all_up().await;
-        // Until what a closed session would lead to has been seen.
+        // Outlast the grace period, so that any offline marks have arrived.
         tokio::time::sleep(GRACE + Duration::from_secs(3)).await;
         nobody_was_shown_offline(&watchers);
         for id in 1..=3 {
@@ -103,7 +103,7 @@ async fn a_rolling_restart_under_load_loses_no_join_and_shows_no_node_offline() 
                 }
                 let machine = Machine::new(&format!("joiner-{number}"));
                 let mut replica = number;
-                // As a client: on to the next one until there is an answer.
+                // Retry on the next replica, as a client would.
                 while !machine.register(addresses[replica % 3], &server, &key).await.is_ok_and(|r| r.accepted()) {
                     replica += 1;
                     tokio::time::sleep(Duration::from_millis(50)).await;
@@ -135,14 +135,14 @@ async fn a_rolling_restart_under_load_loses_no_join_and_shows_no_node_offline() 
     }
 }
 
-/// Streams of one replica that is told to stop.
+/// The number of streams in the graceful shutdown tests.
 const STREAMS: usize = 1000;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_graceful_stop_with_a_thousand_streams_takes_five_seconds_and_hands_leadership_over() {
     let mut cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let leader = cluster.leader(1).await;
-    // Nodes that see each other would send a million peers at the start: these see nobody.
+    // Use an empty policy, because a full mesh would send a million peer entries at startup.
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, r#"{"acls": []}"#).expect("a policy file");
     cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("text")]);
@@ -176,7 +176,7 @@ async fn a_stop_of_all_replicas_one_after_the_other_takes_five_seconds_each_with
     cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("text")]);
     let key = reusable_key(&cluster).await;
     let watchers = Watchers::start(&cluster, &[1, 2, 3], STREAMS, &key).await;
-    // The leader first each time: it hands over, then there is nobody left to take over.
+    // Always stop the leader first. The last replica has no peer to transfer leadership to.
     let mut running = vec![1, 2, 3];
     let mut times = Vec::new();
     while let Some(&any) = running.first() {

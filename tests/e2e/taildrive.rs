@@ -1,9 +1,9 @@
-//! Taildrive: folders of one machine, used from another as the policy says.
+//! Taildrive shares are accessible from other nodes as the policy allows.
 
 use crate::support::{Cluster, Network, Settings, Tailscaled, eventually};
 use std::time::Duration;
 
-/// Everybody shares with their own machines.
+/// Lets users share folders between their own nodes.
 const POLICY: &str = r#"{
   "nodeAttrs": [{"target": ["autogroup:member"], "attr": ["drive:share", "drive:access"]}],
   "grants": [{"src": ["autogroup:member"], "dst": ["autogroup:self"], "app": {"tailscale.com/cap/drive": [
@@ -12,7 +12,7 @@ const POLICY: &str = r#"{
   ]}}],
 }"#;
 
-/// The two machines find each other, and the one with the folders starts a program that serves them.
+/// Allows time for the nodes to connect and for the file server to start.
 const SHARED: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -26,7 +26,7 @@ async fn shared_folders_are_read_and_written_from_another_machine_as_the_policy_
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
 
     let files = Tailscaled::start_beside(cluster.network(), 1, None).await;
-    // Folders of others are at 100.100.100.100, where programs get only through a device.
+    // Remote shares are served at 100.100.100.100, which is reachable only through a TUN device.
     let desk = Tailscaled::start_beside(cluster.network(), 1, Some("tailscale0")).await;
     for (daemon, name) in [(&files, "files"), (&desk, "desk")] {
         let (name, key) = (format!("--hostname={name}"), format!("--authkey={key}"));
@@ -40,7 +40,7 @@ async fn shared_folders_are_read_and_written_from_another_machine_as_the_policy_
         assert!(shared.status.success(), "{shared:?}");
     }
 
-    // The tailnet is named by the server.
+    // The tailnet is named after the server's address.
     let path = |file: &str| format!("/{}/files/{file}", cluster.address(1));
     let mut answer = String::new();
     eventually("the file is read", SHARED, || {
@@ -57,9 +57,9 @@ async fn shared_folders_are_read_and_written_from_another_machine_as_the_policy_
     assert_eq!((read("docs/hello").as_str(), read("inbox/new").as_str()), ("from alice", "from the desk"));
 }
 
-/// What the client with a device says to a request for folders of others.
+/// Sends a Taildrive request through the client that has a TUN device, and returns the raw response.
 fn ask(network: &Network, method: &str, path: &str, body: &str) -> String {
-    // A connection from inside the namespace, which no crate of the tests makes.
+    // Use a shell, because the connection must originate inside the namespace.
     const EXCHANGE: &str = r#"exec 3<>/dev/tcp/100.100.100.100/8080 && printf %s "$1" >&3 && cat <&3"#;
     let request = format!("{method} {path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
     let mut command = network.command(1);

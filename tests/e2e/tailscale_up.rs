@@ -1,4 +1,4 @@
-//! `tailscale up` as people type it, and what it prints when it fails.
+//! `tailscale up` with a stock client, including the errors that it prints.
 
 use crate::support::{Cluster, Tailscaled, eventually, eventually_some};
 use std::time::Duration;
@@ -15,7 +15,7 @@ async fn tailscale_up_joins_with_a_key_and_shows_up_as_online() {
     let address = String::from_utf8(daemon.tailscale(&["ip", "-4"]).stdout).expect("text");
     assert_eq!(cluster.nodes(2)[0]["ipAddresses"][0], address.trim());
 
-    // Logging out is seen everywhere, and the same machine may come back with a new key.
+    // Every replica sees the logout, and the node can log in again with a new key.
     assert!(daemon.tailscale(&["logout"]).status.success(), "tailscale logout succeeds");
     cluster.shows_online(2, "desk", false, Duration::from_secs(120)).await;
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice]);
@@ -25,7 +25,7 @@ async fn tailscale_up_joins_with_a_key_and_shows_up_as_online() {
     assert_eq!(nodes[0]["ipAddresses"][0], address.trim(), "with the same address");
 }
 
-/// As a container with `TS_AUTHKEY` does at each start.
+/// A container with `TS_AUTHKEY` does this on every start.
 #[tokio::test(flavor = "multi_thread")]
 async fn tailscale_up_succeeds_again_after_its_key_was_deleted() {
     let cluster = Cluster::start(3).await;

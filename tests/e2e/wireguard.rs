@@ -22,7 +22,7 @@ async fn a_wireguard_peer_is_a_router_and_an_exit_node_though_the_leader_dies() 
     let mut cluster = Cluster::start_in_namespaces().await;
     cluster.set_policy(1, POLICY);
     let network = cluster.network();
-    // Its control socket has the device's name, and is shared by all namespaces.
+    // Use a unique name, because the control socket is named after the device and shared by all namespaces.
     let device = format!("wg{}", std::process::id());
     let (_peer, public, endpoint) = start_peer(&cluster, &device).await;
     network.shell(10, &format!("ip addr add {IN_SUBNET}/24 dev {device}; ip addr add {ON_INTERNET}/32 dev lo"));
