@@ -1,4 +1,4 @@
-//! The ways to flood a replica.
+//! The floods that are run against a replica.
 
 use super::support::{Machine, Session};
 use serde_json::json;
@@ -11,12 +11,12 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::task::JoinSet;
 
-/// The addresses that floods come from; the client comes from 127.0.0.1.
+/// The source addresses of floods. The legitimate client uses 127.0.0.1.
 const SOURCES: [Ipv4Addr; 3] =
     [Ipv4Addr::new(127, 0, 0, 66), Ipv4Addr::new(127, 0, 0, 67), Ipv4Addr::new(127, 0, 0, 68)];
-/// A server that leaves a connection open for longer than this holds it; a new one comes then.
+/// How long to hold a connection that the server keeps open before replacing it.
 const HELD: Duration = Duration::from_secs(20);
-/// Between two steps of something slow.
+/// The delay between writes on a slow connection.
 const DRIP: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy)]
@@ -44,7 +44,7 @@ impl Count {
 
 type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// `work` is done by `each` tasks for each address, again and again.
+/// A flood runs `work` in a loop, in `each` tasks per source address.
 pub struct Flood {
     pub name: &'static str,
     pub each: usize,
@@ -74,7 +74,7 @@ impl Flood {
 }
 
 impl Running {
-    /// How many attempts there were, and how many the server ended or refused.
+    /// Stops the flood, and returns the number of attempts and how many of them the server closed or rejected.
     pub async fn stop(mut self) -> (u64, u64) {
         self.tasks.shutdown().await;
         (self.count.came.load(Ordering::Relaxed), self.count.turned_away.load(Ordering::Relaxed))
@@ -134,7 +134,7 @@ async fn connect(target: Target, from: Ipv4Addr, port: u16, count: &Count) -> Op
     }
 }
 
-/// Until the server ends the connection, or for long.
+/// Waits until the server closes the connection or `HELD` elapses.
 async fn wait_for_end(stream: &mut TcpStream, count: &Count) {
     let mut waste = [0; 4096];
     let ended = async { while stream.read(&mut waste).await.is_ok_and(|read| read > 0) {} };

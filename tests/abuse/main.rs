@@ -1,7 +1,6 @@
-//! `make abuse`: a replica is flooded in one way after the other, from loopback addresses
-//! of their own, and a stock client from another address joins meanwhile. It ends by
-//! itself, prints what the client noticed, and fails if a client did not join, or if a
-//! node that was there before lost its stream.
+//! `make abuse`: runs each flood against a local replica from dedicated loopback addresses, while a stock client joins
+//! from another address. Prints the effect on the client, and fails if it could not join or if an existing node lost
+//! its stream.
 
 #[path = "../support/mod.rs"]
 #[allow(dead_code, unused_imports)]
@@ -14,17 +13,17 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use support::{Cluster, Fleet, Machine, MapStream, Session, Settings, Up, server_key};
 
-/// How long a flood runs before the client comes.
+/// How long a flood runs before the client starts.
 const BEFORE: Duration = Duration::from_millis(1500);
-/// A client that needs longer did not join. Without a flood it needs about a second.
+/// The timeout for joining, which takes about a second without a flood.
 const JOINED: Duration = Duration::from_secs(60);
-/// The whole run.
+/// The timeout for the whole run.
 const BOUND: Duration = Duration::from_secs(900);
 
 struct Row {
     flood: &'static str,
     joined: Result<Duration, String>,
-    /// Whether the node that was there before kept its stream.
+    /// Whether the existing node kept its stream.
     kept: bool,
     came: u64,
     turned_away: u64,
@@ -68,7 +67,7 @@ async fn run() -> Vec<Row> {
     rows
 }
 
-/// A node that is in the tailnet before the floods; they must not end its stream.
+/// Connects a node before the floods start. Its stream must survive all of them.
 async fn standing_node(target: &Target, key: &str) -> (Session, MapStream) {
     let machine = Machine::new("standing");
     let registered = machine.register(target.address, &target.key, key).await.expect("a registration");
@@ -78,7 +77,7 @@ async fn standing_node(target: &Target, key: &str) -> (Session, MapStream) {
     (session, stream)
 }
 
-/// Whether a stream goes on, as far as one can see at the moment.
+/// Drains any pending frames, and returns true if the stream is still open.
 async fn is_open(stream: &mut MapStream) -> bool {
     while let Ok(frame) = tokio::time::timeout(Duration::from_millis(50), stream.next()).await {
         if frame.is_err() {

@@ -1,4 +1,4 @@
-//! Whether what is there at the end is what everyone was told.
+//! Checks the final state against the responses that clients received.
 
 use crate::dice::Dice;
 use crate::history::{Created, Events, History, Joined, Kind, Outcome};
@@ -8,24 +8,24 @@ use serde_json::Value;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-/// The last requests, of which a cluster remembers 10,000: in a long run there are more.
+/// Only this many recent requests are replayed, because the cluster remembers only the last 10,000.
 const REMEMBERED: usize = 5000;
 
-/// Requests that are sent once more, to see that nothing happens twice.
+/// The number of requests that are replayed to check idempotency.
 const REPEATED: usize = 60;
 
-/// What contradicts a promise; all empty after a good run.
+/// Violated guarantees. All lists are empty after a successful run.
 #[derive(Default)]
 pub struct Findings {
     pub lost: Vec<String>,
     pub duplicates: Vec<String>,
-    /// There, though it was refused, or though nobody made it.
+    /// Objects that exist although their creation was rejected or never requested.
     pub ghosts: Vec<String>,
-    /// Replicas that show different things.
+    /// Differences between replicas.
     pub different: Vec<String>,
-    /// Objects whose history no order explains.
+    /// Objects whose history is not linearizable.
     pub nonlinear: Vec<String>,
-    /// Streams that were dropped without need, and nodes that were shown offline and were not.
+    /// Needlessly dropped streams and false offline marks.
     pub streams: Vec<String>,
     pub wrong: Vec<String>,
 }
@@ -48,7 +48,7 @@ impl Findings {
     }
 }
 
-/// Looks at every replica of a healthy cluster, after the last answer.
+/// Checks every replica. The cluster must be healthy and all requests complete.
 pub async fn check(cluster: &Cluster, history: &History, driver: &Driver, dice: Dice) -> Findings {
     let mut findings = Findings::default();
     repeat_some(history, driver, dice, &mut findings).await;
@@ -71,7 +71,7 @@ pub async fn check(cluster: &Cluster, history: &History, driver: &Driver, dice: 
     findings
 }
 
-/// An acknowledged request that is repeated, through any replica, gets the same answer.
+/// Replays some acknowledged requests on random replicas, and checks that they return the same IDs.
 async fn repeat_some(history: &History, driver: &Driver, mut dice: Dice, findings: &mut Findings) {
     let mut done: Vec<Created> = history.events().created.clone();
     done.retain(|created| created.outcome == Outcome::Done);
@@ -91,7 +91,7 @@ async fn repeat_some(history: &History, driver: &Driver, mut dice: Dice, finding
     }
 }
 
-/// What one replica lists.
+/// The objects that one replica lists.
 #[derive(PartialEq)]
 struct There {
     users: Vec<Value>,
@@ -144,7 +144,7 @@ impl There {
             if there > 1 {
                 findings.duplicates.push(format!("{there} nodes used one single-use key, at replica {replica}"));
             }
-            // All were told that another was faster: it must be there.
+            // If every machine lost the race, the winner's node is missing.
             if there == 0 && race.iter().all(|machine| machine.outrun) {
                 findings.lost.push(format!("a single-use key is spent, and no node has it, at replica {replica}"));
             }
@@ -189,7 +189,7 @@ fn compare(what: &str, outcome: Outcome, ids: &[String], id: Option<&str>, findi
     }
 }
 
-/// A checker that finds nothing in a wrong history would be worse than none.
+/// Verifies that the checker detects a known bad history.
 pub fn check_the_checker() {
     use serde_json::json;
     let created = |name: &str, outcome, id: Option<&str>| Created {
@@ -221,6 +221,6 @@ pub fn check_the_checker() {
     there.compare(&events, 1, &mut findings);
     assert_eq!(findings.lost, ["User lost at replica 1"]);
     assert_eq!(findings.ghosts, ["User ghost at replica 1"]);
-    // One machine is two nodes; its key is seen twice; two machines used one single-use key.
+    // The duplicates are one machine with two nodes, its repeated key, and a single-use key that was used twice.
     assert_eq!(findings.duplicates.len(), 3, "{:?}", findings.duplicates);
 }

@@ -1,4 +1,4 @@
-//! Choices that a seed decides.
+//! Seeded random choices.
 
 /// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators").
 #[derive(Clone)]
@@ -9,7 +9,7 @@ impl Dice {
         Dice(seed)
     }
 
-    /// Dice of its own for one part, whatever the other parts throw.
+    /// Derives an independent generator for a named component.
     pub fn split(&self, part: &str) -> Dice {
         let mut dice = self.clone();
         for byte in part.bytes() {
@@ -27,12 +27,12 @@ impl Dice {
         z ^ (z >> 31)
     }
 
-    /// From `low` to `high`, both included.
+    /// Returns a number in `low..=high`.
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.next() % (high - low + 1)
     }
 
-    /// True once in `times`.
+    /// Returns true with a probability of one in `times`.
     pub fn once_in(&mut self, times: u64) -> bool {
         self.next().is_multiple_of(times)
     }

@@ -1,4 +1,4 @@
-//! What can be done to the replicas.
+//! The faults that can be injected.
 
 use crate::sandbox::Means;
 
@@ -65,7 +65,7 @@ impl Fault {
         }
     }
 
-    /// Whether it is done to the leader.
+    /// Returns true if the fault targets the leader.
     pub fn is_of_the_leader(self) -> bool {
         use Fault::*;
         matches!(
@@ -85,15 +85,15 @@ impl Fault {
         )
     }
 
-    /// Whether writes must stop while it lasts.
+    /// Returns true if the fault removes the quorum, which stops writes.
     pub fn takes_the_quorum(self) -> bool {
         matches!(self, Fault::KillAll | Fault::StopAll | Fault::LoseQuorum)
     }
 
-    /// Whether streams of all replicas may end.
+    /// Returns true if the fault may close streams on any replica.
     pub fn is_of_all(self) -> bool {
         use Fault::*;
-        // Whoever does not reach the leader can promise nothing.
+        // A replica that cannot reach the leader stops serving.
         matches!(
             self,
             RollingRestart
@@ -108,7 +108,7 @@ impl Fault {
         )
     }
 
-    /// Whether no stream of any replica may end.
+    /// Returns true if the fault must not close any stream.
     pub fn is_of_nobody(self) -> bool {
         use Fault::*;
         matches!(self, Transfer | Members | ClockLeader | ClockFollower)

@@ -1,29 +1,29 @@
-//! Everything that was tried, and what its caller was told.
+//! The record of all operations and their results.
 
 use std::collections::HashSet;
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-/// What a caller knows of an operation in the end.
+/// The final result of an operation, as its caller saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was acknowledged: it must be there, once.
+    /// Acknowledged, so it must have been applied exactly once.
     Done,
-    /// It was refused, by every replica that was asked: it must not be there.
+    /// Rejected on every attempt, so it must not have been applied.
     Refused,
-    /// No answer, or "may or may not": both are right.
+    /// No response or an ambiguous one, so it may or may not have been applied.
     Unknown,
 }
 
-/// A user or a pre-authenticated key, created with an `Idempotency-Key`.
+/// A user or an auth key, created with an `Idempotency-Key`.
 #[derive(Clone, Debug)]
 pub struct Created {
     pub kind: Kind,
-    /// The user's name, or the key's only tag: no other operation has it.
+    /// The user's name or the key's only tag, which is unique to this operation.
     pub name: String,
     pub idempotency_key: String,
     pub outcome: Outcome,
-    /// The id in the answer.
+    /// The ID in the response.
     pub id: Option<String>,
 }
 
@@ -33,35 +33,35 @@ pub enum Kind {
     AuthKey,
 }
 
-/// A machine that tried to become a node.
+/// A machine that tried to register.
 #[derive(Clone, Debug)]
 pub struct Joined {
     pub machine_key: String,
     pub outcome: Outcome,
-    /// It was told that another machine has used the key.
+    /// Whether it was rejected because another machine had used the key.
     pub outrun: bool,
 }
 
-/// What has happened; shared by all that make it happen.
+/// The event log that all clients and the nemesis share.
 #[derive(Default)]
 pub struct History(Mutex<Events>);
 
 #[derive(Default)]
 pub struct Events {
     pub created: Vec<Created>,
-    /// With a key that any number of machines may use.
+    /// Registrations with a reusable key.
     pub joined: Vec<Joined>,
     /// Machines that raced for one single-use key.
     pub races: Vec<Vec<Joined>>,
-    /// Names of users, or of keys' tags, that are checked elsewhere.
+    /// User names and key tags that are checked elsewhere.
     pub others: HashSet<String>,
-    /// Nodes that only hold streams.
+    /// The number of nodes that only hold streams.
     pub watchers: usize,
     /// When writes were acknowledged, in order.
     pub acknowledged: Vec<Instant>,
-    /// How long a write without a quorum took to be refused.
+    /// The longest time that it took to reject a write without a quorum.
     pub slowest_refusal: Duration,
-    /// What contradicts a promise at once.
+    /// Violations that were detected immediately.
     pub wrong: Vec<String>,
 }
 
@@ -72,7 +72,7 @@ impl History {
 
     pub fn acknowledge(&self) {
         let mut events = self.events();
-        // Under the lock, so that they are in order.
+        // Read the clock under the lock to keep the list sorted.
         events.acknowledged.push(Instant::now());
     }
 
@@ -81,7 +81,7 @@ impl History {
         self.events().wrong.push(what);
     }
 
-    /// The longest time without an acknowledged write that touches this one.
+    /// Returns the longest gap between acknowledged writes that overlaps this interval.
     pub fn longest_gap(&self, from: Instant, to: Instant) -> Duration {
         let events = self.events();
         let gaps = events.acknowledged.windows(2).map(|pair| (pair[0], pair[1]));
@@ -91,7 +91,7 @@ impl History {
 }
 
 impl Events {
-    /// How many operations ended like this.
+    /// Returns the number of operations with this outcome.
     pub fn count(&self, outcome: Outcome) -> usize {
         let created = self.created.iter().map(|created| created.outcome);
         let joined = self.joined.iter().chain(self.races.iter().flatten()).map(|joined| joined.outcome);

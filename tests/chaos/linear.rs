@@ -1,24 +1,23 @@
-//! Whether a history is linearizable: whether each operation can be given one moment
-//! between its request and its answer, so that in the order of these moments every
-//! answer is right (Herlihy, Wing). The search is Wing and Gong's, with the memory of
-//! Lowe ("Testing for linearizability"); histories of different objects are checked one
-//! by one, which is enough, because linearizability is local.
+//! A linearizability checker. A history is linearizable if each operation can be assigned an instant between its
+//! request and its response, such that all responses are correct in that order (Herlihy and Wing). The search is Wing
+//! and Gong's algorithm with Lowe's memoization ("Testing for linearizability"). Linearizability is a local property,
+//! so each object's history is checked separately.
 //!
-//! An operation without an answer may take effect at any time after its request, or never.
+//! An operation without a response may take effect at any time after its request, or never.
 
 use std::collections::HashSet;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::time::Instant;
 
-/// What is searched for one object at most: beyond it, nobody knows.
+/// The maximum number of states to explore for one object before giving up.
 const MAX_STEPS: usize = 3_000_000;
 
-/// How one object behaves when it is used by one caller after the other.
+/// The sequential specification of an object.
 pub trait Operation: Clone + Debug {
     type State: Clone + Eq + Hash + Default;
 
-    /// The state after this operation; `None`: its answer is wrong in that state.
+    /// Returns the state after this operation, or `None` if its response is impossible in `state`.
     fn apply(&self, state: &Self::State) -> Option<Self::State>;
 }
 
@@ -27,20 +26,20 @@ pub trait Operation: Clone + Debug {
 pub struct Call<O> {
     pub operation: O,
     pub from: Instant,
-    /// `None`: there was no answer.
+    /// `None` if there was no response.
     pub to: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Linearizable,
-    /// No order explains the answers.
+    /// No order is consistent with the responses.
     Wrong,
-    /// The search was given up.
+    /// The search hit its limit.
     Undecided,
 }
 
-/// Set of operations, as bits.
+/// A bit set of operations.
 type Done = Vec<u64>;
 
 pub fn check<O: Operation>(mut calls: Vec<Call<O>>) -> Verdict {
@@ -70,8 +69,8 @@ pub fn check<O: Operation>(mut calls: Vec<Call<O>>) -> Verdict {
     Verdict::Wrong
 }
 
-/// Operations that may be the next one, the likeliest last: those that began before
-/// any other that is still to come had its answer.
+/// Returns the operations that could be linearized next, with the most likely one last. These are the operations that
+/// started before any remaining operation completed.
 fn candidates<O>(calls: &[Call<O>], done: &Done) -> Vec<usize> {
     let mut earliest: Option<Instant> = None;
     let mut found: Vec<usize> = Vec::new();
@@ -88,14 +87,14 @@ fn candidates<O>(calls: &[Call<O>], done: &Done) -> Vec<usize> {
         found.push(index);
     }
     found.retain(|index| earliest.is_none_or(|earliest| calls[*index].from <= earliest));
-    // Those without an answer are tried when nothing else explains what was seen.
+    // Try operations without a response only as a last resort.
     found.sort_by_key(|index| std::cmp::Reverse((calls[*index].to.is_none(), calls[*index].to)));
     found
 }
 
 // ---- Objects ----
 
-/// The policy, or a node's name: what was written last is what is read.
+/// A value such as the policy or a node's name, where a read returns the last write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Register {
     Write(String),
@@ -103,7 +102,7 @@ pub enum Register {
 }
 
 impl Operation for Register {
-    /// Nothing was written yet: then anything may be there, and stays.
+    /// `None` before the first operation, when a read may return any value and thereby fixes it.
     type State = Option<String>;
 
     fn apply(&self, state: &Self::State) -> Option<Self::State> {
@@ -114,14 +113,14 @@ impl Operation for Register {
     }
 }
 
-/// A user's name, which one user at a time can have.
+/// A user name, which at most one user can have at a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Name {
-    /// `None` in the answer's place: it is not known.
+    /// Creates the user. The result is `None` if it is unknown.
     Create(Option<Created>),
-    /// Deletes the user with this id; whether it was there.
+    /// Deletes the user with this ID. The flag is true if the user existed.
     Delete(String, Option<bool>),
-    /// The id of the user with this name.
+    /// Reads the ID of the user with this name.
     Read(Option<String>),
 }
 
@@ -136,7 +135,7 @@ pub enum Holder {
     #[default]
     Nobody,
     User(String),
-    /// Whoever created it does not know the id.
+    /// The user exists, but its creator never received the ID.
     Somebody,
 }
 
@@ -171,14 +170,14 @@ impl Operation for Name {
     }
 }
 
-/// A pre-authenticated key.
+/// An auth key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AuthKey {
-    /// The first operation: whether one machine only may use it.
+    /// Creates the key, which is single-use if `once` is set. This is always the first operation.
     Made {
         once: bool,
     },
-    /// A machine registers with it.
+    /// Registers a machine with the key.
     Use(String, Option<Used>),
     Expire,
 }
@@ -186,7 +185,7 @@ pub enum AuthKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Used {
     In,
-    /// Another machine has used it.
+    /// Another machine has used the key.
     Spent,
     Expired,
 }
@@ -207,7 +206,7 @@ impl Operation for AuthKey {
             AuthKey::Made { once } => after.once = *once,
             AuthKey::Expire => after.expired = true,
             AuthKey::Use(machine, answer) => {
-                // A machine that is in may say so again.
+                // A registered machine may repeat its registration.
                 let is_in = state.machines.contains(machine);
                 let spent = state.once && !state.machines.is_empty() && !is_in;
                 let lets_in = is_in || (!spent && !state.expired);
@@ -230,7 +229,7 @@ impl Operation for AuthKey {
     }
 }
 
-/// A search that finds everything linearizable would be worse than none.
+/// Verifies the checker against known good and bad histories.
 pub fn check_the_checker() {
     use std::time::Duration;
     let zero = Instant::now();
@@ -250,7 +249,7 @@ pub fn check_the_checker() {
     let good = Verdict::Linearizable;
     assert_eq!(judged(&[write(&a, 0, Some(1)), write(&b, 2, Some(5)), read(&a, 3, 4), read(&b, 6, 7)]), good);
     assert_eq!(judged(&[write(&a, 0, Some(1)), write(&b, 2, None), read(&a, 3, 4), read(&b, 9, 10)]), good);
-    // A stale read; a read that goes back; a write that was lost; one that came from nowhere.
+    // A stale read, a read that goes back in time, and a read of a value that was never written.
     let stale = [write(&a, 0, Some(1)), write(&b, 2, Some(3)), read(&a, 4, 5)];
     let back = [write(&a, 0, Some(1)), write(&b, 2, None), read(&b, 3, 4), read(&a, 5, 6)];
     let nowhere = [write(&a, 0, Some(1)), read(&b, 2, 3)];
@@ -271,7 +270,7 @@ pub fn check_the_checker() {
     }
     let late = [(Name::Create(None), at(0), None), (Name::Read(Some("7".into())), at(8), Some(at(9)))];
     assert_eq!(judged(&late), good);
-    // A name that is taken again after its user was deleted needs a creation that is still open.
+    // A name can be taken after its user was deleted only if another creation is still pending.
     let mut taken_again = vec![
         (made("1"), at(0), Some(at(1))),
         (Name::Delete("1".into(), Some(true)), at(4), Some(at(5))),

@@ -1,12 +1,17 @@
-//! `make chaos`: a cluster of real processes under attack, while clients write
-//! through all of its replicas and nodes hold their streams; then everything that was
-//! acknowledged is looked for, and everything that was answered is explained.
+//! `make chaos`: injects faults into a cluster of real processes while clients write through every replica and nodes
+//! hold map streams. It then checks that every acknowledged write is present and that the history is linearizable.
 //!
-//! Settings, by environment: `CHAOS_SECONDS` of attack (60), `CHAOS_REPLICAS` (3 or
-//! 5), `CHAOS_SEED` (a random one, which is printed), `CHAOS_FAULTS` (only
-//! faults whose name has this in it), `CHAOS_VERBOSE` (slow answers), `CHAOS_DISTANCE` (the round trip between replicas in
-//! milliseconds; faults then change distances instead of dropping packets). The seed decides what is attempted and
-//! in which order; processes and the network have their own will.
+//! Environment variables:
+//!
+//! - `CHAOS_SECONDS`: how long to inject faults (default 60).
+//! - `CHAOS_REPLICAS`: 3 (the default) or 5.
+//! - `CHAOS_SEED`: the seed, which is printed (random by default).
+//! - `CHAOS_FAULTS`: inject only faults whose name contains this text.
+//! - `CHAOS_VERBOSE`: print slow and failed attempts.
+//! - `CHAOS_DISTANCE`: the round-trip time between replicas in milliseconds. Faults then change latencies instead of
+//!   dropping packets.
+//!
+//! The seed determines the operations and their order. Process scheduling and the network remain nondeterministic.
 
 #[path = "../support/mod.rs"]
 #[allow(dead_code, unused_imports)]
@@ -37,10 +42,10 @@ use streams::Streams;
 use support::Cluster;
 use workload::Workload;
 
-/// What a run may take beyond the attack: start, recovery, the last answers, checks.
+/// Extra time for startup, recovery, outstanding requests and the checks.
 const AROUND: Duration = Duration::from_secs(300);
 
-/// The nemesis and the command line block a thread each while they wait for processes.
+/// The nemesis and CLI calls each block a thread while they wait for processes.
 const THREADS: usize = 6;
 
 struct Settings {
@@ -58,7 +63,7 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    // Before there is another thread.
+    // This must run before any other thread starts.
     sandbox::enter();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(THREADS).enable_all().build();
     let runtime = runtime.expect("a runtime");
@@ -99,7 +104,7 @@ fn number(name: &str) -> Result<Option<u64>, String> {
     }
 }
 
-/// Whether nothing was lost, nothing came twice, nobody noticed, and something was tried.
+/// Runs the test, and returns true if it found no violations and was not vacuous.
 async fn run(settings: Settings) -> bool {
     let Settings { seconds, replicas, seed, distance } = settings;
     println!("chaos: {seconds} s on {replicas} replicas, SEED={seed}");

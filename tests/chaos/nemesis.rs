@@ -1,4 +1,4 @@
-//! Inflicts one fault after the other.
+//! Injects faults one at a time.
 
 use crate::dice::Dice;
 use crate::fault::Fault;
@@ -8,37 +8,37 @@ use crate::support::distance::Distance;
 use crate::support::{Cluster, request};
 use std::time::{Duration, Instant};
 
-/// Nothing is attacked for so long between two faults.
+/// The pause between two faults.
 const CALM: Duration = Duration::from_millis(1500);
-/// A fault that is not seen by the others within this time did not take hold.
+/// A fault that other replicas do not notice within this time had no effect.
 const SEEN_WITHIN: Duration = Duration::from_secs(10);
-/// A refusal that takes longer is a hang: the server's own bound is 10 s.
+/// A slower rejection counts as a hang. The server's own timeout is 10 s.
 const REFUSED_WITHIN: Duration = Duration::from_secs(15);
-/// What a graceful stop is promised to take.
+/// The target for a graceful shutdown.
 const STOP: Duration = Duration::from_secs(5);
-/// How long a change of members may take under a fault.
+/// The timeout for a membership change during a fault.
 const CHANGED: Duration = Duration::from_secs(40);
-/// A slow disk writes nothing for the first time, then goes on for the second.
+/// A slow disk alternates between being frozen for the first duration and running for the second.
 const SLOW_DISK: (Duration, Duration) = (Duration::from_millis(250), Duration::from_millis(30));
 /// How far clocks jump, in seconds.
 const JUMPS: [i64; 4] = [-290, -40, 40, 290];
 /// The longest supported round trip between replicas.
 const FAR_MILLIS: u64 = 300;
-/// A follower comes and goes so often.
+/// The number of times that a flapping follower is disconnected.
 const FLAPS: u64 = 10;
 
-/// One fault that was inflicted, from its begin until all were healthy again.
+/// An injected fault, from its start until all replicas were healthy again.
 pub struct Attack {
     pub fault: Fault,
     pub from: Instant,
     pub to: Instant,
-    /// Whether the others noticed.
+    /// Whether the fault took effect.
     pub held: bool,
-    /// Replicas whose streams may end by it.
+    /// Replicas whose streams the fault may close.
     pub victims: Vec<u64>,
-    /// Terms that it cost.
+    /// The number of terms that passed during the fault.
     pub elections: u64,
-    /// Terms that passed in the calm before it.
+    /// The number of terms that passed in the pause before the fault.
     pub spurious: u64,
     pub slowest_stop: Option<Duration>,
 }
@@ -53,22 +53,22 @@ pub struct Nemesis<'a> {
 struct Inflicted {
     held: bool,
     slowest_stop: Option<Duration>,
-    /// One that was a member for a while.
+    /// The replica that was temporarily added, if any.
     spare: Option<u64>,
 }
 
-/// Whom a fault is done to, and who looks on.
+/// The target of a fault and the replica that observes it.
 #[derive(Clone, Copy)]
 struct Roles {
     leader: u64,
     victim: u64,
     witness: u64,
-    /// How long it lasts at least, once it has been seen.
+    /// The minimum duration of the fault.
     pause: Duration,
 }
 
 impl Nemesis<'_> {
-    /// Inflicts one fault after the other until the time is over.
+    /// Injects faults one at a time until `time` has elapsed.
     pub async fn attack(mut self, cluster: &mut Cluster, time: Duration) -> Vec<Attack> {
         let begun = Instant::now();
         let mut faults: Vec<Fault> = Vec::new();
@@ -98,7 +98,7 @@ impl Nemesis<'_> {
             term = next_term;
             attacks.push(attack);
         }
-        // So that the last one's gap has an end.
+        // Allow another write, which ends the last fault's gap.
         tokio::time::sleep(CALM).await;
         attacks
     }
@@ -127,7 +127,7 @@ impl Nemesis<'_> {
             fault if fault.is_of_nobody() => Vec::new(),
             _ => vec![victim],
         };
-        // Clients of others may have come to the one that is removed again.
+        // Clients may have moved to the temporary member before it was removed.
         victims.extend(spare);
         Attack { fault, from, to: Instant::now(), held, victims, elections: 0, spurious: 0, slowest_stop }
     }
@@ -190,7 +190,7 @@ impl Nemesis<'_> {
                 true
             }
             StopAll => {
-                // The last ones stop without a quorum.
+                // The last replicas stop without a quorum.
                 for id in 1..=self.size {
                     slowest_stop = slowest_stop.max(Some(stop(cluster, id).await));
                 }
@@ -208,7 +208,7 @@ impl Nemesis<'_> {
         let mut dropped = 0;
         match fault {
             Fault::Bridge => {
-                // One is in the middle, and hears everyone; the others are two halves.
+                // Split the cluster into two halves, and one replica that can reach both.
                 let middle = self.dice.between(1, self.size);
                 let rest: Vec<u64> = all.filter(|id| *id != middle).collect();
                 let (left, right) = rest.split_at(rest.len() / 2);
@@ -235,7 +235,7 @@ impl Nemesis<'_> {
                 tokio::time::sleep(roles.pause).await;
             }
         }
-        // Packets that a rule has met are counted; a queue is there or adding it has failed.
+        // Drop rules count their packets. Slow links need no such check, because a failure to add the queue panics.
         dropped += (1..=self.size).map(|id| network.dropped(id)).sum::<u64>();
         let held = fault == Fault::SlowLinks || dropped > 0;
         network.heal();
@@ -277,22 +277,22 @@ impl Nemesis<'_> {
         true
     }
 
-    /// A clock jumps, and jumps back.
+    /// Shifts a replica's clock and then restores it.
     async fn jump(&mut self, cluster: &Cluster, roles: Roles) -> bool {
         let ahead = JUMPS[self.dice.between(0, JUMPS.len() as u64 - 1) as usize];
         let before = date(cluster, roles.victim).await;
         cluster.set_clock(roles.victim, ahead);
-        // The answer's date is of this second, or of one second before.
+        // The `Date` header can be up to a second old.
         tokio::time::sleep(Duration::from_millis(1100)).await;
         let after = date(cluster, roles.victim).await;
         tokio::time::sleep(roles.pause).await;
         cluster.set_clock(roles.victim, 0);
-        // A server's date never goes back: while its clock is behind, it stands still.
+        // The `Date` header never decreases, so it stands still while the clock is behind.
         let held = |before: i64, after: i64| if ahead > 0 { after - before > 20 } else { after == before };
         before.zip(after).is_some_and(|(before, after)| held(before, after))
     }
 
-    /// One more member, which becomes a voter and leaves again.
+    /// Adds a member, promotes it to voter, and removes it.
     async fn change_members(&mut self, cluster: &mut Cluster, fault: Fault, roles: Roles, new: u64) -> bool {
         let by = roles.witness;
         let (id, address) = (new.to_string(), cluster.peer_address(new));
@@ -334,7 +334,7 @@ impl Nemesis<'_> {
         held
     }
 
-    /// Without a quorum a write is refused with the reason, and in time.
+    /// Checks that a write without a quorum is rejected promptly and with the reason.
     fn is_refused(&self, cluster: &Cluster, victim: u64) {
         let history = self.history;
         let name = format!("refused{}", history.events().created.len());
@@ -361,7 +361,7 @@ async fn stop(cluster: &mut Cluster, id: u64) -> Duration {
     begun.elapsed()
 }
 
-/// Waits until a fault is seen, and has lasted; whether it was seen.
+/// Waits until a fault is noticed and its minimum duration has passed. Returns true if it was noticed.
 async fn lasts(cluster: &Cluster, roles: Roles) -> bool {
     let begun = Instant::now();
     let held = misses(cluster, roles.witness, roles.victim).await;
@@ -369,24 +369,24 @@ async fn lasts(cluster: &Cluster, roles: Roles) -> bool {
     held
 }
 
-/// Whether this replica notices that another one is missing.
+/// Returns true if `witness` reports `victim` as unhealthy in time.
 async fn misses(cluster: &Cluster, witness: u64, victim: u64) -> bool {
     within(SEEN_WITHIN, || member(cluster, witness, victim).is_some_and(|member| member["healthy"] == false)).await
 }
 
-/// A member, as a replica sees it.
+/// Returns the status of member `id` as reported by replica `by`.
 fn member(cluster: &Cluster, by: u64, id: u64) -> Option<serde_json::Value> {
     let members = cluster.status(by)?["members"].as_array().cloned()?;
     members.into_iter().find(|member| member["id"] == id)
 }
 
-/// Tries a change until it succeeds.
+/// Retries a membership change, and returns true if it succeeds in time.
 async fn changes(cluster: &Cluster, by: u64, command: &[&str]) -> bool {
     let mut last = String::new();
     let done = within(CHANGED, || {
         let output = cluster.run(by, command);
         last = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-        // An attempt whose answer was lost may have done it.
+        // An earlier attempt may have succeeded even though its response was lost.
         output.status.success() || last.contains("already") || (command[1] == "remove" && last.contains("no member"))
     })
     .await;
@@ -396,7 +396,7 @@ async fn changes(cluster: &Cluster, by: u64, command: &[&str]) -> bool {
     done
 }
 
-/// The time of day that a replica shows, in seconds.
+/// Returns a replica's `Date` header as Unix time.
 async fn date(cluster: &Cluster, id: u64) -> Option<i64> {
     let reply = request("GET", &format!("{}/livez", cluster.url(id)), &[], b"").await.ok()?;
     let time = jiff::fmt::rfc2822::parse(reply.header("date")).ok()?;

@@ -1,5 +1,5 @@
-//! Clients that share a few objects: names of users, the policy, names of nodes, keys.
-//! What each of them was told is a history that has to be linearizable.
+//! Clients that contend for a few shared objects: user names, the policy, node names and auth keys. Their responses
+//! form a history that must be linearizable.
 
 use crate::dice::Dice;
 use crate::linear::{AuthKey, Call, Created, Name, Register, Used, Verdict, check};
@@ -13,16 +13,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-/// Names that all clients want.
+/// The number of user names that clients compete for.
 const NAMES: u64 = 4;
-/// Between two operations of one client.
+/// The range of pauses between a client's operations.
 const PAUSE_MS: (u64, u64) = (60, 250);
-/// What is read where no policy was set.
+/// Stands in for the policy until one is set.
 const NO_POLICY: &str = r#"{"hosts": {"none": ""}}"#;
-/// How often a write is tried: enough to outlast every fault.
+/// Enough attempts to outlast any fault.
 const TRIES: usize = 60;
 
-/// What everyone was told of each object.
+/// The history of each shared object.
 #[derive(Default)]
 pub struct Told(Mutex<Objects>);
 
@@ -38,7 +38,7 @@ impl Told {
         self.0.lock().expect("nobody panics while it is held")
     }
 
-    /// How many operations there were, and on how many objects.
+    /// Returns the number of operations and the number of objects.
     pub fn size(&self) -> (usize, usize) {
         let objects = self.objects();
         let sizes: Vec<usize> = objects
@@ -51,7 +51,7 @@ impl Told {
         (sizes.iter().sum(), sizes.len())
     }
 
-    /// Objects whose history no order explains, or of which nobody knows.
+    /// Describes the objects whose history is not linearizable or could not be decided.
     pub fn wrong(&self) -> Vec<String> {
         let objects = self.objects();
         let mut wrong = Vec::new();
@@ -69,7 +69,7 @@ fn judge<O: crate::linear::Operation>(what: &str, calls: &[Call<O>], wrong: &mut
     }
 }
 
-/// The shortest beginning that is wrong already, at its end.
+/// Formats the last few operations of the shortest prefix that is not linearizable.
 fn shortest<O: crate::linear::Operation>(calls: &[Call<O>]) -> String {
     let mut by_end: Vec<&Call<O>> = calls.iter().filter(|call| call.to.is_some()).collect();
     by_end.sort_by_key(|call| call.to);
@@ -78,7 +78,7 @@ fn shortest<O: crate::linear::Operation>(calls: &[Call<O>]) -> String {
             .iter()
             .filter(|call| call.from <= end)
             .map(|call| Call { to: call.to.filter(|to| *to <= end), ..call.clone() })
-            // What a later answer says is not known yet; a read without one says nothing.
+            // Operations that complete after `end` are left out below.
             .collect();
         check(known.into_iter().filter(|call| call.to.is_some()).collect()) == Verdict::Wrong
     };
@@ -93,14 +93,14 @@ fn shortest<O: crate::linear::Operation>(calls: &[Call<O>]) -> String {
     shown.collect::<Vec<_>>().join(" ")
 }
 
-/// One client, at one replica.
+/// A client and its home replica.
 pub struct Client {
     pub number: usize,
     pub home: usize,
     pub dice: Dice,
     pub driver: Driver,
     pub told: Arc<Told>,
-    /// Nodes whose names are written.
+    /// The nodes that clients rename.
     pub nodes: Vec<u64>,
     pub count: u64,
 }
@@ -132,14 +132,14 @@ impl Client {
         format!("shared{}", self.dice.between(1, NAMES))
     }
 
-    // ---- Names of users ----
+    // ---- User names ----
 
     async fn create(&mut self) {
         let name = self.name();
         let body = json!({ "name": name });
         let (from, answer) = self.write("POST", "user".into(), body, &["user already exists", "UNIQUE"]).await;
         if matches!(answer, Answer::Said { after_unknown: true }) {
-            // Refusals are not remembered, so the attempt without an answer may still create the user when the name is free.
+            // Rejections are not cached, so the unanswered attempt may still create the user once the name is free.
             self.tell_name(name.clone(), Name::Create(None), from, None);
         }
         let created = match answer {
@@ -185,7 +185,7 @@ impl Client {
 
     async fn set_policy(&mut self) {
         let value = self.unique();
-        // Everyone sees everyone, always; the name is what differs.
+        // Every version allows all traffic. Only the host name differs.
         let text = format!(
             "{{\"hosts\": {{\"{value}\": \"100.64.0.1\"}}, \"acls\": [{{\"action\": \"accept\", \"src\": [\"*\"], \"dst\": [\"*:*\"]}}]}}"
         );
@@ -196,7 +196,7 @@ impl Client {
     async fn get_policy(&mut self) {
         let Some((from, value)) = self.read("policy".into()).await else { return };
         let text = value["policy"].as_str().unwrap_or_default();
-        // The first word in the braces of `hosts`.
+        // Extract the first key in `hosts`.
         let value = text.split('"').nth(3).unwrap_or_default().to_owned();
         self.tell_read("the policy".into(), value, from);
     }
@@ -235,7 +235,7 @@ impl Client {
 
     // ---- Keys ----
 
-    /// Two machines want to use a key that is expired meanwhile, each by another replica.
+    /// Races three registrations, each on a different replica, against the expiry of their key.
     async fn race_with_expiry(&mut self) {
         let (name, once) = (self.unique(), self.dice.once_in(2));
         let body = json!({ "aclTags": [format!("tag:{name}")], "reusable": !once });
@@ -249,7 +249,7 @@ impl Client {
         let uses = (0..3).map(|number| {
             let (driver, key, name) = (driver.clone(), key.clone(), format!("{name}-{number}"));
             async move {
-                // The last one comes when the key has expired, or so it may be.
+                // Stagger the attempts, so that the last one likely comes after the expiry.
                 tokio::time::sleep(Duration::from_millis(20 * number as u64 * number as u64)).await;
                 use_key(&driver, home + number, &name, &key).await
             }
@@ -269,7 +269,7 @@ impl Client {
 
     // ---- Requests ----
 
-    /// A write, at one replica after the other until there is an answer, under one `Idempotency-Key`.
+    /// Retries a write across the replicas with one `Idempotency-Key` until there is a definite response.
     async fn write(&mut self, method: &str, path: String, body: Value, said: &[&str]) -> (Instant, Answer) {
         let key = format!("object-{}-{}", self.unique(), path.replace(|c: char| !c.is_ascii_alphanumeric(), "-"));
         let from = Instant::now();
@@ -297,13 +297,13 @@ impl Client {
         (from, if unknown { Answer::Unknown } else { Answer::Refused })
     }
 
-    /// A read, until there is an answer; when the one that was answered began.
+    /// Retries a read until it succeeds, and returns the start time and result of the successful attempt.
     async fn read(&mut self, path: String) -> Option<(Instant, Value)> {
         for attempt in 0..TRIES {
             let from = Instant::now();
             match self.driver.send(self.home + attempt, "GET", &path, &Value::Null, None).await {
                 Attempt::Done((200, value)) => return Some((from, value)),
-                // As Headscale says it.
+                // This is Headscale's error for a missing policy.
                 Attempt::Done((404, problem)) if problem.to_string().contains("acl policy not found") => {
                     return Some((from, json!({ "policy": NO_POLICY })));
                 }
@@ -318,11 +318,11 @@ impl Client {
     }
 }
 
-/// How a write ended.
+/// The result of a write.
 #[derive(Debug)]
 enum Answer {
     Done(Value),
-    /// An error that was expected: this attempt changed nothing. `after_unknown`: an earlier one had no answer.
+    /// An expected error, so this attempt changed nothing. `after_unknown` is set if an earlier one had no response.
     Said {
         after_unknown: bool,
     },
@@ -330,7 +330,7 @@ enum Answer {
     Unknown,
 }
 
-/// A machine registers, at one replica after the other; `None`: nothing of it was sent.
+/// Retries a registration across the replicas. Returns `None` if no attempt could have had an effect.
 async fn use_key(driver: &Driver, first: usize, name: &str, key: &str) -> Option<Call<AuthKey>> {
     let machine = Machine::new(name);
     let from = Instant::now();
@@ -364,7 +364,7 @@ fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
-/// Runs until `told` is done; so that all clients end before the history is read.
+/// Runs the clients until `stop` is set, and waits for all of them so that the history is complete.
 pub async fn all(clients: Vec<Client>, stop: Arc<AtomicBool>) {
     futures::future::join_all(clients.into_iter().map(|client| spawn(client.run(stop.clone())))).await;
 }

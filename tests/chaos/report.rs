@@ -1,4 +1,4 @@
-//! The table.
+//! Prints the results of a run.
 
 use crate::check::Findings;
 use crate::fault::Fault;
@@ -8,10 +8,10 @@ use crate::objects::Told;
 use crate::streams::{Moved, Streams};
 use std::time::Duration;
 
-/// Examples of each kind of finding.
+/// The number of examples to print for each kind of finding.
 const EXAMPLES: usize = 5;
 
-/// What a run was made of.
+/// The data that a run collected.
 pub struct Run<'a> {
     pub attacks: &'a [Attack],
     pub history: &'a History,
@@ -81,7 +81,7 @@ fn row(run: &Run, fault: Fault) {
     );
 }
 
-/// Attacks that took hold.
+/// Returns the injections of this fault that took effect, with their indexes.
 fn of(attacks: &[Attack], fault: Fault) -> impl Iterator<Item = (usize, &Attack)> {
     attacks.iter().enumerate().filter(move |(_, attack)| attack.fault == fault && attack.held)
 }
@@ -90,7 +90,7 @@ fn gap(run: &Run, attack: &Attack) -> Duration {
     run.history.longest_gap(attack.from, attack.to)
 }
 
-/// Why a run without findings proves nothing, if it does not.
+/// Returns the reason why a run proves nothing, even without findings, or `None` if it was meaningful.
 pub fn vacuous(attacks: &[Attack], history: &History) -> Option<&'static str> {
     let held = |attack: &&Attack| attack.held;
     if !attacks.iter().any(|attack| held(&attack)) {
@@ -100,7 +100,7 @@ pub fn vacuous(attacks: &[Attack], history: &History) -> Option<&'static str> {
     if events.count(Outcome::Done) == 0 {
         return Some("nothing was written");
     }
-    // Each fault must have met writes: some before it, some after.
+    // Each fault must have writes both before and after its start.
     let met = |attack: &Attack| {
         events.acknowledged.iter().any(|at| *at < attack.from) && events.acknowledged.iter().any(|at| *at > attack.from)
     };

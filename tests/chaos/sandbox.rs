@@ -1,6 +1,5 @@
-//! Namespaces for the whole run: network, mounts and processes, so that whatever
-//! becomes of it, SIGKILL included, no process, no link, no rule and no mount of it stays. What may
-//! stay, its directory and a disk that was halted at that moment, is removed by the next run.
+//! Runs the test in new network, mount and PID namespaces, so that no process, link, rule or mount outlives it, even
+//! after SIGKILL. The next run removes any leftover directory or frozen disk.
 
 use crate::support::distance::Distance;
 use crate::support::{Disk, Network, Replica, Settings};
@@ -8,11 +7,11 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Set inside: the number of the process that went in.
+/// Set inside the sandbox, to the ID of the process that entered it.
 const INSIDE: &str = "CHAOS_INSIDE";
 const DIRECTORY: &str = "quorumscale-chaos-";
 
-/// What faults can be inflicted with on this machine.
+/// The fault injection mechanisms that are available on this machine.
 #[derive(Clone, Copy, Debug)]
 pub struct Means {
     pub network: bool,
@@ -25,7 +24,7 @@ pub struct Means {
 impl Means {
     pub fn settings(&self) -> Settings {
         let Means { network, disks, clocks, distance } = *self;
-        // All machines have one address here, and those that lose a race show a spent key.
+        // Raise the rate limit, because all machines share one address and the losers of a race present a used key.
         let config = "limits:\n  failed_keys_per_minute: 60000\n".into();
         // The holder of the virtual IP has to listen on it.
         let environment =
@@ -34,7 +33,8 @@ impl Means {
     }
 }
 
-/// Goes in, where that is possible: the process becomes another one, which comes here again.
+/// Enters the sandbox, if possible, by re-executing the program under `unshare`. The new process calls this again to
+/// finish the setup.
 pub fn enter() {
     if std::env::var_os(INSIDE).is_some() {
         let mounted = Command::new("sh")
@@ -75,7 +75,7 @@ pub fn leave() {
     }
 }
 
-/// Removes directories of runs that were killed, and disks that were halted when that happened.
+/// Removes the directories and frozen disks that killed runs left behind.
 fn remove_leftovers() {
     let Ok(entries) = std::fs::read_dir(std::env::temp_dir()) else { return };
     for entry in entries.flatten() {
@@ -88,7 +88,7 @@ fn remove_leftovers() {
     }
 }
 
-/// Tries what can be done here, and says what cannot, with the reason.
+/// Detects the available mechanisms, and prints the reason for each one that is missing.
 pub fn means(round_trip: Option<u64>) -> Means {
     let inside = std::env::var_os(INSIDE).is_some();
     let left_out = |what: &str, reason: String| {

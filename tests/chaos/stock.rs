@@ -1,13 +1,13 @@
-//! Stock clients among the others: nodes of Tailscale's Go library, and a `tailscaled`.
+//! Stock clients that take part in the run: two tsnet nodes and a `tailscaled`.
 
 use crate::history::History;
 use crate::support::{Cluster, Fleet, Tailscaled, Up};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// After the last fault they reach each other again by then.
+/// The time allowed for the clients to reach each other after the last fault.
 const WELL: Duration = Duration::from_secs(60);
-/// How long an administrator's list may need to show them as online.
+/// The time allowed for the clients to see each other as online.
 const SHOWN: Duration = Duration::from_secs(30);
 
 pub struct Stock {
@@ -21,7 +21,7 @@ struct Running {
 }
 
 impl Stock {
-    /// Without `QUORUMSCALE_CLIENTS`, the folder that `tools/clients` fills, there are none.
+    /// Starts the clients, unless `QUORUMSCALE_CLIENTS` (the output directory of `tools/clients`) is unset.
     pub async fn start(cluster: &Cluster, replicas: u64, key: &str, history: &Arc<History>) -> Stock {
         if std::env::var_os("QUORUMSCALE_CLIENTS").is_none() {
             println!(
@@ -42,8 +42,8 @@ impl Stock {
         Stock { running: Some(Running { fleet, daemon, addresses }) }
     }
 
-    /// They are in the tailnet still, see each other, and reach each other. They stay, so that what
-    /// is compared afterwards does not change.
+    /// Checks that the clients still see and reach each other. They keep running, so that the state does not change
+    /// while the replicas are compared.
     pub async fn well(&self, history: &History) {
         let Some(Running { fleet, daemon, addresses }) = &self.running else { return };
         let begun = Instant::now();

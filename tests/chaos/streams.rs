@@ -5,25 +5,25 @@ use crate::nemesis::Attack;
 use crate::support::{Cluster, Ended, Mark, Watchers};
 use std::time::{Duration, Instant};
 
-/// For each replica.
+/// The number of nodes per replica.
 const NODES: usize = 6;
-/// Nodes whose names are written all the time.
+/// The number of nodes that clients keep renaming.
 const NAMED: usize = 3;
-/// The default of `offline_grace`.
+/// The default `offline_grace`.
 const GRACE: Duration = Duration::from_secs(15);
-/// Everybody has heard of the last change by then.
+/// The time allowed for the final change to reach every stream.
 const HEARD: Duration = Duration::from_secs(20);
 
 pub struct Streams {
     watchers: Watchers,
 }
 
-/// What one fault did to streams.
+/// The effect of one fault on streams.
 #[derive(Default)]
 pub struct Moved {
     pub streams: usize,
     pub longest: Duration,
-    /// Streams of replicas that it was not done to.
+    /// Streams that closed on replicas that the fault did not target.
     pub dropped: Vec<Ended>,
     pub marks: Vec<Mark>,
 }
@@ -42,7 +42,7 @@ impl Streams {
         (0..NAMED).map(|number| self.watchers.id(number)).collect()
     }
 
-    /// A change after all faults reaches every stream.
+    /// Checks that a change made after all faults reaches every stream.
     pub async fn hear_the_last_change(&self, cluster: &Cluster, history: &History) {
         self.watchers.all_up().await;
         let id = self.watchers.id(0);
@@ -59,7 +59,7 @@ impl Streams {
         }
     }
 
-    /// What happened from this attack until the next.
+    /// Returns the effects between the start of this fault and the next.
     pub fn during(&self, attacks: &[Attack], index: usize) -> Moved {
         let attack = &attacks[index];
         let until = attacks.get(index + 1).map(|next| next.from);
@@ -74,7 +74,7 @@ impl Streams {
         }
     }
 
-    /// What contradicts a promise.
+    /// Returns all stream-related violations.
     pub fn findings(&self, attacks: &[Attack]) -> Vec<String> {
         let mut found: Vec<String> = self.watchers.wrong();
         let marks = self.watchers.false_marks(GRACE);

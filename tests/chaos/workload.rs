@@ -1,5 +1,4 @@
-//! Clients of all replicas, which write all the time: each has a replica of its
-//! own, and goes to the next when that one gives no answer.
+//! Clients that write continuously. Each has a home replica and moves on to the next one when it gets no response.
 
 use crate::dice::Dice;
 use crate::history::{Created, History, Joined, Kind, Outcome};
@@ -13,16 +12,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
-/// For each replica. The first of them makes users and keys only, so that the
-/// longest gap is measured by somebody who waits for no other replica's answers.
+/// The number of clients per replica. The first only creates users and keys, so that the longest write gap is measured
+/// by a client that does not wait for other replicas.
 const CLIENTS: usize = 3;
-/// Between two operations of one client: the state must stay small enough to be listed.
+/// The range of pauses between a client's operations, which keeps the state small enough to list.
 const PAUSE_MS: (u64, u64) = (20, 150);
-/// When a client gives up waiting and asks another replica.
+/// How long a client waits before it tries another replica.
 const ATTEMPT: Duration = Duration::from_secs(4);
-/// How often an operation is tried: enough to outlast every fault.
+/// Enough attempts to outlast any fault.
 const TRIES: usize = 60;
-/// An attempt that is mentioned with `CHAOS_VERBOSE`.
+/// Slower attempts are printed if `CHAOS_VERBOSE` is set.
 const SLOW: Duration = Duration::from_millis(700);
 
 /// Running clients.
@@ -32,7 +31,7 @@ pub struct Workload {
     clients: JoinSet<()>,
 }
 
-/// What every client knows.
+/// The addresses, credentials and history that all clients share.
 #[derive(Clone)]
 pub struct Driver {
     pub addresses: Vec<Ipv4Addr>,
@@ -43,17 +42,17 @@ pub struct Driver {
     verbose: bool,
 }
 
-/// What one attempt gave.
+/// The result of one attempt.
 pub enum Attempt<T> {
     Done(T),
-    /// Nothing happened.
+    /// The request had no effect.
     Refused,
     Unknown,
-    /// A machine's key was used by another.
+    /// Another machine has used the auth key.
     Outrun,
-    /// A machine's key has expired.
+    /// The auth key has expired.
     Expired,
-    /// No right server says that.
+    /// The response indicates a server bug.
     Wrong(String),
 }
 
@@ -83,7 +82,7 @@ impl Workload {
         Workload { driver, stop, clients }
     }
 
-    /// Waits for all answers.
+    /// Stops the clients and waits for their outstanding requests.
     pub async fn stop(mut self) -> Driver {
         self.stop.store(true, Ordering::Relaxed);
         while let Some(ended) = self.clients.join_next().await {
@@ -105,7 +104,7 @@ impl Client {
     async fn run(mut self, stop: Arc<AtomicBool>) {
         while !stop.load(Ordering::Relaxed) {
             self.count += 1;
-            // Some never try again: what they were refused must never be there.
+            // Some operations are not retried, to check that a rejected write is never applied.
             let tries = if self.dice.once_in(4) { 1 } else { TRIES };
             let most = if self.is_steady() { 6 } else { 9 };
             match self.dice.between(0, most) {
@@ -119,7 +118,7 @@ impl Client {
         }
     }
 
-    /// The one for whom the gap is measured.
+    /// Returns true if this client measures the write gap.
     fn is_steady(&self) -> bool {
         self.number < self.driver.addresses.len()
     }
@@ -142,7 +141,7 @@ impl Client {
         self.create(Kind::AuthKey, &name, tries).await;
     }
 
-    /// Creates something of that name; gives its id and the answer.
+    /// Creates a user or an auth key with this name, and returns its ID and the response.
     async fn create(&mut self, kind: Kind, name: &str, tries: usize) -> Option<(String, Value)> {
         let idempotency_key = format!("chaos-{name}");
         let (driver, what, key) = (self.driver.clone(), name.to_owned(), idempotency_key.clone());
@@ -167,7 +166,7 @@ impl Client {
         };
         let (outcome, _) = self.settle(tries, attempt).await;
         if outcome == Outcome::Done && self.dice.once_in(5) {
-            // As a client whose answer was lost; it may not become a second node.
+            // Repeat the registration as if the response were lost. This must not create a second node.
             let again = self.home + 1;
             driver.register(again, &machine, &key).await;
         }
@@ -175,7 +174,7 @@ impl Client {
         self.driver.history.events().joined.push(joined);
     }
 
-    /// Three machines, each at another replica, want to use one single-use key.
+    /// Races three machines, each on a different replica, for one single-use key.
     async fn race(&mut self) {
         let name = self.name();
         let Some((_, answer)) = self.create(Kind::AuthKey, &name, TRIES).await else { return };
@@ -214,7 +213,7 @@ impl Client {
         self.driver.history.events().races.push(race);
     }
 
-    /// Tries, at one replica after the other, until there is an answer.
+    /// Retries an operation across the replicas until it succeeds or `tries` is exhausted.
     async fn settle<T>(
         &mut self,
         tries: usize,
@@ -257,7 +256,7 @@ impl Driver {
         self.addresses[replica % self.addresses.len()]
     }
 
-    /// For whoever looks for the reason of a gap.
+    /// Prints slow and failed attempts in verbose mode, to help explain a write gap.
     fn note_slow<T>(&self, replica: usize, time: Duration, answer: &Attempt<T>) {
         if self.verbose && (time > SLOW || !matches!(answer, Attempt::Done(_))) {
             let answer = match answer {
@@ -285,7 +284,7 @@ impl Driver {
         }
     }
 
-    /// A request of an administrator: `Done` with whatever a working replica answers.
+    /// Sends an admin API request. Any response other than 503 counts as `Done`.
     pub async fn send(
         &self,
         replica: usize,
@@ -307,7 +306,7 @@ impl Driver {
         };
         match tokio::time::timeout(ATTEMPT, request(method, &url, &headers, body.as_bytes())).await {
             Err(_) => Attempt::Unknown,
-            // Nobody listens: nothing was sent.
+            // The connection failed, so nothing was sent.
             Ok(Err(error)) if error.contains("(Connect)") => Attempt::Refused,
             Ok(Err(_)) => Attempt::Unknown,
             Ok(Ok(reply)) if reply.status == 503 => unavailable(&reply.body),
@@ -325,12 +324,12 @@ impl Driver {
         self.history.wrong(what);
     }
 
-    /// A key with the tag of this name was made.
+    /// Records that an auth key with this tag was created.
     pub fn expect_key(&self, name: &str) {
         self.history.events().others.insert(name.to_owned());
     }
 
-    /// A machine tried to become a node.
+    /// Records a machine's attempt to register.
     pub fn expect_machine(&self, machine: &Machine, is_in: bool, unknown: bool) {
         let outcome = match (is_in, unknown) {
             (true, _) => Outcome::Done,
@@ -340,7 +339,7 @@ impl Driver {
         self.history.events().joined.push(joined(machine, outcome, false));
     }
 
-    /// The same request again, through any replica: gives the id in its answer.
+    /// Replays a request on a replica, and returns the ID in the response.
     pub async fn repeat(&self, replica: usize, created: &Created) -> Result<String, String> {
         match self.create(replica, created.kind, &created.name, &created.idempotency_key).await {
             Attempt::Done(answer) => answer["id"].as_str().map(str::to_owned).ok_or_else(|| "no id".into()),
@@ -349,7 +348,7 @@ impl Driver {
         }
     }
 
-    /// A read through another replica must show what was acknowledged before.
+    /// Checks that a read on another replica sees an acknowledged user.
     async fn reads(&self, replica: usize, user: &str) {
         let url = format!("http://{}:8080/api/v1/user?name={user}", self.address(replica));
         let bearer = format!("Bearer {}", self.api_key);
@@ -367,7 +366,7 @@ impl Driver {
     pub async fn register(&self, replica: usize, machine: &Machine, key: &str) -> Attempt<()> {
         let address = self.address(replica);
         let open = tokio::time::timeout(ATTEMPT, Session::open(address, &self.server_key, machine)).await;
-        // Without a session nothing of the registration was sent.
+        // The registration was never sent.
         let Ok(Ok(mut session)) = open else { return Attempt::Refused };
         let mut body = machine.registration();
         body["Auth"] = json!({ "AuthKey": key });
@@ -388,7 +387,7 @@ fn replica_id(driver: &Driver, replica: usize) -> usize {
     replica % driver.addresses.len() + 1
 }
 
-/// Some 503 say that nothing was written, others that nobody knows.
+/// Classifies a 503 response: some guarantee that nothing was written, and the rest are ambiguous.
 fn unavailable<T>(text: &str) -> Attempt<T> {
     if text.contains("the cluster has no leader") { Attempt::Refused } else { Attempt::Unknown }
 }

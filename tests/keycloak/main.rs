@@ -77,7 +77,7 @@ impl World {
         eventually("carol is an admin", WITHIN, || self.user("carol")["role"] == "admin").await;
         self.keycloak.set_membership("carol", "staff", false).await;
         self.wiki.omits(&["status"], "laptop").await;
-        // Without any group, Keycloak leaves the claim out.
+        // Keycloak omits the claim for a user without groups.
         self.keycloak.set_membership("carol", "bosses", false).await;
         eventually("carol is a member", WITHIN, || self.user("carol")["role"] == "member").await;
         self.keycloak.set_membership("carol", "staff", true).await;
@@ -117,7 +117,7 @@ impl World {
         self.wiki.prints(&["status"], "laptop").await;
     }
 
-    /// No token survives the outage, as when it lasts longer than their lifetime.
+    /// Simulates an outage that outlasts the lifetime of every token.
     async fn outage(&mut self) {
         for user in &USERS[1..] {
             self.sign_in(user).await;
