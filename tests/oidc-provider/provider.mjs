@@ -1,12 +1,15 @@
-// An OpenID provider for the end-to-end tests: npm's oidc-provider, which knows everybody who
-// types a name, and says of them what their name says.
+// An identity provider for the end-to-end tests, based on npm's oidc-provider. It accepts any login
+// name and derives the user's claims from it.
 //
-// node provider.mjs PORT; prints its issuer's URL when it listens. PORT 0 is any.
+// Usage: node provider.mjs PORT
+//
+// Prints the issuer URL once it is listening. Port 0 picks a free port.
 import crypto from "node:crypto";
 import http from "node:http";
 import Provider from "oidc-provider";
 
-// What a test has changed by POST /people/ID?groups=a,b or ?disabled. POST /people/all?disabled disables everyone.
+// Account overrides, set with POST /people/ID?groups=a,b or ?disabled. POST /people/all?disabled
+// disables every account.
 const changes = new Map();
 
 const server = http.createServer();
@@ -55,7 +58,9 @@ function make(issuer) {
   return provider;
 }
 
-// carol.unverified has no verified address, carol.guests is in the group guests, and carol.rotating's refresh tokens are valid once.
+// Returns an account's claims. Suffixes change the defaults: carol.unverified has an unverified
+// email address, carol.guests is in the group guests, and carol.rotating gets single-use refresh
+// tokens.
 function person(id) {
   const [name, ...marks] = id.split(".");
   return {

@@ -1,11 +1,11 @@
-// Apiclient does with a tailnet's API what Terraform's provider does, by
-// Tailscale's own library, for the end-to-end tests:
+// Apiclient uses Tailscale's API client library the way the Terraform provider does. It is run by
+// the end-to-end tests.
 //
 //	apiclient URL URL API_KEY TAG
 //
-// At the first server it makes an OAuth client with an API key. At the second
-// it makes keys for machines with a token of that client, looks at them, and
-// revokes one. It prints the other one, or fails with what went wrong.
+// It creates an OAuth client on the first server, using the API key. With that client's token, it
+// creates two auth keys on the second server, revokes one, and reads both back. It prints the
+// remaining key, or exits with an error.
 package main
 
 import (

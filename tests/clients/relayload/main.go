@@ -1,5 +1,5 @@
-// Command relayload loads a DERP relay on this machine with Tailscale's client, and prints what that costs the relay's
-// process as JSON (tools/bench-relay).
+// Command relayload generates load on a local DERP relay with Tailscale's client, and prints the
+// relay's resource usage as JSON. See tools/bench-relay.
 package main
 
 import (
@@ -26,7 +26,7 @@ import (
 	"tailscale.com/util/must"
 )
 
-// A WireGuard packet with Tailscale's MTU.
+// packetSize is the size of a WireGuard packet at Tailscale's MTU.
 const packetSize = 1312
 
 var (
@@ -74,7 +74,7 @@ func main() {
 // connect returns a client that the relay has admitted.
 func connect() *derphttp.Client {
 	at := netip.MustParseAddrPort(*address)
-	// Both relays have certificates that they signed themselves.
+	// Both relays under test use self-signed certificates.
 	node := &tailcfg.DERPNode{HostName: at.Addr().String(), IPv4: at.Addr().String(), IPv6: "none", DERPPort: int(at.Port()), InsecureForTests: true}
 	region := &tailcfg.DERPRegion{RegionID: 1, Nodes: []*tailcfg.DERPNode{node}}
 	client := derphttp.NewRegionClient(key.NewNode(), logger.Discard, monitor, func() *tailcfg.DERPRegion { return region })
@@ -114,7 +114,7 @@ func transfer(packets int) (delays []time.Duration) {
 // usage returns the relay's processor time in seconds, and its resident memory in MiB.
 func usage() (cpu, memory float64) {
 	_, stat, _ := strings.Cut(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/stat", *pid)))), ") ")
-	// By the numbers in proc(5).
+	// Fields are numbered as in proc(5).
 	field := func(number int) float64 { return must.Get(strconv.ParseFloat(strings.Fields(stat)[number-3], 64)) }
 	return (field(14) + field(15)) / 100, field(24) * float64(os.Getpagesize()) / (1 << 20)
 }

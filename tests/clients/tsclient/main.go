@@ -1,24 +1,20 @@
-// Tsclient runs any number of Tailscale nodes (tsnet) in one process, for the
-// end-to-end tests. It reads commands from standard input and writes answers
-// and events to standard output, one JSON object a line; logs go to standard
-// error.
+// Tsclient runs any number of Tailscale nodes (tsnet) in one process for the end-to-end tests. It
+// reads commands from standard input and writes responses and events to standard output, one JSON
+// object per line. Logs go to standard error.
 //
 //	{"id":1,"node":"a","cmd":"up","control":"http://127.0.0.1:8080","dir":"/tmp/a","auth_key":"...","tags":["tag:x"],"ephemeral":false}
 //	{"id":2,"node":"a","cmd":"get","url":"http://100.64.0.2/"}
 //	{"id":3,"node":"a","cmd":"status"}
 //	{"id":4,"node":"a","cmd":"ping","ip":"100.64.0.2","type":"disco"}
-//	{"id":5,"node":"a","cmd":"home","address":"127.0.0.2"}    the relay to be at home on, by its address
+//	{"id":5,"node":"a","cmd":"home","address":"127.0.0.2"}   selects the home relay by address
 //	{"id":6,"node":"a","cmd":"logout"}
-//	{"id":7,"node":"a","cmd":"close"}                         stops the node without logging out
+//	{"id":7,"node":"a","cmd":"close"}                        stops the node without logging out
 //	{"id":8,"cmd":"quit"}
 //
-// An answer has the command's id and "ok" or "error". Events have the node's
-// name, "event" and "value": "auth_url", "state" (NeedsLogin, Starting,
-// Running, ...), "running" (its addresses), "login_error" (what the control
-// server said), "health".
-//
-// A node that is up answers HTTP on port 80 of its addresses with
-// "hello from NAME".
+// A response has the command's ID and either "ok" or "error". An event has "node", "event" and
+// "value". The events are "auth_url", "state" (NeedsLogin, Starting, Running, ...), "running" (the
+// node's addresses), "login_error" (the control server's message), "health" and "error". A running
+// node responds to HTTP on port 80 of its addresses with "hello from NAME".
 package main
 
 import (
@@ -38,7 +34,7 @@ import (
 	"tailscale.com/net/dnscache"
 )
 
-// answerWithin bounds every command: a test waits for events, not for this.
+// answerWithin is the timeout for every command. Tests wait for slower operations through events.
 const answerWithin = 30 * time.Second
 
 type command struct {
@@ -58,9 +54,9 @@ type command struct {
 
 func main() {
 	log.SetFlags(log.Lmicroseconds)
-	// No node may look for anything outside of this machine.
+	// Disable log uploads, so that nodes contact nothing outside this machine.
 	envknob.SetNoLogsNoSupport()
-	// Where names are looked up that are no others' but a test's.
+	// Resolve names through the test's own name server, if there is one.
 	if server := os.Getenv("TSCLIENT_NAME_SERVER"); server != "" {
 		ask := func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, server)
@@ -91,7 +87,7 @@ func main() {
 	}
 }
 
-// fleet is all nodes of this process, by name.
+// fleet holds the nodes of this process, keyed by name.
 type fleet struct {
 	mu    sync.Mutex
 	nodes map[string]*node

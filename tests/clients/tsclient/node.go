@@ -50,7 +50,7 @@ func start(c command) (*node, error) {
 	return n, nil
 }
 
-// watch turns what the node says of itself into events, until it is stopped.
+// watch emits the node's IPN bus notifications as events until the node is stopped.
 func (n *node) watch(ctx context.Context) {
 	bus, err := n.client.WatchIPNBus(ctx, ipn.NotifyInitialState|ipn.NotifyInitialHealthState)
 	if err != nil {
@@ -107,7 +107,7 @@ func (n *node) event(kind string, value any) {
 	emit(map[string]any{"node": n.name, "event": kind, "value": value})
 }
 
-// serve answers HTTP inside of the tailnet.
+// serve responds to HTTP requests from the tailnet.
 func (n *node) serve() {
 	listener, err := n.server.Listen("tcp", ":80")
 	if err != nil {
@@ -124,7 +124,7 @@ func (n *node) get(ctx context.Context, url string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// A transport of its own: each request is a new connection through the tunnel.
+	// Use a new transport, so that each request opens a new connection through the tunnel.
 	transport := &http.Transport{DialContext: n.server.Dial, DisableKeepAlives: true}
 	response, err := (&http.Client{Transport: transport}).Do(request)
 	if err != nil {
@@ -133,16 +133,16 @@ func (n *node) get(ctx context.Context, url string) (string, error) {
 	return readBody(response)
 }
 
-// peer is a node as its peers see it, and as it sees itself.
+// peer is the status of a node. It describes both peers and the node itself.
 type peer struct {
 	Name   string       `json:"name"`
 	DNS    string       `json:"dns"`
 	IPs    []netip.Addr `json:"ips"`
 	Tags   []string     `json:"tags"`
 	Online bool         `json:"online"`
-	// The region code of its home relay.
+	// Relay is the region code of the home relay.
 	Relay string `json:"relay"`
-	// The address of a direct connection; empty when there is none.
+	// Direct is the address of the direct connection, if any.
 	Direct  string   `json:"direct"`
 	Expired bool     `json:"expired"`
 	Routes  []string `json:"routes"`
@@ -198,7 +198,7 @@ func (n *node) ping(ctx context.Context, ip, kind string) (any, error) {
 	return result, nil
 }
 
-// home makes the relay at an address this node's home from its next look at the network on.
+// home makes the relay at address this node's home, starting with its next netcheck.
 func (n *node) home(ctx context.Context, address string) (any, error) {
 	relays, err := n.client.CurrentDERPMap(ctx)
 	if err != nil {

@@ -1,6 +1,6 @@
-// Wsclient joins a tailnet as Tailscale's clients in browsers do (controlhttp's
-// client_js.go): its Noise connection is in a WebSocket. It registers with a
-// pre-authenticated key, gets a map, prints its addresses and ends.
+// Wsclient joins a tailnet the way Tailscale's browser clients do (controlhttp's client_js.go),
+// with Noise over a WebSocket. It registers with an auth key, fetches a map, prints its addresses
+// and exits.
 //
 //	wsclient https://hs.example.com AUTH-KEY NAME
 package main
@@ -29,10 +29,10 @@ import (
 	"tailscale.com/types/key"
 )
 
-// within bounds the whole program: nothing of it takes more than moments.
+// within is the timeout for the whole program.
 const within = 30 * time.Second
 
-// maxMap is more than the map of a small tailnet.
+// maxMap is an upper bound on the map size of a small tailnet.
 const maxMap = 1 << 20
 
 func main() {
@@ -90,7 +90,7 @@ func join(ctx context.Context, control, authKey, name string) (*tailcfg.Node, er
 	return firstMap(stream)
 }
 
-// firstMap reads the message that a stream begins with.
+// firstMap reads the first message of a map stream and returns the self node.
 func firstMap(stream io.Reader) (*tailcfg.Node, error) {
 	var size uint32
 	if err := binary.Read(stream, binary.LittleEndian, &size); err != nil {
@@ -106,7 +106,7 @@ func firstMap(stream io.Reader) (*tailcfg.Node, error) {
 	return first.Node, nil
 }
 
-// connect makes a Noise connection inside of a WebSocket, and HTTP/2 inside of that.
+// connect returns an HTTP/2 client that runs over Noise over a WebSocket.
 func connect(ctx context.Context, control string) (*http.Client, error) {
 	server, err := serverKey(ctx, control)
 	if err != nil {
@@ -116,7 +116,7 @@ func connect(ctx context.Context, control string) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A browser cannot set headers of such a request.
+	// Browsers cannot set headers on a WebSocket request.
 	query := url.Values{controlhttpcommon.HandshakeHeaderName: {base64.StdEncoding.EncodeToString(initiation)}}
 	address := control + "/ts2021?" + query.Encode()
 	socket, _, err := websocket.Dial(ctx, address, &websocket.DialOptions{
@@ -136,7 +136,7 @@ func connect(ctx context.Context, control string) (*http.Client, error) {
 			return ts2021.NewConn(noise, func() {}), nil
 		},
 	}
-	// It is encrypted, which the transport does not know.
+	// Noise provides the encryption, so the transport sees plaintext.
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	return &http.Client{Transport: transport}, nil
 }

@@ -1,11 +1,10 @@
-//! A Tailscale node made of Tailscale's Rust client, for the end-to-end tests.
+//! A node based on Tailscale's Rust client, for the end-to-end tests.
 //!
 //! `rust-client CONTROL_URL HOSTNAME [AUTH_KEY] [--get IP:PORT] [--serve]`
 //!
-//! It joins, prints what happens as one JSON object a line on standard output
-//! (`auth_url`, `running`, `body`, `served`, `error`), fetches `/` over HTTP
-//! through the tunnel if `--get` says from where, and with `--serve` answers
-//! on port 80 until it is killed.
+//! It joins the tailnet and prints events (`auth_url`, `running`, `body`, `served`, `error`) to standard output, one
+//! JSON object per line. With `--get`, it fetches `/` from that address through the tunnel. With `--serve`, it serves
+//! HTTP on port 80 until it is killed.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::ExitCode;
@@ -15,14 +14,13 @@ use tailscale::{AuthState, Config, Device};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
-/// How long a join may take, waiting for an administrator included.
+/// The timeout for joining, including any wait for an administrator's approval.
 const JOIN: Duration = Duration::from_secs(120);
-/// How long one try of a request through the tunnel may take: its first
-/// packets can be lost while the relay connects.
+/// The timeout for one attempt of a request. The first packets can be lost while the relay connects.
 const TRY: Duration = Duration::from_secs(10);
-/// How many tries before the request has failed.
+/// The maximum number of attempts per request.
 const TRIES: usize = 6;
-/// More of a response than this is not read.
+/// The maximum response size.
 const BODY: u64 = 64 * 1024;
 
 #[tokio::main]
@@ -169,7 +167,7 @@ async fn answer(mut stream: TcpStream) -> Result<(), String> {
     stream.shutdown().await.map_err(|e| format!("shutdown: {e}"))
 }
 
-/// One line of JSON: `{"event": ..., "value": ...}`.
+/// Prints an event as one line of JSON: `{"event": ..., "value": ...}`.
 fn event(event: &str, value: &str) {
     let mut quoted = String::new();
     for c in value.chars() {
