@@ -47,7 +47,7 @@ async fn shared(cluster: &Cluster, replicas: &[u64], root: &str, before: &[u8]) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leader_orders_a_certificate_a_follower_answers_the_ca_and_all_show_it() {
+async fn http01_certificate_is_shared_by_replicas() {
     let pebble = Pebble::start(DAY).await;
     let root = pebble.root().await;
     let mut cluster = cluster(3, &pebble, "HTTP-01").await;
@@ -91,7 +91,7 @@ async fn the_leader_orders_a_certificate_a_follower_answers_the_ca_and_all_show_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_leader_goes_on_with_the_order_of_one_that_was_killed_and_renews_it_in_time() {
+async fn new_leader_resumes_order_and_renews() {
     let pebble = Pebble::start(Duration::from_secs(45)).await;
     let root = pebble.root().await;
     let mut cluster = cluster(3, &pebble, "TLS-ALPN-01").await;
@@ -115,7 +115,7 @@ async fn a_new_leader_goes_on_with_the_order_of_one_that_was_killed_and_renews_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ca_that_only_knows_its_customers_is_told_who_asks() {
+async fn external_account_binding() {
     const KEY: &str = "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W";
     let pebble = Pebble::for_customer("kid-1", KEY).await;
     let root = pebble.root().await;

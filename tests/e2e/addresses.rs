@@ -10,7 +10,7 @@ const POLICY: &str = r#"{
 }"#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_reached_at_its_new_address_when_the_leader_has_died() {
+async fn set_ip_takes_effect_after_failover() {
     let mut cluster = Cluster::start(3).await;
     cluster.set_policy(1, POLICY);
     cluster.cli(2, "addresses reserve 100.64.0.0/24");
@@ -42,7 +42,7 @@ async fn a_node_is_reached_at_its_new_address_when_the_leader_has_died() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn addresses_stay_unique_while_they_are_assigned_during_registrations() {
+async fn addresses_stay_unique_under_races() {
     let cluster = Cluster::start(3).await;
     let key = cluster.cli(1, "preauthkeys create --tags tag:web --reusable");
     let fleet = Fleet::start(&[]);

@@ -18,7 +18,7 @@ const WITHIN: Duration = Duration::from_secs(120);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn a_domain_is_reached_through_a_connector_and_through_the_other_when_that_one_dies() {
+async fn app_connector_fails_over() {
     let mut cluster = Cluster::start_in_namespaces().await;
     cluster.set_policy(1, POLICY);
     let network = cluster.network();

@@ -19,7 +19,7 @@ async fn unharmed(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_plain_endpoints_say_what_is_wrong() {
+async fn public_endpoints_reject_bad_requests() {
     let cluster = Cluster::start(1).await;
     let url = cluster.url(1);
     let large = vec![b' '; 5000];
@@ -46,7 +46,7 @@ async fn the_plain_endpoints_say_what_is_wrong() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_api_says_what_is_wrong() {
+async fn api_rejects_bad_requests() {
     let cluster = Cluster::start(1).await;
     let url = format!("{}/api/v1", cluster.url(1));
     let key = format!("Bearer {}", cluster.ok(1, &["apikeys", "create"]));
@@ -88,7 +88,7 @@ async fn the_api_says_what_is_wrong() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_handshake_that_is_none_ends_the_connection() {
+async fn invalid_handshake_closes_connection() {
     let cluster = Cluster::start(1).await;
     let address = cluster.address(1);
     let mut garbage = vec![0x5a; 101];
@@ -104,7 +104,7 @@ async fn a_handshake_that_is_none_ends_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_not_http_is_not_taken_for_it() {
+async fn garbage_bytes_close_connection() {
     let cluster = Cluster::start(1).await;
     for port in [8080, 8443, 7946] {
         for bytes in [
@@ -125,7 +125,7 @@ async fn what_is_not_http_is_not_taken_for_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_inside_of_noise_that_make_no_sense_are_refused() {
+async fn noise_endpoints_reject_bad_requests() {
     let cluster = Cluster::start(1).await;
     let server = server_key(&cluster.url(1)).await;
     let machine = Machine::new("curious");
@@ -157,7 +157,7 @@ async fn requests_inside_of_noise_that_make_no_sense_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_key_of_another_machine_is_refused() {
+async fn stolen_node_key_is_rejected() {
     let cluster = Cluster::start(1).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);

@@ -107,7 +107,7 @@ fn cert(daemon: &Tailscaled, dir: &Path, name: &str) -> Output {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_gets_its_certificate_though_the_replica_that_it_asked_is_dead_when_the_ca_asks() {
+async fn node_certificate_survives_failover() {
     let mut cluster = cluster().await;
     let taker = cluster.leader(1).await;
     // The resolver asks the dead replica first.
@@ -170,7 +170,7 @@ const POLICY: &str = r#"{
 }"#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_program_puts_the_records_where_the_domain_has_its_name_servers() {
+async fn challenge_command_publishes_records() {
     let pebble = Pebble::start(Duration::from_secs(24 * 3600)).await;
     let dir = tempfile::tempdir().expect("a directory");
     let program = dir.path().join("set-txt");
@@ -195,7 +195,7 @@ async fn a_program_puts_the_records_where_the_domain_has_its_name_servers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_name_server_serve_says_what_to_type_instead() {
+async fn serve_without_dns_suggests_http() {
     let cluster = Cluster::start(1).await;
     let key = cluster.ok(1, &["preauthkeys", "create", "--tags", "tag:web"]);
     let web = Tailscaled::start().await;
@@ -212,7 +212,7 @@ async fn without_a_name_server_serve_says_what_to_type_instead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fifty_machines_get_their_certificates_at_once() {
+async fn concurrent_certificate_orders() {
     let cluster = cluster().await;
 
     cluster.set_policy(1, r#"{"acls": []}"#);
@@ -235,7 +235,7 @@ async fn fifty_machines_get_their_certificates_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn signed_updates_put_the_records_on_another_name_server() {
+async fn rfc2136_publishes_records() {
     const WRONG: &str = "d3Jvbmc=";
     let config = format!(
         "dns:\n  base_domain: net.example.com\n  rfc2136:\n    server: ADDRESS:{DNS_PORT}\n    zone: example.com\n    \

@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 const STATUS: &[&str] = &["status", "--json"];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_come_and_go_with_their_causes_though_the_leader_dies() {
+async fn health_messages_track_their_causes() {
     let config = "devices:\n  latest_version: 1.999.0\n".into();
     let mut cluster = Cluster::start_with(3, Settings { config, ..Settings::default() }).await;
     cluster.create_user(1, "alice");

@@ -3,7 +3,7 @@
 use crate::support::Cluster;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_goes_on_with_the_next_server_and_happens_once() {
+async fn cli_fails_over_and_writes_once() {
     let mut cluster = Cluster::start(3).await;
     let key = cluster.ok(1, &["apikeys", "create"]);
     cluster.kill(2);
@@ -20,7 +20,7 @@ async fn a_command_goes_on_with_the_next_server_and_happens_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_api_key_is_refused() {
+async fn wrong_api_key_is_rejected() {
     let cluster = Cluster::start(1).await;
     let key = format!("hskey-api-{}-{}", "0".repeat(12), "0".repeat(64));
     let output = cluster.run_anywhere(&[], &["--server", &cluster.url(1), "--api-key", &key, "users", "list"]);
@@ -29,7 +29,7 @@ async fn a_wrong_api_key_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_link_named_headscale_behaves_the_same() {
+async fn headscale_symlink_behaves_the_same() {
     let cluster = Cluster::start(1).await;
     cluster.create_user(1, "alice");
     let link = cluster.dir().join("headscale");
@@ -42,7 +42,7 @@ async fn a_link_named_headscale_behaves_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn errors_are_headscales_and_change_nothing() {
+async fn invalid_commands_change_nothing() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     let cases: &[(&[&str], &str)] = &[
@@ -72,7 +72,7 @@ async fn errors_are_headscales_and_change_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_policy_that_is_not_understood_is_refused_by_name() {
+async fn policy_errors_name_the_bad_value() {
     let cluster = Cluster::start(1).await;
     let set = |text: &str| {
         let file = cluster.dir().join("policy.hujson");

@@ -39,7 +39,7 @@ async fn signed_in(cluster: &Cluster, replica: u64, role: &str) -> Chromium {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_administrator_approves_a_machine_and_changes_the_policy_though_the_replica_is_lost_meanwhile() {
+async fn policy_edit_survives_replica_loss() {
     let mut cluster = Cluster::start(3).await;
     let fleet = Fleet::start(&[]);
     let laptop = fleet.up("laptop", Up::at(cluster.url(2))).await;
@@ -86,7 +86,7 @@ async fn an_administrator_approves_a_machine_and_changes_the_policy_though_the_r
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_link_works_once_and_a_viewer_changes_nothing() {
+async fn link_is_single_use_and_read_only() {
     let cluster = Cluster::start(1).await;
     cluster.create_user(1, "bob");
     let link = cluster.ok(1, &["console", "--role", "read-only"]);
@@ -120,7 +120,7 @@ async fn a_link_works_once_and_a_viewer_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_link_of_a_waiting_machine_leads_to_it_through_the_sign_in() {
+async fn approval_link_survives_sign_in() {
     let cluster = Cluster::start(1).await;
     cluster.create_user(1, "alice");
     let fleet = Fleet::start(&[]);
@@ -148,7 +148,7 @@ async fn the_link_of_a_waiting_machine_leads_to_it_through_the_sign_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_invitations_and_backups_are_made_in_the_browser() {
+async fn creates_keys_invitations_and_backups() {
     let cluster = Cluster::start(1).await;
     let fleet = Fleet::start(&[]);
     let browser = signed_in(&cluster, 1, "admin").await;
@@ -197,7 +197,7 @@ async fn keys_invitations_and_backups_are_made_in_the_browser() {
 /// Timings are printed but not asserted. The requirement is that few rows are rendered, regardless of the machine
 /// count.
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_thousand_machines_are_a_page_like_any_other() {
+async fn machine_list_scales_to_10k() {
     let cluster = Cluster::start(1).await;
     let config = super::import_large::headscale(cluster.dir());
     cluster.ok(1, &["import", "headscale", "--yes", "--headscale-config", &config]);
@@ -234,7 +234,7 @@ async fn ten_thousand_machines_are_a_page_like_any_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_diagram_of_two_thousand_rules_shows_a_part_and_filters_to_the_rest() {
+async fn large_policy_diagram_is_filterable() {
     let cluster = Cluster::start(1).await;
     let tags: Vec<_> = (0..500).map(|n| format!(r#""tag:t{n:03}": []"#)).collect();
     let grant =
@@ -361,7 +361,7 @@ async fn submit(browser: &Chromium, page: &str, button: &str, fields: &[(&str, &
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_administrator_manages_approvals_addresses_dns_and_wireguard_peers() {
+async fn admin_manages_network_resources() {
     let settings = crate::support::Settings { config: "devices: {approval: true}\n".into(), ..Default::default() };
     let cluster = Cluster::start_with(1, settings).await;
     cluster.create_user(1, "alice");

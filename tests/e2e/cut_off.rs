@@ -34,7 +34,7 @@ async fn status(url: &str, path: &str) -> u16 {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn a_replica_that_is_cut_off_sends_its_clients_away_and_comes_back_by_itself() {
+async fn isolated_replica_sheds_clients() {
     let cluster = cluster(false).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
@@ -94,7 +94,7 @@ async fn a_replica_that_is_cut_off_sends_its_clients_away_and_comes_back_by_itse
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn a_leader_that_cannot_hear_its_followers_gives_way() {
+async fn deaf_leader_is_replaced() {
     let cluster = cluster(false).await;
     let leader = cluster.leader(1).await;
     let [one, two] = others(leader);
@@ -114,7 +114,7 @@ async fn a_leader_that_cannot_hear_its_followers_gives_way() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn who_does_not_reach_the_leader_is_not_well_and_a_leader_that_both_miss_gives_way() {
+async fn unreachable_leader_steps_down() {
     let cluster = cluster(false).await;
     let leader = cluster.leader(1).await;
     let [one, two] = others(leader);
@@ -152,7 +152,7 @@ async fn who_does_not_reach_the_leader_is_not_well_and_a_leader_that_both_miss_g
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn a_replica_that_comes_and_goes_starts_no_election_and_drops_no_stream() {
+async fn flapping_follower_is_not_disruptive() {
     let cluster = cluster(true).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
@@ -182,7 +182,7 @@ async fn a_replica_that_comes_and_goes_starts_no_election_and_drops_no_stream() 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn two_replicas_that_do_not_hear_each_other_still_follow_the_third() {
+async fn partitioned_followers_keep_leader() {
     let cluster = cluster(true).await;
     let leader = cluster.leader(1).await;
     let [one, two] = others(leader);
@@ -199,7 +199,7 @@ async fn two_replicas_that_do_not_hear_each_other_still_follow_the_third() {
 /// The Go client uses the first candidate that completes the upgrade.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn a_stock_client_whose_plan_names_a_replica_without_a_quorum_first_reaches_another_at_once() {
+async fn stock_client_skips_isolated_replica() {
     let cluster = cluster(false).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 const SHOWN: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_process_is_looked_into_under_the_addresses_that_go_gives() {
+async fn serves_go_style_debug_pages() {
     let cluster = Cluster::start(1).await;
     let base = format!("http://{}:9090/debug/", cluster.address(1));
     let get = async |page: &str| request("GET", &format!("{base}{page}"), &[], b"").await.expect("an answer");
@@ -27,7 +27,7 @@ async fn the_process_is_looked_into_under_the_addresses_that_go_gives() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn gos_own_tool_reads_where_processor_time_goes() {
+async fn go_pprof_reads_cpu_profile() {
     let cluster = Cluster::start(1).await;
     let base = format!("http://{}:9090", cluster.address(1));
     let url = format!("{base}/debug/pprof/profile?seconds=3");
@@ -46,7 +46,7 @@ async fn gos_own_tool_reads_where_processor_time_goes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_profile_is_taken_at_a_time() {
+async fn concurrent_profile_is_rejected() {
     let cluster = Cluster::start(1).await;
     let url = format!("http://{}:9090/debug/pprof/profile?seconds=1", cluster.address(1));
     let take = async || request("GET", &url, &[], b"").await.expect("an answer");
@@ -58,7 +58,7 @@ async fn one_profile_is_taken_at_a_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_browser_draws_what_a_replica_does() {
+async fn statsviz_draws_charts() {
     let cluster = Cluster::start(1).await;
     let browser = Chromium::start().await;
     browser.visit(&format!("http://{}:9090/debug/statsviz", cluster.address(1))).await;

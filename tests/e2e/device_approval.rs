@@ -4,7 +4,7 @@ use crate::support::{Cluster, Fleet, Settings, Up, eventually};
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_device_has_no_access_until_it_is_approved_though_the_leader_dies() {
+async fn new_node_waits_for_approval() {
     let config = "devices:\n  approval: false\n".into();
     let mut cluster = Cluster::start_with(3, Settings { config, ..Settings::default() }).await;
     cluster.create_user(1, "alice");
@@ -45,7 +45,7 @@ async fn a_new_device_has_no_access_until_it_is_approved_though_the_leader_dies(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_administrators_registration_approves_and_a_restart_does_not_undo_a_revocation() {
+async fn reauth_keeps_approval_revoked() {
     let cluster =
         Cluster::start_with(1, Settings { config: "devices: {approval: true}\n".into(), ..Settings::default() }).await;
     cluster.create_user(1, "alice");

@@ -38,7 +38,7 @@ fn is_untouched(machines: &Machines, machine: u64) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn restore_takes_over_the_virtual_ip_and_the_settings() {
+async fn restore_keeps_virtual_ip_and_settings() {
     let machines = Machines::on_a_subnet().await;
     let virtual_ip = machines.address(200);
     let url = format!("http://{virtual_ip}:8080");
@@ -66,7 +66,7 @@ async fn restore_takes_over_the_virtual_ip_and_the_settings() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn restore_changes_nothing_until_the_backup_is_verified() {
+async fn restore_verifies_backup_first() {
     let machines = Machines::new().await;
     let shared = machines.url(50);
     let old = machines.set_up(1, &format!("setup --load-balancer --server-url {shared}"), READY).await;
@@ -102,7 +102,7 @@ async fn restore_changes_nothing_until_the_backup_is_verified() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn restore_reads_the_backups_of_earlier_releases() {
+async fn restore_reads_older_backups() {
     let machines = Machines::new().await;
     let key = machines.file("key", Some(KEY));
     for (machine, release) in [(1, "0.1.0"), (2, "0.2.0")] {
@@ -122,7 +122,7 @@ async fn restore_reads_the_backups_of_earlier_releases() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backups_follow_the_settings_without_a_restart() {
+async fn backup_settings_apply_without_restart() {
     let machines = Machines::new().await;
     let _server = machines.set_up(1, "setup", READY).await;
     let directory = machines.file("backups", None);
@@ -141,7 +141,7 @@ async fn backups_follow_the_settings_without_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn scheduled_backups_continue_after_a_restore_without_the_old_key_file() {
+async fn backups_resume_without_old_key_file() {
     let mut machines = Machines::new().await;
     let key = machines.file("key", Some(KEY));
     machines.environment = vec![("QUORUMSCALE_CLUSTER_BACKUP_KEY_PATH", key.clone())];

@@ -26,7 +26,7 @@ async fn join(cluster: &Cluster, name: &str) -> Tailscaled {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_follow_records_name_servers_and_the_domain_when_the_leader_dies() {
+async fn dns_changes_reach_clients() {
     let mut cluster = start(3).await;
     let web = join(&cluster, "web").await;
     let query = |name| ["dns", "query", name];
@@ -67,7 +67,7 @@ async fn clients_follow_records_name_servers_and_the_domain_when_the_leader_dies
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_public_records_are_answered_to_the_public() {
+async fn only_public_records_are_served() {
     let cluster = start(1).await;
     let long = "k".repeat(300);
     for record in [
@@ -94,7 +94,7 @@ async fn only_public_records_are_answered_to_the_public() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_input_is_named_and_changes_nothing() {
+async fn invalid_dns_input_changes_nothing() {
     let cluster = start(1).await;
     let _web = join(&cluster, "web").await;
     cluster.cli(1, "dns records add --name a --type CNAME --value b");
@@ -143,7 +143,7 @@ async fn reserved(cluster: &Cluster, replica: u64, name: &str, expected: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_replicas_file_reserves_names_everywhere() {
+async fn extra_records_reserve_names_globally() {
     let dir = tempfile::tempdir().expect("a directory");
     let config =
         format!("dns:\n  base_domain: net.example.com\n  extra_records_path: {}/ADDRESS.json\n", dir.path().display());
@@ -161,7 +161,7 @@ async fn one_replicas_file_reserves_names_everywhere() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn configtest_and_status_say_what_the_delegation_lacks() {
+async fn broken_delegation_is_reported() {
     let cluster = start(1).await;
     let parent = async |records| Knot::start(Command::new("env"), (cluster.address(1), 8054).into(), records).await;
     let warnings = || String::from_utf8_lossy(&cluster.run(1, &["configtest"]).stderr).into_owned();

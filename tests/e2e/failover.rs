@@ -19,7 +19,7 @@ async fn create(url: &str, bearer: &str, name: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_next_write_succeeds_within_a_second_of_a_kill_of_the_leader() {
+async fn writes_resume_after_leader_kill() {
     let mut cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let bearer = format!("Bearer {}", cluster.ok(1, &["apikeys", "create"]));
     let mut times = Vec::new();
@@ -41,7 +41,7 @@ async fn the_next_write_succeeds_within_a_second_of_a_kill_of_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_next_write_succeeds_within_fifty_milliseconds_of_a_planned_transfer() {
+async fn writes_resume_after_leader_transfer() {
     let cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let key = cluster.ok(1, &["apikeys", "create"]);
     let bearer = format!("Bearer {key}");

@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 const OTHERS: usize = 150;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_spliced_map_is_whole_to_the_go_client_and_a_plain_one_to_the_rust_client() {
+async fn clients_decode_spliced_and_plain_maps() {
     let settings = Settings { insecure_relay: true, ..Settings::default() };
     let cluster = Cluster::start_with(1, settings).await;
     let alice = cluster.create_user(1, "alice");

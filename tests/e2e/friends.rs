@@ -112,7 +112,7 @@ fn key_of(cluster: &Cluster, id: u64) -> String {
 
 /// Mirrors github.com/tale/headplane 0.7 (`app/server/headscale/api` and `app/routes`).
 #[tokio::test(flavor = "multi_thread")]
-async fn headplane_does_all_it_does() {
+async fn headplane_api_calls_work() {
     everywhere(async |cluster, id| {
         let (url, key) = (cluster.url(id), key_of(cluster, id));
         let friend = Friend {
@@ -189,7 +189,7 @@ async fn headplane_does_all_it_does() {
 /// Mirrors github.com/GoodiesHQ/headscale-admin 0.26 (`src/lib/common/api`), which runs in the browser and never sets a
 /// JSON content type. github.com/gurucomputing/headscale-ui makes a subset of these calls.
 #[tokio::test(flavor = "multi_thread")]
-async fn headscale_admin_does_all_it_does() {
+async fn headscale_admin_api_calls_work() {
     everywhere(async |cluster, id| {
         let (url, key) = (cluster.url(id), key_of(cluster, id));
         let headers = vec![("content-type", "text/plain;charset=UTF-8".into()), ("origin", url.clone())];
@@ -269,7 +269,7 @@ async fn headscale_admin_does_all_it_does() {
 /// Covers the remaining calls of clients generated from Headscale 0.29's OpenAPI description (`gen/openapiv2`), such as
 /// the one in github.com/awlsring/terraform-provider-headscale.
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_generated_for_headscale_0_29_do_the_rest() {
+async fn generated_client_api_calls_work() {
     everywhere(async |cluster, id| {
         let (url, key) = (cluster.url(id), key_of(cluster, id));
         let friend = Friend { url, key, headers: vec![("content-type", "application/json".into())] };

@@ -41,7 +41,7 @@ const API_KEY: (&str, &str) = ("aG-ha_Zm-8Q2", "b-");
 const AUTH_KEY: (&str, &str) = ("-2c2_2Xc-c2_", "_D");
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tailnet_moves_in_and_no_client_logs_in_again_or_changes_its_address() {
+async fn import_keeps_logins_and_addresses() {
     let keys = tempfile::tempdir().expect("a directory");
     let noise_path = keys.path().join("noise_private.key");
     std::fs::write(&noise_path, PrivateKey::generate().reveal()).expect("a key");

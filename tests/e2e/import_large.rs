@@ -12,7 +12,7 @@ const NODES: u32 = 10_000;
 const KEYS: u32 = NODES;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_thousand_nodes_move_in_as_one_change() {
+async fn imports_10k_nodes_atomically() {
     let cluster = Cluster::start(3).await;
     let config = headscale(cluster.dir());
     let import = ["import", "headscale", "--yes", "--headscale-config", &config];

@@ -44,7 +44,7 @@ const ROWS: &str = r#"
 const HASH: &str = "$2a$10$ANE4LqDU7qKsMKftXDET0OIdED8ND.COVp.St65SCpEeW8rKM1pfG";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_on_postgresql_moves_in_as_the_same_in_a_file_does() {
+async fn postgres_import_matches_sqlite() {
     let server = Postgres::start().await;
     server.psql(&format!("{TABLES}{}", rows("bytea"))).expect("Headscale's tables");
     let cluster = Cluster::start(1).await;

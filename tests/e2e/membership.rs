@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 const CHANGES: usize = 600;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_joins_after_the_log_was_purged_replaces_the_leader() {
+async fn replica_joins_after_log_purge() {
     let settings = Settings {
         alone: true,
         // Snapshot often, so that the start of the log is purged before the new replica joins.
@@ -46,7 +46,7 @@ async fn a_replica_that_joins_after_the_log_was_purged_replaces_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_is_there_after_a_restart_of_all_replicas() {
+async fn state_survives_full_restart() {
     let mut cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);

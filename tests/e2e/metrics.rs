@@ -31,7 +31,7 @@ fn value(text: &str, series: &str) -> f64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_figure_of_writes_and_streams_is_explained_and_moves() {
+async fn write_and_stream_metrics_are_exported() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);

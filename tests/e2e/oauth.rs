@@ -38,7 +38,7 @@ async fn create_key(url: &str, token: &str, tag: &str) -> Reply {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_that_a_dead_leader_gave_makes_a_key_at_another_replica() {
+async fn token_survives_leader_failure() {
     let mut cluster = start().await;
     let arguments = ["oauth-clients", "create", "--scope", "auth_keys", "--tag", "tag:operator"];
     let client = cluster.json(1, &arguments);
@@ -65,7 +65,7 @@ async fn a_token_that_a_dead_leader_gave_makes_a_key_at_another_replica() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tailscales_own_library_makes_clients_and_keys() {
+async fn works_with_tailscale_api_client() {
     let cluster = start().await;
     let api_key = cluster.ok(1, &["apikeys", "create"]);
     let mut client = Command::new(program("apiclient"));
@@ -81,7 +81,7 @@ async fn tailscales_own_library_makes_clients_and_keys() {
 
 /// Containers do this with `TS_AUTHKEY`.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_that_is_given_a_secret_as_its_key_gets_a_key_with_it() {
+async fn client_secret_works_as_auth_key() {
     let cluster = start().await;
     let arguments = ["oauth-clients", "create", "--scope", "auth_keys", "--tag", "tag:operator"];
     let client = cluster.json(1, &arguments);

@@ -62,7 +62,7 @@ fn path_of(url: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_begins_at_one_replica_comes_back_to_another_and_a_machine_waits_at_a_third() {
+async fn login_spans_three_replicas() {
     let provider = Provider::start().await;
     let mut cluster = cluster(&provider, "").await;
     let fleet = Fleet::start(&[]);
@@ -106,7 +106,7 @@ async fn a_login_begins_at_one_replica_comes_back_to_another_and_a_machine_waits
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_may_not_join_is_told_so_and_administrators_still_let_machines_in() {
+async fn denied_users_cannot_register() {
     let provider = Provider::start().await;
     let rules =
         "  scope: [openid, profile, email, groups]\n  allowed_groups: [staff]\n  allowed_domains: [example.com]\n";
@@ -136,7 +136,7 @@ async fn who_may_not_join_is_told_so_and_administrators_still_let_machines_in() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_provider_that_is_down_keeps_no_replica_from_serving_unless_it_must_be_there() {
+async fn provider_is_optional_at_startup() {
     let provider = Provider::start().await;
     let port: u16 = provider.issuer.rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
     let issuer = provider.issuer.clone();
@@ -177,7 +177,7 @@ const CHECKED: &str = r#"{
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_ssh_session_is_let_through_by_a_login_of_the_one_whose_machine_it_comes_from() {
+async fn ssh_check_requires_owner_login() {
     let provider = Provider::start().await;
     let cluster = cluster(&provider, "").await;
     let policy = cluster.dir().join("policy.hujson");
@@ -250,7 +250,7 @@ impl SignedIn {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn people_sign_in_to_the_console_though_the_replica_dies_at_which_they_began() {
+async fn console_sign_in_survives_failover() {
     let provider = Provider::start().await;
     let mut cluster = cluster(&provider, "console:\n  admins: [carol@example.com]\n").await;
     let fleet = Fleet::start(&[]);

@@ -6,7 +6,7 @@ use std::time::Duration;
 const SHOWN: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_logs_in_and_confirms_in_a_real_browser() {
+async fn browser_login_registers_node() {
     let provider = Provider::start().await;
     let cluster = Cluster::start_with(1, Settings { config: provider.config(""), ..Settings::default() }).await;
     let fleet = Fleet::start(&[]);
@@ -43,7 +43,7 @@ async fn a_person_logs_in_and_confirms_in_a_real_browser() {
 /// The callback is a cross-site navigation, so the browser must accept the session cookie on a request that it would
 /// not send that cookie with.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_signs_in_to_the_console_in_a_real_browser() {
+async fn browser_signs_in_to_console() {
     let provider = Provider::start().await;
     let config = provider.config("console:\n  admins: [carol@example.com]\n");
     let cluster = Cluster::start_with(1, Settings { config, ..Settings::default() }).await;

@@ -70,7 +70,7 @@ async fn status(browser: &Chromium, method: &str, path: &str, body: &str) -> ser
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn access_follows_the_provider_though_the_leader_dies() {
+async fn access_follows_provider_groups() {
     let provider = Provider::start().await;
     let mut cluster = start(3, provider.config(GROUPS)).await;
     let (_wiki, vault) = (server(&cluster, "wiki").await, server(&cluster, "vault").await);
@@ -107,7 +107,7 @@ async fn access_follows_the_provider_though_the_leader_dies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_has_the_current_role_of_its_user() {
+async fn session_tracks_current_role() {
     const CAROL: &str = "carol.rotating";
     let provider = Provider::start().await;
     let cluster = start(1, provider.config(GROUPS)).await;
@@ -161,7 +161,7 @@ async fn a_session_has_the_current_role_of_its_user() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_provider_has_its_own_users_groups_and_roles() {
+async fn second_provider_is_isolated() {
     let (company, partner) = (Provider::start().await, Provider::start().await);
     let second =
         partner.config("  scope: [openid, profile, groups]").replace("oidc:", "partner:").replace('\n', "\n    ");
@@ -202,7 +202,7 @@ async fn mass_refusal_warning_survives_failover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn restore_keeps_decisions_and_starts_a_grace_period() {
+async fn restore_starts_refresh_grace_period() {
     let provider = Provider::start().await;
     let mut cluster = start(1, provider.config(GROUPS)).await;
     for account in ["carol", "dave"] {

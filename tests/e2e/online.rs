@@ -8,7 +8,7 @@ const GONE: Duration = Duration::from_secs(75);
 const BACK: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_replica_shows_who_is_online_and_who_went_away() {
+async fn replicas_agree_on_online_status() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
@@ -42,7 +42,7 @@ async fn every_replica_shows_who_is_online_and_who_went_away() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_of_a_replica_that_dies_for_good_stay_online_by_another_one() {
+async fn node_stays_online_after_replica_dies() {
     let mut cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice]);
@@ -59,7 +59,7 @@ async fn nodes_of_a_replica_that_dies_for_good_stay_online_by_another_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_ephemeral_node_that_logs_out_is_deleted() {
+async fn ephemeral_node_is_deleted_on_logout() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--ephemeral"]);
@@ -75,7 +75,7 @@ async fn an_ephemeral_node_that_logs_out_is_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_expired_is_asked_to_log_in_again() {
+async fn expired_node_needs_login() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice]);
@@ -88,7 +88,7 @@ async fn a_node_that_is_expired_is_asked_to_log_in_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_key_was_revoked_is_told_so() {
+async fn expired_auth_key_is_reported() {
     let cluster = Cluster::start(1).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.json(1, &["preauthkeys", "create", "--user", &alice]);

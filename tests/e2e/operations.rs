@@ -25,7 +25,7 @@ fn hash(contents: &Value, kind: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_is_lost_comes_back_from_a_snapshot_and_its_clients_stay_logged_in() {
+async fn restore_keeps_clients_logged_in() {
     let mut cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
@@ -95,7 +95,7 @@ async fn a_cluster_that_is_lost_comes_back_from_a_snapshot_and_its_clients_stay_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_survivor_becomes_a_new_cluster_and_the_dead_cannot_come_back() {
+async fn recover_fences_off_old_replicas() {
     let mut cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
@@ -164,7 +164,7 @@ async fn a_survivor_becomes_a_new_cluster_and_the_dead_cannot_come_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_secret_is_changed_by_rolling_restarts_under_writes() {
+async fn secret_rotates_under_writes() {
     let mut cluster = Cluster::start(3).await;
     let key = cluster.ok(1, &["apikeys", "create"]);
     let done = Arc::new(AtomicBool::new(false));
@@ -240,7 +240,7 @@ async fn write_users(urls: Vec<String>, key: String, done: Arc<AtomicBool>) -> V
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_that_are_typed_wrongly_change_nothing() {
+async fn bad_cluster_commands_change_nothing() {
     let mut cluster = Cluster::start(3).await;
     let before = cluster.json(1, &["cluster", "members"]);
     let own = cluster.peer_address(2);
@@ -282,7 +282,7 @@ async fn commands_that_are_typed_wrongly_change_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_scheduled_backup_brings_back_a_cluster_that_lost_every_replica() {
+async fn restores_from_scheduled_backup() {
     // The backups are next to each replica's data directory, so they survive its deletion.
     let cluster_config = "  backup: { directory: backups, key_path: secret, interval: 1m }\n".to_owned();
     let mut cluster = Cluster::start_with(3, Settings { cluster_config, ..Settings::default() }).await;

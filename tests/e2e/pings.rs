@@ -10,7 +10,7 @@ const A_FEW: Duration = Duration::from_secs(10);
 const JOINED: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stock_client_answers_where_its_stream_is_and_other_replicas_say_where() {
+async fn debug_ping_finds_the_serving_replica() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice]);
@@ -35,7 +35,7 @@ async fn a_stock_client_answers_where_its_stream_is_and_other_replicas_say_where
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_router_that_hangs_with_its_connection_open_hands_its_route_to_the_other() {
+async fn hung_router_loses_its_route() {
     const LAN: &str = "10.9.0.0/24";
     let config = "node: { routes: { ha: { probe_interval: 4s, probe_timeout: 3s } } }\n".into();
     let cluster = Cluster::start_with(3, Settings { config, ..Settings::default() }).await;

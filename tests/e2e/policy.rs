@@ -39,7 +39,7 @@ pub(super) async fn join(cluster: &Cluster, machine: &Machine, key: &str) -> u64
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_ssh_session_waits_on_one_replica_its_page_is_on_another_and_a_third_approves() {
+async fn ssh_check_spans_three_replicas() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     cluster.ok(2, &["policy", "set", "-f", &file(&cluster, CHECKED)]);
@@ -85,7 +85,7 @@ async fn an_ssh_session_waits_on_one_replica_its_page_is_on_another_and_a_third_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn earlier_policies_are_listed_compared_and_put_in_force_again_on_any_replica() {
+async fn policy_history_diff_and_rollback() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     cluster.ok(1, &["policy", "set", "-f", &file(&cluster, CHECKED)]);
@@ -108,7 +108,7 @@ async fn earlier_policies_are_listed_compared_and_put_in_force_again_on_any_repl
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn in_file_mode_the_file_that_changed_last_is_in_force_on_all_and_others_are_named() {
+async fn newest_policy_file_wins() {
     let settings = Settings { config: FILE_MODE.into(), policy: "{} // one".into(), ..Settings::default() };
     let cluster = Cluster::start_with(3, settings).await;
     let write = |id: u64, text: &str| {
@@ -142,7 +142,7 @@ async fn in_file_mode_the_file_that_changed_last_is_in_force_on_all_and_others_a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_policy_reaches_a_thousand_streams_whole() {
+async fn policy_change_reaches_1000_streams() {
     let cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let alice = cluster.create_user(1, "alice");
     // Give each node few peers, to measure the policy change rather than a full mesh.
@@ -197,7 +197,7 @@ async fn a_changed_policy_reaches_a_thousand_streams_whole() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sighup_reads_the_policy_file_again_says_what_is_wrong_with_it_and_ends_nothing() {
+async fn sighup_reloads_policy_file() {
     let mut settings = Settings { config: FILE_MODE.into(), policy: "{} // one".into(), ..Settings::default() };
     let mut cluster = Cluster::start_with(1, settings.clone()).await;
     let path = cluster.replica_dir(1).join("policy.hujson");

@@ -4,7 +4,7 @@ use crate::support::{Cluster, Machine, eventually, request, server_key};
 use std::time::{Duration, Instant};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_quorum_nothing_is_written_and_clients_are_sent_elsewhere() {
+async fn no_quorum_rejects_writes_and_clients() {
     let mut cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice]);
@@ -43,7 +43,7 @@ async fn health(url: &str) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_falls_silent_is_replaced_and_catches_up() {
+async fn frozen_leader_is_replaced() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader(1).await;
     let [one, two] = [1, 2, 3].into_iter().filter(|id| *id != leader).collect::<Vec<_>>()[..] else { unreachable!() };
@@ -69,7 +69,7 @@ async fn a_leader_that_falls_silent_is_replaced_and_catches_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_with_another_secret_does_not_get_in() {
+async fn replica_with_wrong_secret_is_rejected() {
     let mut cluster = Cluster::start(3).await;
     let spare = cluster.start_spare().await;
     cluster.kill(spare);

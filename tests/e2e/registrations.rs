@@ -15,7 +15,7 @@ const MACHINES: usize = 1000;
 const FAILED_KEYS: &str = "limits:\n  failed_keys_per_minute: 60000\n";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_a_thousand_machines_with_one_single_use_key_exactly_one_registers() {
+async fn single_use_key_admits_one_of_1000() {
     let settings = Settings { alone: true, config: FAILED_KEYS.into(), ..Settings::default() };
     let cluster = Cluster::start_with(3, settings).await;
     let alice = cluster.create_user(1, "alice");
@@ -49,7 +49,7 @@ async fn of_a_thousand_machines_with_one_single_use_key_exactly_one_registers() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_registration_that_was_acknowledged_outlives_the_leader_exactly_once() {
+async fn registrations_survive_leader_kill() {
     let mut cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
@@ -89,7 +89,7 @@ async fn every_registration_that_was_acknowledged_outlives_the_leader_exactly_on
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_client_reported_and_was_told_is_taken_outlives_the_leader_on_every_replica() {
+async fn endpoint_updates_survive_leader_kill() {
     let mut cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
@@ -181,7 +181,7 @@ fn each_is_there_once(machines: &[Machine], nodes: &[Value]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_nodes_of_a_fleet_see_their_teams_and_follow_the_policy() {
+async fn swarm_fleet_follows_policy() {
     let cluster = Cluster::start_with(1, crate::support::Settings { alone: true, ..Default::default() }).await;
     let line = format!(
         "debug swarm --policy fleet -n 1300 --connected 100 --rounds 3 --flaps 1 --settle 0s --wait 1m --keep -o json --servers {}",
@@ -194,7 +194,7 @@ async fn the_nodes_of_a_fleet_see_their_teams_and_follow_the_policy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_swarm_measures_the_first_write_when_there_is_a_quorum_again() {
+async fn swarm_measures_quorum_recovery() {
     let mut cluster = Cluster::start(3).await;
     let (user, servers) = (cluster.create_user(3, "alice"), [1, 2, 3].map(|id| cluster.url(id)).join(","));
     let (dead, frozen) = (cluster.pid(1), cluster.pid(2));
@@ -206,7 +206,7 @@ async fn a_swarm_measures_the_first_write_when_there_is_a_quorum_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_swarm_has_more_connections_than_one_process_may_have_open_files() {
+async fn swarm_scales_past_open_file_limit() {
     let cluster = Cluster::start_with(1, crate::support::Settings { alone: true, ..Default::default() }).await;
     let key = cluster.cli(1, &format!("preauthkeys create --reusable --user {}", cluster.create_user(1, "alice")));
     let swarm = |files: u32| {

@@ -4,7 +4,7 @@ use crate::support::{Cluster, Fleet, Up, eventually_some};
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_of_a_replica_that_died_reach_each_other_again() {
+async fn clients_recover_from_relay_failure() {
     let mut cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);

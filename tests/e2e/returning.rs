@@ -14,7 +14,7 @@ const BUSY: u32 = 5;
 const AGAIN: Duration = Duration::from_millis(10);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_returns_takes_clients_within_moments_and_keeps_none_waiting() {
+async fn restarted_replica_serves_quickly() {
     let mut cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);

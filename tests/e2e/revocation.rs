@@ -47,7 +47,7 @@ async fn reaches_state(client: &Tailscaled, state: &str, peers: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sessions_end_on_every_replica() {
+async fn sessions_are_revoked_on_all_replicas() {
     let mut cluster = Cluster::start(3).await;
     let key = cluster.cli(1, "apikeys create");
     let cookie = sign_in(&cluster, 2, &key).await;
@@ -72,7 +72,7 @@ async fn sessions_end_on_every_replica() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn disabled_user_is_offered_a_login_until_enabled() {
+async fn disabled_user_needs_login() {
     let mut cluster = Cluster::start(3).await;
     let follower = cluster.leader(1).await % 3 + 1;
     cluster.create_user(1, "alice");

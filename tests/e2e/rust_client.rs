@@ -3,7 +3,7 @@
 use crate::support::{Cluster, Fleet, RustClient, Settings, Up};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_rust_client_joins_and_fetches_a_page_through_the_tunnel() {
+async fn rust_client_joins_and_exchanges_traffic() {
     let settings = Settings { insecure_relay: true, ..Settings::default() };
     let cluster = Cluster::start_with(3, settings).await;
     let alice = cluster.create_user(1, "alice");

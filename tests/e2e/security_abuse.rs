@@ -31,7 +31,7 @@ async fn borne(address: (std::net::Ipv4Addr, u16), first: &[u8], more: &[u8]) ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_and_half_open_connections_end_by_themselves() {
+async fn stalled_connections_time_out() {
     let cluster = Cluster::start(1).await;
     let (address, key) = (cluster.address(1), server_key(&cluster.url(1)).await);
     let handshake = Session::initiation(&key, &Machine::new("half-open"));
@@ -62,7 +62,7 @@ async fn slow_and_half_open_connections_end_by_themselves() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_pages_and_metrics_ask_under_which_name_they_were_found() {
+async fn only_pages_and_metrics_check_host() {
     let cluster = Cluster::start(1).await;
     let metrics = format!("http://{}:9090/metrics", cluster.address(1));
     let evil = [("Host", "evil.example")];

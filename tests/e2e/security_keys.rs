@@ -62,7 +62,7 @@ impl Hidden {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_secret_is_in_a_log_a_page_an_answer_a_file_or_a_backup() {
+async fn secrets_never_leak() {
     let outside = tempfile::tempdir().expect("a directory");
     let noise = {
         let mut bytes: [u8; 32] = rand::random();
@@ -189,7 +189,7 @@ async fn no_secret_is_in_a_log_a_page_an_answer_a_file_or_a_backup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_are_their_owners_alone() {
+async fn files_are_owner_only() {
     let cluster = Cluster::start(1).await;
     let file = cluster.dir().join("backup");
     let environment = [("QUORUMSCALE_SNAPSHOT_PASSPHRASE", "correct horse battery")];
@@ -207,7 +207,7 @@ async fn files_are_their_owners_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_is_accepted_by_no_replica_once_its_revocation_was_answered() {
+async fn revoked_key_is_rejected_everywhere() {
     let mut cluster = Cluster::start(3).await;
     for (round, frozen) in [None, Some(3), None].into_iter().enumerate() {
         let key = cluster.ok(2, &["apikeys", "create", "--owner", &format!("round{round}")]);
@@ -242,7 +242,7 @@ async fn a_key_is_accepted_by_no_replica_once_its_revocation_was_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_without_a_quorum_accepts_no_key_and_its_socket_still_answers() {
+async fn api_keys_require_a_quorum() {
     let mut cluster = Cluster::start(3).await;
     let key = cluster.ok(1, &["apikeys", "create"]);
     assert_eq!(ask(&cluster, 1, &key, "/user").await.0, 200);

@@ -97,7 +97,7 @@ async fn provider_and_roles_change_without_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn import_resolves_drift_and_outlasts_the_quorum() {
+async fn settings_import_resolves_drift() {
     let config = "dns: {extra_records_path: records.json}\n".into();
     let mut cluster = Cluster::start_with(3, Settings { config, ..Settings::default() }).await;
     let records = r#"[{"name": "wiki.tailnet.internal", "type": "A", "value": "192.0.2.1"}]"#;

@@ -142,7 +142,7 @@ impl Machines {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_machines_become_a_cluster_with_one_command_each_and_a_dead_one_is_replaced() {
+async fn setup_join_and_replace_a_replica() {
     let machines = Machines::new().await;
     let next = format!("sudo tailscale up --login-server {}", machines.url(1));
     let mut first = machines.set_up(1, "setup", &next).await;
@@ -185,7 +185,7 @@ async fn three_machines_become_a_cluster_with_one_command_each_and_a_dead_one_is
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_keeps_a_machine_from_joining_is_said_with_the_next_step() {
+async fn join_errors_suggest_a_fix() {
     let machines = Machines::new().await;
     let address = |n: u64| machines.address(n);
     let join_at = |machine: u64, line: &str| machines.fails(machine, &format!("{line} --address {}", address(machine)));
@@ -223,7 +223,7 @@ async fn what_keeps_a_machine_from_joining_is_said_with_the_next_step() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn setup_replaces_a_configuration_only_when_told_and_keeps_the_data() {
+async fn setup_force_keeps_data() {
     let machines = Machines::new().await;
     let mut server = machines.set_up(1, "setup", "sudo tailscale up").await;
     machines.ok(1, "users create alice");
@@ -269,7 +269,7 @@ async fn replicas_share_the_url_of_a_load_balancer() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn setup_rejects_a_virtual_ip_that_it_cannot_hold() {
+async fn setup_rejects_unusable_virtual_ip() {
     let machines = Machines::on_a_subnet().await;
     machines.network(2);
     for (virtual_ip, error) in [

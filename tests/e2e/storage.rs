@@ -16,7 +16,7 @@ const LEFT: u64 = 60 << 20;
 const KILLS: usize = 12;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_single_replica_that_is_killed_again_and_again_keeps_every_acknowledged_write() {
+async fn acknowledged_writes_survive_kills() {
     let mut cluster = Cluster::start(1).await;
     let mut acknowledged = BTreeSet::new();
     for round in 0..KILLS {
@@ -43,7 +43,7 @@ async fn a_single_replica_that_is_killed_again_and_again_keeps_every_acknowledge
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_changed_byte_on_disk_ends_the_start_of_that_replica_each_time_and_the_others_go_on() {
+async fn corrupt_store_prevents_startup() {
     let mut cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     cluster.healthy().await;
@@ -62,7 +62,7 @@ async fn one_changed_byte_on_disk_ends_the_start_of_that_replica_each_time_and_t
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for a loop device"]
-async fn a_disk_without_room_stops_writes_and_not_reads_and_heals_with_space() {
+async fn low_disk_blocks_only_writes() {
     let settings = Settings { disks: true, cluster_config: "  disk_reserve: 100MiB\n".into(), ..Settings::default() };
     let mut cluster = Cluster::start_with(1, settings).await;
     cluster.create_user(1, "alice");
@@ -97,7 +97,7 @@ async fn a_disk_without_room_stops_writes_and_not_reads_and_heals_with_space() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failing_sync_or_write_ends_that_replica_once_and_the_others_go_on() {
+async fn io_error_stops_only_that_replica() {
     let mut cluster = Cluster::start_with(3, Settings { failing_disks: true, ..Settings::default() }).await;
     let mut acknowledged = BTreeSet::new();
     for (round, (what, leads)) in

@@ -15,7 +15,7 @@ const POLICY: &str = r#"// alice may bring up servers
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machines_join_in_all_four_ways_and_reach_each_other() {
+async fn all_join_methods_work() {
     let cluster = Cluster::start(3).await;
     let fleet = Fleet::start(&[]);
     let nodes = all_four(&cluster, &fleet, [1, 2, 3]).await;
@@ -26,7 +26,7 @@ async fn machines_join_in_all_four_ways_and_reach_each_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machines_join_in_all_four_ways_with_headscales_own_example_as_configuration() {
+async fn join_with_headscale_example_config() {
     let cluster = Cluster::start_with(3, Settings { headscales_example: true, ..Settings::default() }).await;
     let fleet = Fleet::start(&[]);
     let nodes = all_four(&cluster, &fleet, [1, 2, 3]).await;
@@ -34,7 +34,7 @@ async fn machines_join_in_all_four_ways_with_headscales_own_example_as_configura
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machines_that_only_have_relays_reach_each_other_from_three_homes() {
+async fn relay_only_nodes_connect() {
     let cluster = Cluster::start(3).await;
     let fleet = Fleet::start(&[("TS_DEBUG_ALWAYS_USE_DERP", "1")]);
     let nodes = all_four(&cluster, &fleet, [1, 2, 3]).await;
@@ -67,24 +67,24 @@ enum Loss {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machines_join_in_all_four_ways_while_a_replica_is_dead() {
+async fn join_while_replica_is_dead() {
     all_four_with_one_lost(Loss::Killed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machines_join_in_all_four_ways_while_a_replica_is_paused() {
+async fn join_while_replica_is_paused() {
     all_four_with_one_lost(Loss::Paused).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn machines_join_in_all_four_ways_while_a_replica_is_cut_off() {
+async fn join_while_replica_is_isolated() {
     all_four_with_one_lost(Loss::CutOff).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn machines_join_in_all_four_ways_while_a_replica_hears_nobody() {
+async fn join_while_replica_is_deaf() {
     all_four_with_one_lost(Loss::Deaf).await;
 }
 
@@ -204,7 +204,7 @@ async fn listed_as_they_joined(cluster: &Cluster, id: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tag_that_the_user_does_not_own_registers_nothing() {
+async fn unowned_tag_is_rejected() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     let fleet = Fleet::start(&[]);
@@ -217,7 +217,7 @@ async fn a_tag_that_the_user_does_not_own_registers_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_that_was_approved_while_its_replica_was_down_comes_up() {
+async fn approval_while_replica_is_down() {
     let mut cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     let fleet = Fleet::start(&[]);

@@ -27,7 +27,7 @@ fn nobody_was_shown_offline(watchers: &Watchers) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn when_the_leader_dies_its_streams_move_and_no_other_stream_is_dropped() {
+async fn leader_kill_moves_only_its_streams() {
     let mut cluster = Cluster::start(3).await;
     let key = reusable_key(&cluster).await;
     let watchers = Watchers::start(&cluster, &[1, 2, 3], 12, &key).await;
@@ -55,7 +55,7 @@ async fn when_the_leader_dies_its_streams_move_and_no_other_stream_is_dropped() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restart_of_all_replicas_together_shows_no_node_offline() {
+async fn full_restart_marks_no_node_offline() {
     let mut cluster = Cluster::start(3).await;
     let key = reusable_key(&cluster).await;
     let watchers = Watchers::start(&cluster, &[1, 2, 3], 9, &key).await;
@@ -86,7 +86,7 @@ async fn a_restart_of_all_replicas_together_shows_no_node_offline() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolling_restart_under_load_loses_no_join_and_shows_no_node_offline() {
+async fn rolling_restart_loses_no_joins() {
     let mut cluster = Cluster::start(3).await;
     let key = reusable_key(&cluster).await;
     let watchers = Watchers::start(&cluster, &[1, 2, 3], 9, &key).await;
@@ -139,7 +139,7 @@ async fn a_rolling_restart_under_load_loses_no_join_and_shows_no_node_offline() 
 const STREAMS: usize = 1000;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_graceful_stop_with_a_thousand_streams_takes_five_seconds_and_hands_leadership_over() {
+async fn graceful_stop_drains_1000_streams() {
     let mut cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let leader = cluster.leader(1).await;
     // Use an empty policy, because a full mesh would send a million peer entries at startup.
@@ -169,7 +169,7 @@ async fn a_graceful_stop_with_a_thousand_streams_takes_five_seconds_and_hands_le
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stop_of_all_replicas_one_after_the_other_takes_five_seconds_each_with_a_thousand_streams() {
+async fn stopping_all_replicas_is_fast() {
     let mut cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, r#"{"acls": []}"#).expect("a policy file");

@@ -17,7 +17,7 @@ const SHARED: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for a TUN device"]
-async fn shared_folders_are_read_and_written_from_another_machine_as_the_policy_says() {
+async fn taildrive_follows_policy() {
     let cluster = Cluster::start_with(1, Settings { network: true, ..Settings::default() }).await;
     let alice = cluster.create_user(1, "alice");
     let policy = cluster.dir().join("policy.hujson");

@@ -4,7 +4,7 @@ use crate::support::{Cluster, Tailscaled, eventually, eventually_some};
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tailscale_up_joins_with_a_key_and_shows_up_as_online() {
+async fn up_joins_with_auth_key() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(2, &["preauthkeys", "create", "--user", &alice]);
@@ -27,7 +27,7 @@ async fn tailscale_up_joins_with_a_key_and_shows_up_as_online() {
 
 /// A container with `TS_AUTHKEY` does this on every start.
 #[tokio::test(flavor = "multi_thread")]
-async fn tailscale_up_succeeds_again_after_its_key_was_deleted() {
+async fn up_succeeds_after_key_is_deleted() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let created = cluster.json(1, &["preauthkeys", "create", "--user", &alice]);
@@ -41,7 +41,7 @@ async fn tailscale_up_succeeds_again_after_its_key_was_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tailscale_up_prints_a_page_and_returns_once_an_administrator_approved() {
+async fn up_waits_for_admin_approval() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     let daemon = Tailscaled::start().await;
@@ -59,7 +59,7 @@ async fn tailscale_up_prints_a_page_and_returns_once_an_administrator_approved()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tailscale_up_prints_why_a_key_is_refused() {
+async fn up_prints_key_errors() {
     let cluster = Cluster::start(3).await;
     let alice = cluster.create_user(1, "alice");
     let create = |more: &[&str]| cluster.json(1, &[&["preauthkeys", "create", "--user", &alice], more].concat());

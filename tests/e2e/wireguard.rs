@@ -18,7 +18,7 @@ const WITHIN: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for a TUN device"]
-async fn a_wireguard_peer_is_a_router_and_an_exit_node_though_the_leader_dies() {
+async fn wireguard_peer_routes_traffic() {
     let mut cluster = Cluster::start_in_namespaces().await;
     cluster.set_policy(1, POLICY);
     let network = cluster.network();
@@ -71,7 +71,7 @@ async fn a_wireguard_peer_is_a_router_and_an_exit_node_though_the_leader_dies() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_adds_all_peers_or_none() {
+async fn bulk_add_is_atomic() {
     let cluster = Cluster::start(1).await;
     cluster.create_user(1, "alice");
     let key = |n: u16| BASE64.encode(n.to_be_bytes().repeat(16));
@@ -106,7 +106,7 @@ async fn a_file_adds_all_peers_or_none() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for a TUN device"]
-async fn jailed_peer_cannot_send_files_to_its_users_nodes() {
+async fn jailed_peer_cannot_send_files() {
     let cluster = Cluster::start_in_namespaces().await;
     cluster.create_user(1, "alice");
     let network = cluster.network();
