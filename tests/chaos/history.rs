@@ -67,7 +67,7 @@ pub struct Events {
 
 impl History {
     pub fn events(&self) -> MutexGuard<'_, Events> {
-        self.0.lock().expect("nobody panics while it is held")
+        self.0.lock().expect("the lock is not poisoned")
     }
 
     pub fn acknowledge(&self) {

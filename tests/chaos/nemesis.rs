@@ -79,7 +79,7 @@ impl Nemesis<'_> {
             if faults.is_empty() {
                 faults = Fault::ALL.iter().copied().filter(|fault| fault.is_possible(&self.means)).collect();
                 faults.retain(|fault| fault.name().contains(&wanted));
-                assert!(!faults.is_empty(), "CHAOS_FAULTS={wanted} names a fault that is possible here");
+                assert!(!faults.is_empty(), "CHAOS_FAULTS={wanted} matches no fault that is available here");
                 self.dice.shuffle(&mut faults);
             }
             tokio::time::sleep(CALM).await;

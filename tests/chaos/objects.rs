@@ -35,7 +35,7 @@ struct Objects {
 
 impl Told {
     fn objects(&self) -> MutexGuard<'_, Objects> {
-        self.0.lock().expect("nobody panics while it is held")
+        self.0.lock().expect("the lock is not poisoned")
     }
 
     /// Returns the number of operations and the number of objects.

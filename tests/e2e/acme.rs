@@ -40,7 +40,7 @@ async fn shared(cluster: &Cluster, replicas: &[u64], root: &str, before: &[u8]) 
         }
         match &seen[0] {
             Ok((200, shown)) if shown != before && seen.iter().all(|other| *other == seen[0]) => return shown.clone(),
-            _ => assert!(Instant::now() < until, "one certificate on {replicas:?}: {seen:?}"),
+            _ => assert!(Instant::now() < until, "expected one new certificate on {replicas:?}: {seen:?}"),
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
@@ -60,10 +60,10 @@ async fn http01_certificate_is_shared_by_replicas() {
         assert!(warning.contains("port 80 of every address of vpn.example.com must lead to"), "{warning}");
         assert!(warning.contains("at once on SIGHUP"), "{warning}");
         let refused = get_by_tls((cluster.address(id), 8080), NAME, &root, "/health").await;
-        assert!(refused.is_err(), "there is no certificate to show");
+        assert!(refused.is_err(), "TLS should fail without a certificate");
     }
     let says = |id| cluster.log(id).contains("there is no certificate for vpn.example.com");
-    assert!((1..=3).any(says), "who tried it says so: {}", cluster.log(leader));
+    assert!((1..=3).any(says), "no replica logged the failed order: {}", cluster.log(leader));
 
     // Fix the DNS record and force an immediate retry.
     pebble.point(NAME, &[cluster.address(one)]).await;
@@ -82,8 +82,10 @@ async fn http01_certificate_is_shared_by_replicas() {
     let roots = cluster.dir().join("roots.pem");
     std::fs::write(&roots, &root).expect("a file");
     let names = pebble.name_server();
-    let fleet =
-        Fleet::start(&[("SSL_CERT_FILE", roots.to_str().expect("text")), ("TSCLIENT_NAME_SERVER", names.as_str())]);
+    let fleet = Fleet::start(&[
+        ("SSL_CERT_FILE", roots.to_str().expect("a UTF-8 path")),
+        ("TSCLIENT_NAME_SERVER", names.as_str()),
+    ]);
     let alice = cluster.create_user(1, "alice");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice]);
     let laptop = fleet.up("laptop", Up::at(format!("https://{NAME}:8080")).key(&key)).await;
@@ -107,7 +109,7 @@ async fn new_leader_resumes_order_and_renews() {
     cluster.kill(leader);
     gate.open();
     let first = shared(&cluster, &others, &root, &[]).await;
-    assert_eq!(pebble.orders(), 2, "the one that was refused, and the one that two leaders shared");
+    assert_eq!(pebble.orders(), 2, "expected one failed order and one that both leaders shared");
 
     cluster.start_replica(leader);
     shared(&cluster, &[1, 2, 3], &root, &first).await;

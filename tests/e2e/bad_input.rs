@@ -14,8 +14,8 @@ async fn send(url: &str, method: &str, headers: &[(&str, &str)], body: &[u8]) ->
 async fn unharmed(cluster: &Cluster) {
     let health = send(&format!("{}/health", cluster.url(1)), "GET", &[], b"").await;
     assert_eq!(health.status, 200, "{health:?}");
-    assert!(cluster.nodes(1).is_empty(), "no node came of it");
-    assert_eq!(cluster.json(1, &["users", "list"]), json!([]), "no user came of it");
+    assert!(cluster.nodes(1).is_empty(), "a node was created");
+    assert_eq!(cluster.json(1, &["users", "list"]), json!([]), "a user was created");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,8 +39,8 @@ async fn public_endpoints_reject_bad_requests() {
     ];
     for (method, path, body, expected) in cases {
         let reply = send(&format!("{url}{path}"), method, &[], body).await;
-        assert!(expected.contains(&reply.status), "{method} {path}: {reply:?} has one of {expected:?}");
-        assert!(!reply.body.contains("<img src=x"), "{method} {path} echoes nothing unescaped");
+        assert!(expected.contains(&reply.status), "{method} {path}: got {reply:?}, expected one of {expected:?}");
+        assert!(!reply.body.contains("<img src=x"), "{method} {path} echoed unescaped input");
     }
     unharmed(&cluster).await;
 }
@@ -82,7 +82,7 @@ async fn api_rejects_bad_requests() {
     ];
     for (method, path, body, expected) in cases {
         let reply = send(&format!("{url}{path}"), method, &with_key, body).await;
-        assert!(expected.contains(&reply.status), "{method} {path}: {reply:?} has one of {expected:?}");
+        assert!(expected.contains(&reply.status), "{method} {path}: got {reply:?}, expected one of {expected:?}");
     }
     unharmed(&cluster).await;
 }
@@ -98,7 +98,7 @@ async fn invalid_handshake_closes_connection() {
     for handshake in ["", "!!!", &STANDARD.encode(&garbage[..60]), &STANDARD.encode(&garbage), &STANDARD.encode(&old)] {
         let (line, rest) = raw_upgrade(address, handshake).await.unwrap_or_else(|e| panic!("{handshake:?}: {e}"));
         let refused = line.starts_with("HTTP/1.1 4") || rest.first() != Some(&2);
-        assert!(refused, "{handshake:?} is no handshake, but the answer is {line} and {} bytes", rest.len());
+        assert!(refused, "invalid handshake {handshake:?} was accepted with {line} and {} bytes", rest.len());
     }
     unharmed(&cluster).await;
 }
@@ -118,7 +118,7 @@ async fn garbage_bytes_close_connection() {
             stream.shutdown().await.ok();
             let mut answer = Vec::new();
             let end = tokio::time::timeout(std::time::Duration::from_secs(60), stream.read_to_end(&mut answer)).await;
-            assert!(end.is_ok(), "port {port} does not hold on to {bytes:?}");
+            assert!(end.is_ok(), "port {port} kept the connection open after {bytes:?}");
         }
     }
     unharmed(&cluster).await;
@@ -151,7 +151,7 @@ async fn noise_endpoints_reject_bad_requests() {
         let shown = &body[..body.len().min(80)];
         let (status, text) =
             session.post(path, body.as_bytes()).await.unwrap_or_else(|e| panic!("{path} {shown}: {e}"));
-        assert!(expected.contains(&status), "{path} {shown}: {status} {text} has one of {expected:?}");
+        assert!(expected.contains(&status), "{path} {shown}: got {status} {text}, expected one of {expected:?}");
     }
     unharmed(&cluster).await;
 }
@@ -163,12 +163,12 @@ async fn stolen_node_key_is_rejected() {
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let server = server_key(&cluster.url(1)).await;
     let owner = Machine::new("owner");
-    let registered = owner.register(cluster.address(1), &server, &key).await.expect("an answer");
+    let registered = owner.register(cluster.address(1), &server, &key).await.expect("a response");
     assert!(registered.accepted(), "{registered:?}");
 
     let mut thief = Machine::new("thief");
     thief.node_key = owner.node_key.clone();
-    let refused = thief.register(cluster.address(1), &server, &key).await.expect("an answer");
+    let refused = thief.register(cluster.address(1), &server, &key).await.expect("a response");
     assert!(!refused.accepted() && refused.error().contains("node key"), "{refused:?}");
     let nodes = cluster.nodes(1);
     assert_eq!(nodes.len(), 1, "{nodes:#?}");

@@ -62,7 +62,7 @@ impl Resolver {
 
     /// Waits for the first query.
     async fn asked(&self) {
-        assert!(self.asked.clone().wait_for(|asked| *asked).await.is_ok(), "the resolver listens");
+        assert!(self.asked.clone().wait_for(|asked| *asked).await.is_ok(), "the resolver stopped listening");
     }
 
     fn open(&self) {
@@ -88,12 +88,12 @@ fn text(output: &Output) -> String {
 /// Starts a node whose client orders certificates from this CA.
 async fn machine(pebble: &Pebble, cluster: &Cluster, at: u64, name: &str) -> Tailscaled {
     let (directory, trusted) = (pebble.directory(), pebble.own_certificate());
-    let trusted = trusted.to_str().expect("text");
+    let trusted = trusted.to_str().expect("a UTF-8 path");
     let environment = [("TS_DEBUG_ACME_DIRECTORY_URL", directory.as_str()), ("SSL_CERT_FILE", trusted)];
     let daemon = Tailscaled::start_with(&environment).await;
     let key = cluster.ok(at, &["preauthkeys", "create", "--tags", "tag:web"]);
     let joined = daemon.up(&cluster.url(at), &[&format!("--hostname={name}"), &format!("--authkey={key}")]);
-    joined.expect("it joins");
+    joined.expect("the node joins");
     daemon
 }
 
@@ -123,10 +123,10 @@ async fn node_certificate_survives_failover() {
     let web = Arc::new(web);
     let (asks, path) = (web.clone(), dir.path().to_owned());
     let certified = tokio::task::spawn_blocking(move || cert(&asks, &path, "web.net.example.com"));
-    tokio::time::timeout(Duration::from_secs(60), resolver.asked()).await.expect("the CA asks");
+    tokio::time::timeout(Duration::from_secs(60), resolver.asked()).await.expect("the CA sends a query");
     cluster.kill(taker);
     resolver.open();
-    let output = certified.await.expect("it runs");
+    let output = certified.await.expect("the task does not panic");
     assert!(output.status.success(), "tailscale cert: {}", text(&output));
     assert!(std::fs::read_to_string(dir.path().join("cert.pem")).expect("a file").contains("BEGIN CERTIFICATE"));
 
@@ -141,7 +141,7 @@ async fn node_certificate_survives_failover() {
 
     let roots = dir.path().join("roots.pem");
     std::fs::write(&roots, pebble.root().await).expect("a file");
-    let fleet = Fleet::start(&[("SSL_CERT_FILE", roots.to_str().expect("text"))]);
+    let fleet = Fleet::start(&[("SSL_CERT_FILE", roots.to_str().expect("a UTF-8 path"))]);
     let key = cluster.ok(others[0], &["preauthkeys", "create", "--tags", "tag:web"]);
     let laptop = fleet.up("laptop", Up::at(cluster.url(others[0])).key(&key)).await;
     laptop.running().await;
@@ -149,14 +149,14 @@ async fn node_certificate_survives_failover() {
     loop {
         match laptop.get("https://web.net.example.com/").await {
             Ok(body) => break assert_eq!(body, "hello by HTTPS"),
-            Err(error) => assert!(std::time::Instant::now() < until, "the page opens: {error}"),
+            Err(error) => assert!(std::time::Instant::now() < until, "failed to fetch the page: {error}"),
         }
     }
 
     // A wildcard certificate requires two TXT records at the same time.
     let policy = dir.path().join("policy.hujson");
     std::fs::write(&policy, POLICY).expect("a file");
-    cluster.ok(others[1], &["policy", "set", "-f", policy.to_str().expect("text")]);
+    cluster.ok(others[1], &["policy", "set", "-f", policy.to_str().expect("a UTF-8 path")]);
     eventually("it gets a certificate for all names below its own", Duration::from_secs(60), || {
         cert(&web, dir.path(), "*.web.net.example.com").status.success()
     })
@@ -199,7 +199,7 @@ async fn serve_without_dns_suggests_http() {
     let cluster = Cluster::start(1).await;
     let key = cluster.ok(1, &["preauthkeys", "create", "--tags", "tag:web"]);
     let web = Tailscaled::start().await;
-    web.up(&cluster.url(1), &["--hostname=web", &format!("--authkey={key}")]).expect("it joins");
+    web.up(&cluster.url(1), &["--hostname=web", &format!("--authkey={key}")]).expect("the node joins");
     for (arguments, told) in [
         (["serve", "--bg", "3000"], "tailscale serve --http=80 TARGET"),
         (["funnel", "--bg", "3000"], "does not offer Funnel"),

@@ -169,7 +169,10 @@ async fn virtual_ip_follows_the_setting() {
         // The console is only served under the cluster's own names and addresses.
         lan.shell(20, &format!("curl -gsfL --noproxy '*' --retry 3 --retry-all-errors {}/console/", url(address)));
         let route = lan.shell(host_of(holder), &format!("ip route get {peer}"));
-        assert!(route.contains(" src ") && !route.contains(&address.to_string()), "not a source address: {route}");
+        assert!(
+            route.contains(" src ") && !route.contains(&address.to_string()),
+            "the virtual IP is used as a source address: {route}"
+        );
     }
     for invalid in ["127.0.0.9", "192.168.1.100/24", "ff02::1"] {
         let refused = lan.run(1, &format!("settings set cluster.virtual_ip {invalid}"));
@@ -220,7 +223,7 @@ async fn unfit_replicas_are_reported() {
 
     lan.reconfigure(3, "  virtual_ip:", "  virtual_ip_interface: eth7\n  virtual_ip:");
     lan.stop(3).await;
-    assert!(lan.holders(VIRTUAL_IP).is_empty(), "a stopped replica leaves no address behind");
+    assert!(lan.holders(VIRTUAL_IP).is_empty(), "the stopped replica left the address behind");
     lan.start().await;
     lan.reports(1, "Replica 3 cannot hold the virtual IP: it has no network interface named \"eth7\"").await;
     lan.reports(1, "Single point of failure: No replica can hold the virtual IP").await;
@@ -238,7 +241,7 @@ async fn shows_risk(cluster: &Cluster, id: u64, text: Option<&str>) {
 async fn has_metric(cluster: &Cluster, line: &str) {
     let (url, began) = (format!("http://{}:9090/metrics", cluster.address(2)), Instant::now());
     while !crate::support::request("GET", &url, &[], b"").await.is_ok_and(|reply| reply.body.contains(line)) {
-        assert!(began.elapsed() < PATIENCE, "the metrics include {line:?}");
+        assert!(began.elapsed() < PATIENCE, "the metrics do not include {line:?}");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }

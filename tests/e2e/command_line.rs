@@ -16,7 +16,7 @@ async fn cli_fails_over_and_writes_once() {
     let output = cluster.run_anywhere(&environment, &["users", "list", "-o", "json"]);
     assert!(output.status.success(), "{output:?}");
     let users: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
-    assert_eq!(users.as_array().map(Vec::len), Some(1), "exactly one user: {users}");
+    assert_eq!(users.as_array().map(Vec::len), Some(1), "expected exactly one user: {users}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -36,7 +36,7 @@ async fn headscale_symlink_behaves_the_same() {
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_quorumscale"), &link).expect("a link");
     let config = cluster.dir().join("node1/config.yaml");
     let output = std::process::Command::new(link).arg("-c").arg(config).args(["users", "list"]).output();
-    let output = output.expect("it runs");
+    let output = output.expect("the binary runs");
     assert!(output.status.success(), "{output:?}");
     assert_eq!(String::from_utf8_lossy(&output.stdout).trim_end(), cluster.ok(1, &["users", "list"]));
 }
@@ -65,7 +65,7 @@ async fn invalid_commands_change_nothing() {
     ];
     for (index, (arguments, error)) in cases.iter().enumerate() {
         let said = cluster.fails(index as u64 % 3 + 1, arguments);
-        assert!(said.contains("Error: ") && said.contains(error), "{arguments:?}: {said:?} says {error:?}");
+        assert!(said.contains("Error: ") && said.contains(error), "{arguments:?}: {said:?} should contain {error:?}");
     }
     assert_eq!(cluster.json(2, &["users", "list"]).as_array().map(Vec::len), Some(1));
     assert_eq!(cluster.json(3, &["preauthkeys", "list"]), serde_json::json!([]));
@@ -77,7 +77,7 @@ async fn policy_errors_name_the_bad_value() {
     let set = |text: &str| {
         let file = cluster.dir().join("policy.hujson");
         std::fs::write(&file, text).expect("a policy file");
-        cluster.fails(1, &["policy", "set", "-f", file.to_str().expect("text")])
+        cluster.fails(1, &["policy", "set", "-f", file.to_str().expect("valid text")])
     };
     let cases = [
         (r#"{"derpMap": {}}"#, "derpMap"),
@@ -91,8 +91,8 @@ async fn policy_errors_name_the_bad_value() {
     ];
     for (text, names) in cases {
         let error = set(text);
-        assert!(error.contains(names), "{text}: {error:?} names {names:?}");
+        assert!(error.contains(names), "{text}: {error:?} should contain {names:?}");
     }
     let error = cluster.fails(1, &["policy", "get"]);
-    assert!(error.contains("policy not found"), "none was stored: {error}");
+    assert!(error.contains("policy not found"), "no policy should be stored: {error}");
 }

@@ -72,7 +72,11 @@ async fn policy_edit_survives_replica_loss() {
     cluster.kill(1);
     browser.shows("No connection to the cluster", SHOWN).await;
     browser.shows("Try another replica: replica 2 replica 3", SHOWN).await;
-    assert_eq!(browser.run("return document.querySelector('textarea').value").await, policy, "what was typed is there");
+    assert_eq!(
+        browser.run("return document.querySelector('textarea').value").await,
+        policy,
+        "the unsaved edit was lost"
+    );
     cluster.start_replica(1);
     cluster.healthy().await;
     browser.until("document.querySelector('#banner').hidden", SHOWN).await;
@@ -82,7 +86,10 @@ async fn policy_edit_survives_replica_loss() {
     browser.press("Save").await;
     browser.shows("The policy is in force", SHOWN).await;
     assert_eq!(cluster.ok(3, &["policy", "get"]).trim(), policy.trim());
-    assert!(cluster.ok(2, &["audit", "list"]).contains("alice (console session"), "the audit log names who it was");
+    assert!(
+        cluster.ok(2, &["audit", "list"]).contains("alice (console session"),
+        "the audit log should name the actor"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -99,7 +106,7 @@ async fn link_is_single_use_and_read_only() {
     assert_eq!(
         browser.run("return document.querySelectorAll('main button').length").await,
         0,
-        "there is nothing to press"
+        "an auditor should see no buttons"
     );
     let forced = "return fetch('/api/v1/user/1', {method: 'DELETE'}).then((answer) => answer.status)";
     assert_eq!(browser.run(forced).await, 403);
@@ -114,7 +121,7 @@ async fn link_is_single_use_and_read_only() {
     let end = format!("{}/api/v1/console/sessions/{}", cluster.url(1), session["id"].as_str().expect("an id"));
     let headers = [("authorization", format!("Bearer {}", key.trim()))];
     let headers = headers.iter().map(|(name, value)| (*name, value.as_str())).collect::<Vec<_>>();
-    assert_eq!(request("DELETE", &end, &headers, b"").await.expect("an answer").status, 200);
+    assert_eq!(request("DELETE", &end, &headers, b"").await.expect("a response").status, 200);
     browser.visit(&format!("{}/console/#/keys", cluster.url(1))).await;
     browser.shows("API key", SHOWN).await;
 }
@@ -300,14 +307,14 @@ async fn inspect(browser: &Chromium, name: &str, form: &str) {
         std::fs::write(pictures.join(format!("{name}-{form}.png")), browser.screenshot().await).expect("a file");
     }
     let fits = "return document.documentElement.scrollWidth <= document.documentElement.clientWidth";
-    assert_eq!(browser.run(fits).await, true, "{name} fits its window, {form}");
+    assert_eq!(browser.run(fits).await, true, "{name} overflows its window ({form})");
     let axe = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console/node_modules/axe-core/axe.min.js");
     if let Ok(axe) = std::fs::read_to_string(axe) {
         let script = format!(
             "{axe}; return axe.run().then(({{violations}}) => violations.map((one) => one.id + ': ' + \
              one.nodes.map((node) => node.target + ' ' + node.failureSummary).join('; ')))"
         );
-        assert_eq!(browser.run(&script).await, serde_json::json!([]), "axe-core finds nothing on {name}, {form}");
+        assert_eq!(browser.run(&script).await, serde_json::json!([]), "axe-core found violations on {name} ({form})");
     }
 }
 

@@ -50,27 +50,27 @@ async fn isolated_replica_sheds_clients() {
     })
     .await;
     for ended in watchers.ended() {
-        assert_eq!(ended.replica, lost, "no stream of another replica is dropped: {ended:?}");
-        let (at, to) = ended.back.expect("it is back");
-        assert_ne!(to, lost, "refused before the upgrade, so the client goes on to the next: {ended:?}");
-        assert_eq!(ended.failed, 0, "a healthy one at the first attempt: {ended:?}");
+        assert_eq!(ended.replica, lost, "a stream on another replica was dropped: {ended:?}");
+        let (at, to) = ended.back.expect("the node has reconnected");
+        assert_ne!(to, lost, "the node reconnected to the isolated replica: {ended:?}");
+        assert_eq!(ended.failed, 0, "the first reconnection attempt failed: {ended:?}");
         println!(
             "a stream ended {:.2} s after the cut, and was away for {:.2} s",
             (ended.at - cut).as_secs_f64(),
             (at - ended.at).as_secs_f64()
         );
     }
-    let health = request("GET", &format!("{url}/health"), &[], b"").await.expect("an answer");
+    let health = request("GET", &format!("{url}/health"), &[], b"").await.expect("a response");
     assert_eq!((health.status, health.json()["status"].as_str()), (503, Some("fail")), "{health:?}");
     assert_eq!(status(&url, "/readyz").await, 503);
     assert_eq!(status(&url, "/livez").await, 200);
     let machine = Machine::new("late");
-    let refused = Session::open(cluster.address(lost), &server, &machine).await.err().expect("no upgrade");
+    let refused = Session::open(cluster.address(lost), &server, &machine).await.err().expect("the upgrade is rejected");
     assert!(refused.contains("503"), "{refused}");
     let begun = Instant::now();
     let refused = cluster.fails(lost, &["users", "create", "bob"]);
-    assert!(refused.contains("majority"), "a write is refused with the reason: {refused}");
-    assert!(begun.elapsed() < GIVES_UP, "and not hung");
+    assert!(refused.contains("majority"), "the error should give the reason: {refused}");
+    assert!(begun.elapsed() < GIVES_UP, "the write hung");
     // The other replicas still have a quorum.
     cluster.create_user(others(lost)[0], "carol");
 
@@ -80,15 +80,15 @@ async fn isolated_replica_sheds_clients() {
     // Reads through the leader can succeed before the replica has confirmed that it is ready.
     let healed = Instant::now();
     while status(&url, "/readyz").await != 200 {
-        assert!(healed.elapsed() < BACK, "it takes clients again");
+        assert!(healed.elapsed() < BACK, "the replica did not become ready again");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert!(machine.register(cluster.address(lost), &server, &key).await.is_ok_and(|r| r.accepted()));
     let users = cluster.json(lost, &["users", "list"]);
     let names: Vec<_> = users.as_array().into_iter().flatten().filter_map(|user| user["name"].as_str()).collect();
-    assert_eq!(names, ["alice", "carol"], "what was refused did not happen, what was not did");
+    assert_eq!(names, ["alice", "carol"], "only the acknowledged writes should be applied");
     let marks = watchers.false_marks(GRACE);
-    assert!(marks.is_empty(), "nobody was shown offline: {marks:#?}");
+    assert!(marks.is_empty(), "nodes were falsely marked offline: {marks:#?}");
     assert_eq!(watchers.wrong(), Vec::<String>::new());
 }
 
@@ -127,7 +127,7 @@ async fn unreachable_leader_steps_down() {
     eventually("the leader knows that it serves nobody", BACK, || has_problem(one, "cut-off")).await;
     cluster.network().heal();
     eventually("it is well again", BACK, || cluster.run(one, &["health"]).status.success()).await;
-    assert_eq!(cluster.leader(two).await, leader, "another one would be missed as much");
+    assert_eq!(cluster.leader(two).await, leader, "one cut-off follower should not move leadership");
 
     let is_outside = |id: u64, why: &str| {
         cluster.status(id).is_some_and(|status| status["outside"].as_str().is_some_and(|text| text.contains(why)))
@@ -147,7 +147,7 @@ async fn unreachable_leader_steps_down() {
     let why = format!("does not reach replica {leader} at");
     eventually("the old one says why it serves nobody", BACK, || is_outside(leader, &why)).await;
     let log = cluster.log(leader);
-    assert!(!log.contains("did not take over"), "it asks its successor, from whom it hears nothing: {log}");
+    assert!(!log.contains("did not take over"), "the old leader missed the successful transfer: {log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -171,13 +171,13 @@ async fn flapping_follower_is_not_disruptive() {
         cluster.network().heal();
         tokio::time::sleep(Duration::from_millis(100 + 100 * (round % 4))).await;
     }
-    assert_eq!(cluster.leader(witness).await, leader, "the leader still leads");
+    assert_eq!(cluster.leader(witness).await, leader, "the leader changed");
     eventually("it hears of the leader again", BACK, || {
         cluster.status(flapping).is_some_and(|status| status["leader"] == leader)
     })
     .await;
-    assert_eq!(term(&cluster, witness), before, "no term was spent");
-    assert!(watchers.ended().is_empty(), "no stream was dropped: {:#?}", watchers.ended());
+    assert_eq!(term(&cluster, witness), before, "the term changed");
+    assert!(watchers.ended().is_empty(), "streams were dropped: {:#?}", watchers.ended());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -193,7 +193,7 @@ async fn partitioned_followers_keep_leader() {
     cluster.create_user(two, "bob");
     assert_eq!(cluster.leader(one).await, leader);
     assert_eq!(cluster.leader(two).await, leader);
-    assert_eq!(term(&cluster, leader), before, "no term was spent");
+    assert_eq!(term(&cluster, leader), before, "the term changed");
 }
 
 /// The Go client uses the first candidate that completes the upgrade.
@@ -221,11 +221,15 @@ async fn stock_client_skips_isolated_replica() {
     for node in &nodes {
         cluster.shows_online(survivor, node.name(), true, Duration::from_secs(1)).await;
         let peers = node.status().await["peers"].as_array().cloned().unwrap_or_default();
-        assert!(peers.iter().all(|peer| peer["online"] == true), "{} sees all as online: {peers:?}", node.name());
+        assert!(
+            peers.iter().all(|peer| peer["online"] == true),
+            "{} should see all peers online: {peers:?}",
+            node.name()
+        );
     }
     let marks = watchers.false_marks(GRACE);
-    assert!(marks.is_empty(), "nobody was shown offline: {marks:#?}");
+    assert!(marks.is_empty(), "nodes were falsely marked offline: {marks:#?}");
     let log = fleet.log();
     let failed: Vec<_> = log.lines().filter(|line| line.contains("mapRoutine") && line.contains("backoff:")).collect();
-    assert!(failed.len() <= nodes.len(), "one pause after its stream's end, and no other: {failed:#?}");
+    assert!(failed.len() <= nodes.len(), "each node should back off at most once: {failed:#?}");
 }

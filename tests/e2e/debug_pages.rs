@@ -10,7 +10,7 @@ const SHOWN: Duration = Duration::from_secs(30);
 async fn serves_go_style_debug_pages() {
     let cluster = Cluster::start(1).await;
     let base = format!("http://{}:9090/debug/", cluster.address(1));
-    let get = async |page: &str| request("GET", &format!("{base}{page}"), &[], b"").await.expect("an answer");
+    let get = async |page: &str| request("GET", &format!("{base}{page}"), &[], b"").await.expect("a response");
 
     let index = get("").await.body;
     for page in ["vars", "varz", "gc", "pprof/", "statsviz/"] {
@@ -38,9 +38,9 @@ async fn go_pprof_reads_cpu_profile() {
     });
     while !tool.is_finished() {
         // Keep the server busy.
-        request("GET", &format!("{base}/metrics"), &[], b"").await.expect("an answer");
+        request("GET", &format!("{base}/metrics"), &[], b"").await.expect("a response");
     }
-    let output = tool.await.expect("it ends").expect("go runs");
+    let output = tool.await.expect("the task does not panic").expect("go runs");
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && text.contains("quorumscale::"), "{output:?}");
 }
@@ -49,12 +49,12 @@ async fn go_pprof_reads_cpu_profile() {
 async fn concurrent_profile_is_rejected() {
     let cluster = Cluster::start(1).await;
     let url = format!("http://{}:9090/debug/pprof/profile?seconds=1", cluster.address(1));
-    let take = async || request("GET", &url, &[], b"").await.expect("an answer");
+    let take = async || request("GET", &url, &[], b"").await.expect("a response");
     let (first, second) = tokio::join!(take(), take());
     let refused = if first.status == 409 { &first } else { &second };
     assert_eq!((first.status + second.status, refused.status), (200 + 409, 409), "{refused:?}");
     assert!(refused.body.starts_with("a profile is being taken already"), "{refused:?}");
-    assert_eq!(take().await.status, 200, "afterwards there is room again");
+    assert_eq!(take().await.status, 200, "a later profile should succeed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -68,9 +68,9 @@ async fn statsviz_draws_charts() {
     // Drawing a line requires two samples.
     let begun = Instant::now();
     while browser.run(drawn).await.as_u64() < Some(6) {
-        assert!(begun.elapsed() < SHOWN, "six lines are drawn: {}", browser.text().await);
+        assert!(begun.elapsed() < SHOWN, "fewer than six lines were drawn: {}", browser.text().await);
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     let fits = "return document.documentElement.scrollWidth <= document.documentElement.clientWidth";
-    assert_eq!(browser.run(fits).await, true, "on a phone");
+    assert_eq!(browser.run(fits).await, true, "the page overflows a phone screen");
 }

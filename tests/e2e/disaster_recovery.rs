@@ -29,7 +29,7 @@ async fn reconnects(machines: &Machines, machine: u64, client: &Tailscaled) {
 /// Kills the servers, and deletes the configuration and data of machine 1.
 fn lose_everything(machines: &Machines, servers: Vec<Process>) {
     drop(servers);
-    std::fs::remove_dir_all(machines.dir(1)).expect("the machine is lost");
+    std::fs::remove_dir_all(machines.dir(1)).expect("the directory can be removed");
 }
 
 fn is_untouched(machines: &Machines, machine: u64) -> bool {
@@ -116,7 +116,10 @@ async fn restore_reads_older_backups() {
         assert!(machines.ok(machine, "nodes list").contains("desk"));
         machines.ok(machine, "users create bob");
         if release == "0.2.0" {
-            assert!(machines.ok(machine, "settings get devices.approval").contains("true"), "it was on in the file");
+            assert!(
+                machines.ok(machine, "settings get devices.approval").contains("true"),
+                "the setting was enabled in the old configuration file"
+            );
         }
     }
 }
@@ -254,7 +257,10 @@ async fn minio_backups_survive_an_outage_a_killed_leader_and_the_loss_of_all_rep
     reconnects(&machines, 1, &client).await;
     next_backup(&machines, 1, &Value::Null).await;
     let now = minio.keys().await;
-    assert!(now.len() > 2 && keys.iter().all(|key| now.contains(key)), "the old cluster's backups stay: {now:?}");
+    assert!(
+        now.len() > 2 && keys.iter().all(|key| now.contains(key)),
+        "the old cluster's backups should be kept: {now:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,7 +29,7 @@ async fn writes_resume_after_leader_kill() {
         let begun = Instant::now();
         cluster.kill(leader);
         while !create(&survivor, &bearer, &format!("user{round}")).await {
-            assert!(begun.elapsed() < AFTER_A_KILL.1 * BUSY, "a write succeeds within {:?}", begun.elapsed());
+            assert!(begun.elapsed() < AFTER_A_KILL.1 * BUSY, "no write succeeded within {:?}", begun.elapsed());
         }
         times.push(begun.elapsed());
         cluster.start_replica(leader);
@@ -37,7 +37,7 @@ async fn writes_resume_after_leader_kill() {
     }
     times.sort();
     println!("next write after a SIGKILL of the leader: {times:.2?}");
-    assert!(times[ROUNDS / 2] < AFTER_A_KILL.0 * BUSY, "half of the times within a second: {times:?}");
+    assert!(times[ROUNDS / 2] < AFTER_A_KILL.0 * BUSY, "the median failover is too slow: {times:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,7 +72,7 @@ async fn writes_resume_after_leader_transfer() {
         let path = format!("{}/api/v1/cluster/leader", cluster.url(leader));
         let asked = Instant::now();
         loop {
-            let reply = request("POST", &path, &headers, transfer.as_bytes()).await.expect("an answer");
+            let reply = request("POST", &path, &headers, transfer.as_bytes()).await.expect("a response");
             if reply.status == 200 {
                 assert_eq!(reply.json()["leader"], to, "{reply:?}");
                 break;
@@ -80,9 +80,9 @@ async fn writes_resume_after_leader_transfer() {
             // The target did not take over in time, so retry.
             assert!(asked.elapsed() < Duration::from_secs(30), "{reply:?}");
         }
-        gaps.push(writer.await.expect("the writer ends"));
+        gaps.push(writer.await.expect("the writer does not panic"));
     }
     gaps.sort();
     println!("longest time without a write around a planned transfer: {gaps:.0?}");
-    assert!(gaps[ROUNDS / 2] < AFTER_A_TRANSFER * BUSY, "half of the times within 50 ms: {gaps:?}");
+    assert!(gaps[ROUNDS / 2] < AFTER_A_TRANSFER * BUSY, "the median gap is too long: {gaps:?}");
 }

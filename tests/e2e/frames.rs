@@ -18,7 +18,7 @@ async fn clients_decode_spliced_and_plain_maps() {
         let (key, server_key) = (key.clone(), server_key);
         async move {
             let registered = Machine::new(&format!("other-{number}")).register(home, &server_key, &key).await;
-            assert!(registered.expect("it registers").accepted());
+            assert!(registered.expect("a response").accepted());
         }
     };
     stream::iter(0..OTHERS).map(register).buffer_unordered(16).collect::<Vec<()>>().await;

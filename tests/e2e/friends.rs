@@ -37,10 +37,10 @@ impl Friend {
     async fn refused(&self, method: &str, path: &str, body: Value, status: u16) -> String {
         let reply = self.ask(method, path, &body).await;
         assert_eq!(reply.status, status, "{method} {path}: {}", reply.body);
-        assert_eq!(reply.header("content-type"), "application/json", "all that generated clients can read");
+        assert_eq!(reply.header("content-type"), "application/json", "generated clients accept only this content type");
         let problem = reply.json();
-        assert!(problem["code"].is_u64(), "by which it knows an error of 0.29: {problem}");
-        problem["message"].as_str().expect("a text for people").to_owned()
+        assert!(problem["code"].is_u64(), "tools recognize Headscale 0.29 errors by `code`: {problem}");
+        problem["message"].as_str().expect("an error message").to_owned()
     }
 
     /// Creates a pending registration and returns its auth ID.
@@ -124,7 +124,8 @@ async fn headplane_api_calls_work() {
 
         // Headplane detects features from a `MAJOR.MINOR.PATCH` version. Tags have been a single list since 0.28.
         let version = friend.call("GET", "/version", none.clone(), &json!({"version": "text"})).await;
-        let version = version["version"].as_str().expect("text").split(['-', '+']).next().expect("a part").to_owned();
+        let version =
+            version["version"].as_str().expect("valid text").split(['-', '+']).next().expect("a part").to_owned();
         let parts: Vec<u32> = version.split('.').map(|part| part.parse().expect("a number")).collect();
         assert!(parts.len() == 3 && (parts[0], parts[1]) >= (0, 28), "{version}");
         assert_eq!(friend.ask("GET", "/health", &none).await.status, 200);
@@ -132,7 +133,8 @@ async fn headplane_api_calls_work() {
         // At login, it looks up the expiry of its own key.
         let keys = json!({"apiKeys": [{"prefix": "text", "expiration": "time"}]});
         let keys = friend.call("GET", "/api/v1/apikey", none.clone(), &keys).await;
-        let is_own = |key: &Value| friend.key.starts_with(&key["prefix"].as_str().expect("text").replace('*', ""));
+        let is_own =
+            |key: &Value| friend.key.starts_with(&key["prefix"].as_str().expect("valid text").replace('*', ""));
         assert!(keys["apiKeys"].as_array().expect("a list").iter().any(is_own), "{keys}");
 
         let name = format!("plane{id}");
@@ -167,7 +169,10 @@ async fn headplane_api_calls_work() {
         let text = friend.refused("PUT", "/api/v1/policy", json!({"policy": "{"}), 409).await;
         assert!(text.contains("parsing HuJSON:"), "{text}");
         let text = friend.refused("PUT", "/api/v1/policy", json!({"policy": r#"{"acl": []}"#}), 409).await;
-        assert!(text.contains("parsing policy from bytes: unknown field"), "shown beside its editor: {text}");
+        assert!(
+            text.contains("parsing policy from bytes: unknown field"),
+            "Headplane shows this next to its editor: {text}"
+        );
         let tags = json!({"tags": ["tag:unheard-of"]});
         let text = friend.refused("POST", &format!("{path}/tags"), tags, 400).await;
         assert!(text.contains("tag:unheard-of"), "{text}");
@@ -206,7 +211,7 @@ async fn headscale_admin_api_calls_work() {
         let new = friend.call("POST", "/api/v1/apikey", created, &json!({"apiKey": "text"})).await;
         friend.call("POST", "/api/v1/apikey/expire", json!({"prefix": friend.key}), &empty).await;
         friend.refused("GET", "/api/v1/user", none.clone(), 401).await;
-        friend.key = new["apiKey"].as_str().expect("text").into();
+        friend.key = new["apiKey"].as_str().expect("valid text").into();
         let keys = json!({"apiKeys": [{"id": "id", "createdAt": "time", "prefix": "text", "expiration": "time"}]});
         friend.call("GET", "/api/v1/apikey", none.clone(), &keys).await;
 
@@ -225,13 +230,13 @@ async fn headscale_admin_api_calls_work() {
         let mut reads = pre_auth_key();
         reads["user"] = user();
         let keys = friend.call("GET", &path, none.clone(), &json!({"preAuthKeys": [reads]})).await;
-        assert_eq!(keys["preAuthKeys"].as_array().map(Vec::len), Some(1), "this user's alone: {keys}");
+        assert_eq!(keys["preAuthKeys"].as_array().map(Vec::len), Some(1), "expected only this user's key: {keys}");
         let expire = json!({"user": user_id, "key": keys["preAuthKeys"][0]["key"]});
         friend.call("POST", "/api/v1/preauthkey/expire", expire, &empty).await;
         let keys = friend.call("GET", &path, none.clone(), &json!({})).await;
         let end: jiff::Timestamp =
-            keys["preAuthKeys"][0]["expiration"].as_str().expect("text").parse().expect("a time");
-        assert!(end < "2099-01-01T00:00:00Z".parse().expect("a time"), "it expired: {keys}");
+            keys["preAuthKeys"][0]["expiration"].as_str().expect("valid text").parse().expect("a time");
+        assert!(end < "2099-01-01T00:00:00Z".parse().expect("a time"), "the key should be expired: {keys}");
 
         let key = friend.waiting(&name, &name).await;
         let path = format!("/api/v1/node/register?user={name}&key={key}");
@@ -312,7 +317,7 @@ async fn generated_client_api_calls_work() {
         let path = format!("/api/v1/preauthkey?id={}", key["preAuthKey"]["id"].as_str().expect("an id"));
         friend.call("DELETE", &path, none.clone(), &empty).await;
         let key = friend.call("POST", "/api/v1/apikey", json!({"expiration": until}), &json!({"apiKey": "text"})).await;
-        let prefix = key["apiKey"].as_str().expect("text").split('-').nth(2).expect("a prefix").to_owned();
+        let prefix = key["apiKey"].as_str().expect("valid text").split('-').nth(2).expect("a prefix").to_owned();
         friend.call("DELETE", &format!("/api/v1/apikey/{prefix}"), none, &empty).await;
     })
     .await;

@@ -54,12 +54,14 @@ async fn import_keeps_logins_and_addresses() {
     let alice = cluster.create_user(1, "alice");
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, POLICY).expect("a policy");
-    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("text")]);
+    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("valid text")]);
     let personal = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
     let tagged = cluster.ok(1, &["preauthkeys", "create", "--tags", "tag:server"]);
     let fleet = Fleet::start(&[]);
     let router = Tailscaled::start().await;
-    router.up(&url, &["--auth-key", &personal, "--advertise-routes=10.9.0.0/24", "--hostname=router"]).expect("up");
+    router
+        .up(&url, &["--auth-key", &personal, "--advertise-routes=10.9.0.0/24", "--hostname=router"])
+        .expect("tailscale up succeeds");
     let laptop = fleet.up("laptop", Up::at(url.clone()).key(&personal)).await;
     let server = fleet.up("server", Up::at(url.clone()).key(&tagged)).await;
     let laptop_addresses = laptop.running().await;
@@ -74,17 +76,17 @@ async fn import_keeps_logins_and_addresses() {
     laptop.close().await;
     for id in 1..=3 {
         cluster.stop(id).await;
-        std::fs::remove_dir_all(cluster.replica_dir(id).join("data")).expect("its data");
+        std::fs::remove_dir_all(cluster.replica_dir(id).join("data")).expect("the data can be removed");
         cluster.reconfigure(id, &noise_line, "");
     }
     for id in 1..=3 {
         cluster.start_replica(id);
     }
     cluster.healthy().await;
-    assert_ne!(server_key(&url).await, old_key, "a new cluster is another server");
+    assert_ne!(server_key(&url).await, old_key, "a new cluster should have a new key");
 
     let config = headscale.join("config.yaml");
-    let arguments = ["import", "headscale", "--headscale-config", config.to_str().expect("text")];
+    let arguments = ["import", "headscale", "--headscale-config", config.to_str().expect("valid text")];
     let plan = cluster.run(1, &[&arguments[..], &["--dry-run"]].concat());
     let said = String::from_utf8_lossy(&plan.stderr).into_owned();
     assert!(plan.status.success(), "{said}");
@@ -99,7 +101,7 @@ async fn import_keeps_logins_and_addresses() {
 
     for id in 1..=3 {
         same_nodes(&before, &cluster.nodes(id));
-        assert_eq!(server_key(&cluster.url(id)).await, old_key, "replica {id} is the server that clients know");
+        assert_eq!(server_key(&cluster.url(id)).await, old_key, "replica {id} should use the imported key");
     }
 
     // All clients reconnect without logging in again, including the restarted one.
@@ -132,7 +134,7 @@ async fn old_keys_open_doors(cluster: &Cluster, fleet: &Fleet, url: &str) {
     let newcomer = fleet.up("newcomer", Up::at(url.into()).key(&auth_key)).await;
     let addresses: Vec<IpAddr> = newcomer.running().await;
     let taken = cluster.nodes(1).iter().filter(|node| node["ipAddresses"][0] == addresses[0].to_string()).count();
-    assert_eq!(taken, 1, "its address is nobody else's");
+    assert_eq!(taken, 1, "the new node's address should be unique");
 }
 
 /// Creates a directory with the files that a Headscale server would have for these nodes.
@@ -150,7 +152,7 @@ pub(super) fn headscale(cluster: &Cluster, noise: &Path, nodes: &[Value]) -> Pat
         database: { type: sqlite, sqlite: { path: db.sqlite } }\n";
     std::fs::write(dir.join("config.yaml"), config).expect("a configuration");
     let db = rusqlite::Connection::open(dir.join("db.sqlite")).expect("a database");
-    db.execute_batch(SCHEMA).expect("its tables");
+    db.execute_batch(SCHEMA).expect("the schema is created");
     let now = "2026-01-02 03:04:05.678901234+00:00";
     db.execute("INSERT INTO users(id, name, created_at) VALUES (1, 'alice', ?1)", [now]).expect("a user");
     db.execute("INSERT INTO policies(data, created_at) VALUES (?1, ?2)", [POLICY, now]).expect("a policy");
@@ -167,7 +169,7 @@ pub(super) fn headscale(cluster: &Cluster, noise: &Path, nodes: &[Value]) -> Pat
         "INSERT INTO pre_auth_keys(id, prefix, hash, user_id, reusable, created_at) VALUES (1, ?1, cast(?2 AS blob), 1, 1, ?3)",
         [AUTH_KEY.0, &hash(&AUTH_KEY.1.repeat(32)), now],
     )
-    .expect("a pre-authenticated key");
+    .expect("an auth key");
     for node in nodes {
         insert(&db, node, now);
     }

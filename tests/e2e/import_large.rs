@@ -35,10 +35,10 @@ pub fn headscale(dir: &Path) -> String {
         database: { type: sqlite, sqlite: { path: large.sqlite } }\n";
     std::fs::write(dir.join("large.yaml"), config).expect("a configuration");
     let mut db = Connection::open(dir.join("large.sqlite")).expect("a database");
-    db.execute_batch(SCHEMA).expect("its tables");
+    db.execute_batch(SCHEMA).expect("the schema is created");
     let rows = db.transaction().expect("a transaction");
-    fill(&rows).expect("its rows");
-    rows.commit().expect("a database");
+    fill(&rows).expect("the rows are inserted");
+    rows.commit().expect("the commit succeeds");
     dir.join("large.yaml").display().to_string()
 }
 

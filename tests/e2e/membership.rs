@@ -26,23 +26,23 @@ async fn replica_joins_after_log_purge() {
     cluster.promote(2, new).await;
     cluster.healthy().await;
     assert_ne!(role(&cluster, 3, new), "learner");
-    assert_eq!(cluster.nodes(new).len(), CHANGES, "the new replica has everything");
+    assert_eq!(cluster.nodes(new).len(), CHANGES, "the new replica is missing nodes");
 
     let leader = cluster.leader(1).await;
     let other = (1..=3).find(|id| *id != leader).expect("two are left");
     cluster.remove(other, leader);
     let next = cluster.leader(other).await;
-    assert_ne!(next, leader, "somebody else leads");
+    assert_ne!(next, leader, "the removed replica is still the leader");
     cluster.kill(leader);
 
     let old = (1..=3).find(|id| *id != leader && *id != other).expect("one is left");
     cluster.kill(old);
     cluster.leader(other).await;
     for id in [other, new] {
-        assert_eq!(cluster.nodes(id).len(), CHANGES, "replica {id} has everything");
+        assert_eq!(cluster.nodes(id).len(), CHANGES, "replica {id} is missing nodes");
     }
     cluster.create_user(new, "bob");
-    assert_eq!(names(&cluster.json(other, &["users", "list"])), ["alice", "bob"], "and it is writable");
+    assert_eq!(names(&cluster.json(other, &["users", "list"])), ["alice", "bob"], "the cluster should accept writes");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -66,7 +66,7 @@ async fn state_survives_full_restart() {
     cluster.healthy().await;
     for id in 1..=3 {
         assert_eq!(seen(&cluster, id), before, "replica {id} after a stop");
-        assert_eq!(server_key(&cluster.url(id)).await, noise, "replica {id} is the same server to clients");
+        assert_eq!(server_key(&cluster.url(id)).await, noise, "replica {id} has a different Noise key");
     }
 
     // Repeat with SIGKILL.
@@ -91,7 +91,7 @@ async fn register_many(cluster: &Cluster, key: &str, count: usize) {
         lanes.spawn(async move {
             for number in (lane..count).step_by(3) {
                 let machine = Machine::new(&format!("m{number}"));
-                let registered = machine.register(address, &server, &key).await.expect("an answer");
+                let registered = machine.register(address, &server, &key).await.expect("a response");
                 assert!(registered.accepted(), "{registered:?}");
             }
         });

@@ -19,7 +19,7 @@ async fn until(what: &str, cluster: &Cluster, id: u64, wanted: impl Fn(&str) -> 
         if wanted(&text) {
             return text;
         }
-        assert!(Instant::now() < deadline, "not within {} s: {what}: {text}", SOON.as_secs());
+        assert!(Instant::now() < deadline, "timed out after {} s waiting for: {what}: {text}", SOON.as_secs());
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
@@ -40,15 +40,15 @@ async fn write_and_stream_metrics_are_exported() {
 
     let (watcher, other) = (Machine::new("watcher"), Machine::new("other"));
     for machine in [&watcher, &other] {
-        assert!(machine.register(home, &server_key, &key).await.expect("it registers").accepted());
+        assert!(machine.register(home, &server_key, &key).await.expect("a response").accepted());
     }
     let mut session = Session::open(home, &server_key, &watcher).await.expect("a session");
     let mut stream = session.map(&watcher).await.expect("a stream");
-    stream.next().await.expect("a whole map");
+    stream.next().await.expect("a full map");
     let mut others = Session::open(home, &server_key, &other).await.expect("a session");
     let mut update = other.map_request(false);
     update["Endpoints"] = serde_json::json!(["192.0.2.7:41641"]);
-    let (status, text) = others.post("/machine/map", update.to_string().as_bytes()).await.expect("an answer");
+    let (status, text) = others.post("/machine/map", update.to_string().as_bytes()).await.expect("a response");
     assert_eq!(status, 200, "{text}");
     while !stream.next().await.expect("the change").to_string().contains("192.0.2.7:41641") {}
 
@@ -79,11 +79,11 @@ async fn write_and_stream_metrics_are_exported() {
     assert_eq!(value(&text, "quorumscale_streams"), 1.0, "{text}");
     for name in moved.iter().map(|series| series.split('{').next().unwrap_or_default()) {
         let name = name.trim_end_matches("_count");
-        assert!(text.contains(&format!("# HELP {name} ")), "{name} is not explained");
+        assert!(text.contains(&format!("# HELP {name} ")), "{name} has no help text");
     }
     for gauge in ["quorumscale_writes_in_flight", "quorumscale_reports_waiting", "quorumscale_changes_coalesced_total"]
     {
-        assert!(text.contains(&format!("\n{gauge} ")), "{gauge} is not there");
+        assert!(text.contains(&format!("\n{gauge} ")), "{gauge} is missing");
     }
 
     drop((session, stream));

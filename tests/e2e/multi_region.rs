@@ -35,7 +35,7 @@ async fn cluster_works_at_300_ms() {
         async || request("GET", &url, &[("authorization", &bearer)], b"").await.expect("a response").status;
     assert_eq!(list_users().await, 200);
     cluster.cli(follower, "apikeys expire --id 1");
-    assert_eq!(list_users().await, 401, "a revocation has reached every replica when the command returns");
+    assert_eq!(list_users().await, 401, "the revocation should reach every replica before the command returns");
 
     let trips = status(&cluster, follower)["members"][0]["round_trips"].clone();
     assert_eq!((trips[0]["to"].as_u64(), trips[1]["to"].as_u64()), (Some(2), Some(3)), "{trips}");

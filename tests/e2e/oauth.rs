@@ -17,7 +17,7 @@ async fn start() -> Cluster {
     let cluster = Cluster::start(3).await;
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, POLICY).expect("a policy");
-    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("text")]);
+    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("valid text")]);
     cluster
 }
 
@@ -31,7 +31,7 @@ async fn create_key(url: &str, token: &str, tag: &str) -> Reply {
         let reply = request("POST", &format!("{url}/api/v2/tailnet/-/keys"), &headers, body.as_bytes()).await;
         match reply {
             Ok(reply) if reply.status != 503 => return reply,
-            other => assert!(begun.elapsed() < TIMEOUT, "an answer: {other:?}"),
+            other => assert!(begun.elapsed() < TIMEOUT, "still unavailable: {other:?}"),
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
@@ -46,7 +46,7 @@ async fn token_survives_leader_failure() {
     let form = format!("client_secret={}", client["key"].as_str().expect("a secret"));
     let form_type = [("content-type", "application/x-www-form-urlencoded")];
     let url = format!("{}/api/v2/oauth/token", cluster.url(leader));
-    let token = request("POST", &url, &form_type, form.as_bytes()).await.expect("an answer").json();
+    let token = request("POST", &url, &form_type, form.as_bytes()).await.expect("a response").json();
     let token = token["access_token"].as_str().expect("a token");
 
     cluster.kill(leader);
@@ -61,7 +61,11 @@ async fn token_survives_leader_failure() {
     assert_eq!(cluster.nodes(second)[0]["tags"], json!(["tag:pod"]));
 
     cluster.ok(third, &["oauth-clients", "delete", "--id", client["id"].as_str().expect("an id")]);
-    assert_eq!(create_key(&cluster.url(second), token, "tag:operator").await.status, 401, "its tokens end with it");
+    assert_eq!(
+        create_key(&cluster.url(second), token, "tag:operator").await.status,
+        401,
+        "deleting the client should revoke its tokens"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,6 +93,6 @@ async fn client_secret_works_as_auth_key() {
     let url = cluster.url(2);
     let daemon = Tailscaled::start().await;
     let key = format!("--authkey={secret}?ephemeral=false&baseURL={url}");
-    daemon.up(&url, &[&key, "--advertise-tags=tag:operator"]).expect("it joins");
+    daemon.up(&url, &[&key, "--advertise-tags=tag:operator"]).expect("the node joins");
     assert_eq!(cluster.nodes(3)[0]["tags"], json!(["tag:operator"]));
 }

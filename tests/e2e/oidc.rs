@@ -39,7 +39,7 @@ async fn log_in(
     [begin, back, end]: [u64; 3],
 ) -> Visited {
     let begun = browser.ask("GET", &format!("{}{path}", cluster.url(begin)), "").await;
-    assert_eq!(begun.status, 302, "replica {begin} sends the browser to the provider: {}", begun.body);
+    assert_eq!(begun.status, 302, "replica {begin} should redirect to the provider: {}", begun.body);
     let location = begun.header("location").to_owned();
     assert!(location.starts_with(&provider.issuer), "{location}");
     let returned = provider.log_in(browser, &location, account).await;
@@ -101,7 +101,7 @@ async fn login_spans_three_replicas() {
     let token = page.token();
     let done = browser.submit(&page, &token, |_| false).await;
     assert!(done.reply.body.contains("<h1>Node reauthenticated</h1>"), "{done:?}");
-    assert_eq!(laptop.running().await, addresses, "the machine is who it was");
+    assert_eq!(laptop.running().await, addresses, "the node should keep its addresses");
     assert_eq!(cluster.nodes(2).len(), 1);
 }
 
@@ -132,7 +132,7 @@ async fn denied_users_cannot_register() {
     desk.running().await;
     let users = cluster.json(3, &["users", "list"]);
     let names: Vec<_> = users.as_array().expect("a list").iter().map(|user| user["name"].clone()).collect();
-    assert_eq!(names, ["alice", "alice"], "each keeps the name, and a name makes nobody somebody else");
+    assert_eq!(names, ["alice", "alice"], "users with the same name should stay distinct");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -153,7 +153,7 @@ async fn provider_is_optional_at_startup() {
     let provider = Provider::start_at(port).await;
     let deadline = tokio::time::Instant::now() + FOUND;
     while browser.ask("GET", &url, "").await.status != 302 {
-        assert!(tokio::time::Instant::now() < deadline, "the provider is found when it is back");
+        assert!(tokio::time::Instant::now() < deadline, "the provider was not rediscovered");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     let done = log_in(&cluster, &provider, &mut browser, &path_of(&url), "carol", [1, 1, 1]).await;
@@ -182,12 +182,12 @@ async fn ssh_check_requires_owner_login() {
     let cluster = cluster(&provider, "").await;
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, CHECKED).expect("a policy file");
-    cluster.ok(2, &["policy", "set", "-f", policy.to_str().expect("text")]);
+    cluster.ok(2, &["policy", "set", "-f", policy.to_str().expect("valid text")]);
     let noise = server_key(&cluster.url(1)).await;
 
     let laptop = Machine::new("laptop");
     let mut asks = Session::open(cluster.address(1), &noise, &laptop).await.expect("a session");
-    let asked = asks.register(&laptop.registration()).await.expect("an answer");
+    let asked = asks.register(&laptop.registration()).await.expect("a response");
     let mut browser = Browser::default();
     let path = path_of(asked.auth_url());
     let done = log_in(&cluster, &provider, &mut browser, &path, "carol", [2, 3, 1]).await;
@@ -203,7 +203,7 @@ async fn ssh_check_requires_owner_login() {
         |name: &str| nodes.iter().find(|node| node["givenName"] == name).expect(name)["id"].as_str().expect("an id");
     let path = format!("/machine/ssh/action/{}/to/{}?local_user=root", id("laptop"), id("server"));
     let mut one = Session::open(cluster.address(1), &noise, &server).await.expect("a session");
-    let (_, text) = one.get(&path).await.expect("an answer");
+    let (_, text) = one.get(&path).await.expect("a response");
     let hold: serde_json::Value = serde_json::from_str(&text).expect("JSON");
     assert!(
         hold["message"].as_str().is_some_and(|message| message.contains("until you have logged in here")),
@@ -216,7 +216,7 @@ async fn ssh_check_requires_owner_login() {
     let other = log_in(&cluster, &provider, &mut Browser::default(), &page, "dave", [1, 2, 3]).await;
     assert_eq!(other.reply.status, 403, "{other:?}");
     let mut two = Session::open(cluster.address(2), &noise, &server).await.expect("a session");
-    let waits = async { two.get(&url).await.expect("an answer").1 };
+    let waits = async { two.get(&url).await.expect("a response").1 };
     let logs_in = async {
         let begun = browser.ask("GET", &format!("{}{page}", cluster.url(1)), "").await;
         let returned = provider.log_in(&mut browser, begun.header("location"), "carol").await;
@@ -245,7 +245,7 @@ impl SignedIn {
     async fn ask(&self, cluster: &Cluster, id: u64, method: &str, path: &str, body: &str) -> Reply {
         let (url, origin) = (format!("{}/api/v1{path}", cluster.url(id)), cluster.url(id));
         let headers = [("cookie", &*self.cookie), ("origin", &*origin), ("content-type", "application/json")];
-        request(method, &url, &headers, body.as_bytes()).await.expect("an answer")
+        request(method, &url, &headers, body.as_bytes()).await.expect("a response")
     }
 }
 

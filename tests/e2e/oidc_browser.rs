@@ -21,7 +21,11 @@ async fn browser_login_registers_node() {
     browser.shows("Is this your machine?", SHOWN).await;
     let text = browser.text().await;
     assert!(text.contains("laptop") && text.contains("The carol (carol@example.com)"), "{text}");
-    assert_eq!(browser.run("return document.querySelectorAll('script').length").await, 1, "the page's own");
+    assert_eq!(
+        browser.run("return document.querySelectorAll('script').length").await,
+        1,
+        "expected only the page's own script"
+    );
     browser.run("document.querySelector('form button').click()").await;
     browser.shows("Node registered", SHOWN).await;
     laptop.running().await;

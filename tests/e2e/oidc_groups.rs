@@ -40,7 +40,7 @@ async fn log_in(url: &str, choice: Option<&str>, account: &str) -> Chromium {
     }
     let deadline = std::time::Instant::now() + WITHIN;
     while browser.run("return Boolean(document.querySelector('input[name=login]'))").await != true {
-        assert!(std::time::Instant::now() < deadline, "the provider's page: {}", browser.text().await);
+        assert!(std::time::Instant::now() < deadline, "expected the provider's login page: {}", browser.text().await);
     }
     browser.fill("input[name=login]", account).await;
     browser.press("Log in").await;
@@ -103,7 +103,7 @@ async fn access_follows_provider_groups() {
     drop(provider);
     eventually("a refresh fails", WITHIN, || (1..=3).any(|id| cluster.log(id).contains("could not be refreshed")))
         .await;
-    assert!(cluster.cli(at, "users roles").contains("group:staff@oidc"), "an outage takes nothing away");
+    assert!(cluster.cli(at, "users roles").contains("group:staff@oidc"), "a provider outage should not remove groups");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -175,7 +175,7 @@ async fn second_provider_is_isolated() {
     let users = cluster.json(1, &["users", "roles"]);
     assert_eq!([&users[0]["role"], &users[0]["groups"][0]], ["admin", "group:bosses@oidc"]);
     assert_eq!([&users[1]["role"], &users[1]["groups"][0]], ["member", "group:bosses@partner"]);
-    assert!(users[1]["refreshedAt"].is_null(), "a token that was not asked for is not kept");
+    assert!(users[1]["refreshedAt"].is_null(), "an unrequested refresh token should not be stored");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -215,7 +215,7 @@ async fn restore_starts_refresh_grace_period() {
     cluster.cli(1, &format!("cluster snapshot save {backup}"));
     let entries = cluster.json(1, &["audit", "list", "--action", "user"]);
     cluster.kill(1);
-    std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data is lost");
+    std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("the data can be removed");
 
     // The provider responds the same way to a token that was rotated after the backup.
     provider.change("carol", "disabled").await;

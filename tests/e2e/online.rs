@@ -30,7 +30,7 @@ async fn replicas_agree_on_online_status() {
     // The peer is notified after the cluster's state changes.
     let known = Instant::now();
     while stays.status().await["peers"][0]["online"] != false {
-        assert!(known.elapsed() < BACK, "its peer knows");
+        assert!(known.elapsed() < BACK, "the peer still sees the node as online");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 

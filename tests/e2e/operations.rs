@@ -60,21 +60,21 @@ async fn restore_keeps_clients_logged_in() {
     assert!(error.contains("has a replica's data already"), "{error}");
     for id in [1, 2, 3] {
         cluster.kill(id);
-        std::fs::remove_dir_all(cluster.replica_dir(id).join("data")).expect("its data is lost");
+        std::fs::remove_dir_all(cluster.replica_dir(id).join("data")).expect("the data can be removed");
         std::fs::write(cluster.replica_dir(id).join("secret"), "7".repeat(64)).expect("another secret");
     }
 
     let restore = ["cluster", "snapshot", "restore", &file, "--passphrase-file", &passphrase];
     let asked = cluster.run(1, &restore);
     let said = String::from_utf8_lossy(&asked.stderr).to_string();
-    assert!(said.contains("tolerates no failure") && said.contains("[y/n]"), "it asks first: {said}");
-    assert!(!cluster.replica_dir(1).join("data/store").exists(), "and takes no answer for a no");
+    assert!(said.contains("tolerates no failure") && said.contains("[y/n]"), "expected a confirmation prompt: {said}");
+    assert!(!cluster.replica_dir(1).join("data/store").exists(), "no answer should count as no");
     cluster.ok(1, &[&restore[..], &["--force"]].concat());
     cluster.start_replica(1);
     cluster.healthy().await;
     let now = cluster.json(1, &["cluster", "snapshot", "save", &again, "--passphrase-file", &passphrase]);
     for kind in ["users", "pre_auth_keys", "settings"] {
-        assert_eq!(hash(&now, kind), hash(&saved, kind), "{kind} are as before");
+        assert_eq!(hash(&now, kind), hash(&saved, kind), "{kind} changed");
     }
     assert_ne!(now["cluster_id"], saved["cluster_id"]);
     for id in [2, 3] {
@@ -86,11 +86,11 @@ async fn restore_keeps_clients_logged_in() {
     cluster.healthy().await;
     cluster.ok(2, &["cluster", "verify"]);
     for id in [1, 2, 3] {
-        assert_eq!(server_key(&cluster.url(id)).await, noise, "replica {id} is the same server to clients");
+        assert_eq!(server_key(&cluster.url(id)).await, noise, "replica {id} has a different Noise key");
     }
     cluster.shows_online(3, "laptop", true, BACK).await;
     cluster.shows_online(1, "phone", true, BACK).await;
-    assert_eq!(cluster.nodes(2).len(), 2, "nobody registered anew");
+    assert_eq!(cluster.nodes(2).len(), 2, "a node registered again");
     laptop.reaches(addresses.1[0], "phone").await;
 }
 
@@ -102,10 +102,10 @@ async fn recover_fences_off_old_replicas() {
     let server = server_key(&cluster.url(1)).await;
     for n in 0..30 {
         let address = cluster.address(n % 3 + 1);
-        let registered = Machine::new(&format!("m{n}")).register(address, &server, &key).await.expect("an answer");
+        let registered = Machine::new(&format!("m{n}")).register(address, &server, &key).await.expect("a response");
         assert!(registered.accepted(), "{registered:?}");
     }
-    assert_eq!(cluster.nodes(1).len(), 30, "replica 1 has all");
+    assert_eq!(cluster.nodes(1).len(), 30, "replica 1 is missing nodes");
 
     let recover = ["cluster", "recover", "--force"];
     let error = cluster.fails(1, &recover);
@@ -131,9 +131,9 @@ async fn recover_fences_off_old_replicas() {
     for words in
         ["replica 2 is not running", "tolerates no failure", "Kept: everything up to log entry", "Lost: ", "[y/n]"]
     {
-        assert!(plan.contains(words), "the plan says {words:?}: {plan}");
+        assert!(plan.contains(words), "the plan should contain {words:?}: {plan}");
     }
-    assert!(String::from_utf8_lossy(&asked.stdout).contains("not recovered"), "no answer is a no");
+    assert!(String::from_utf8_lossy(&asked.stdout).contains("not recovered"), "no answer should count as no");
     let recovered = cluster.json(1, &recover);
     assert!(recovered["copy"].as_str().is_some_and(|copy| std::path::Path::new(copy).join("store").exists()));
     cluster.start_replica(1);
@@ -146,7 +146,10 @@ async fn recover_fences_off_old_replicas() {
     cluster.start_replica(3);
     for id in [2, 3] {
         let log = cluster.ends(id).await;
-        assert!(log.contains("recovered cluster") && log.contains("out of date"), "replica {id} says why: {log}");
+        assert!(
+            log.contains("recovered cluster") && log.contains("out of date"),
+            "replica {id} should log the reason: {log}"
+        );
     }
     let error = cluster.fails(1, &["cluster", "add", "2", &cluster.peer_address(2)]);
     assert!(error.contains("number 2 belonged to a replica that was removed"), "{error}");
@@ -160,7 +163,7 @@ async fn recover_fences_off_old_replicas() {
     cluster.create_user(5, "bob");
     cluster.kill(1);
     cluster.leader(4).await;
-    assert_eq!(cluster.nodes(4).len(), 30, "everything that was acknowledged is on the new ones");
+    assert_eq!(cluster.nodes(4).len(), 30, "the new replicas are missing acknowledged writes");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -200,12 +203,12 @@ async fn secret_rotates_under_writes() {
     assert!(status["members"].as_array().expect("members").iter().all(|m| m["secret"] != old), "{status}");
 
     done.store(true, Ordering::Relaxed);
-    let written = writer.await.expect("the writer ends");
+    let written = writer.await.expect("the writer does not panic");
     // Expect at least one write between consecutive restarts.
-    assert!(written.len() > 3, "it wrote all the time: {}", written.len());
+    assert!(written.len() > 3, "too few writes succeeded: {}", written.len());
     let users = cluster.json(2, &["users", "list"]);
     for name in &written {
-        assert!(users.as_array().expect("users").iter().any(|user| user["name"] == **name), "{name} is there");
+        assert!(users.as_array().expect("users").iter().any(|user| user["name"] == **name), "{name} is missing");
     }
     // The old secret no longer decrypts anything.
     cluster.stop(3).await;
@@ -258,7 +261,7 @@ async fn bad_cluster_commands_change_nothing() {
     ];
     for (arguments, error) in cases {
         let said = cluster.fails(1, arguments);
-        assert!(said.contains(error), "{arguments:?}: {said:?} says {error:?}");
+        assert!(said.contains(error), "{arguments:?}: {said:?} should contain {error:?}");
     }
     let asked = cluster.run(2, &["cluster", "remove", "3"]);
     let said = String::from_utf8_lossy(&asked.stderr).to_string();
@@ -293,7 +296,7 @@ async fn restores_from_scheduled_backup() {
     let first = eventually_some("the first backup is saved at once", BACK, || last(&cluster)).await;
     cluster.create_user(2, "alice");
     // Deleting the backup causes a new one to be saved.
-    std::fs::remove_file(first["path"].as_str().expect("a path")).expect("the backup is there");
+    std::fs::remove_file(first["path"].as_str().expect("a path")).expect("the backup exists");
     let is_newer = |last: &Value| last["index"].as_u64() > first["index"].as_u64();
     let second = eventually_some("another one is saved", BACK, || last(&cluster).filter(is_newer)).await;
     let shown = cluster.ok(2, &["cluster", "status"]);
@@ -303,7 +306,7 @@ async fn restores_from_scheduled_backup() {
     std::fs::copy(cluster.replica_dir(1).join("secret"), &key).expect("a copy of the key, kept elsewhere");
     for id in [1, 2, 3] {
         cluster.kill(id);
-        std::fs::remove_dir_all(cluster.replica_dir(id).join("data")).expect("its data is lost");
+        std::fs::remove_dir_all(cluster.replica_dir(id).join("data")).expect("the data can be removed");
     }
     let file = second["path"].as_str().expect("a path");
     cluster.ok(1, &["cluster", "snapshot", "restore", file, "--key-file", &key, "--force"]);

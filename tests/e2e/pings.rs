@@ -44,9 +44,9 @@ async fn hung_router_loses_its_route() {
     let routers = [Tailscaled::start().await, Tailscaled::start().await];
     for (n, router) in routers.iter().enumerate() {
         let (route, name) = (format!("--advertise-routes={LAN}"), format!("--hostname=router-{n}"));
-        router.up(&cluster.url(n as u64 + 1), &["--auth-key", &key, &route, &name]).expect("up");
+        router.up(&cluster.url(n as u64 + 1), &["--auth-key", &key, &route, &name]).expect("tailscale up succeeds");
         let nodes = cluster.nodes(1);
-        let node = nodes.iter().find(|node| node["givenName"] == format!("router-{n}")).expect("it is listed");
+        let node = nodes.iter().find(|node| node["givenName"] == format!("router-{n}")).expect("the router is listed");
         cluster.ok(1, &["nodes", "approve-routes", "-i", &node["id"].to_string().replace('"', ""), "-r", LAN]);
     }
     // Returns true if all replicas agree that only router `n` serves the route.
@@ -68,7 +68,7 @@ async fn hung_router_loses_its_route() {
     cluster.shows_online(3, "router-0", true, Duration::ZERO).await;
     routers[0].thaw();
     tokio::time::sleep(A_FEW).await;
-    assert!(has_it(1), "who is back does not take it back");
+    assert!(has_it(1), "the recovered router should not reclaim the route");
     routers[1].freeze();
     eventually("the first router is trusted again", FEW_PROBES, || has_it(0)).await;
     cluster.shows_online(3, "router-1", true, Duration::ZERO).await;

@@ -17,7 +17,7 @@ const FILE_MODE: &str = "policy:\n  mode: file\n  path: policy.hujson\n";
 fn file(cluster: &Cluster, text: &str) -> String {
     let path = cluster.dir().join("policy.hujson");
     std::fs::write(&path, text).expect("a policy file");
-    path.to_str().expect("text").into()
+    path.to_str().expect("valid text").into()
 }
 
 const CHECKED: &str = r#"{
@@ -34,7 +34,11 @@ pub(super) async fn join(cluster: &Cluster, machine: &Machine, key: &str) -> u64
     let server = server_key(&cluster.url(1)).await;
     let registered = machine.register(cluster.address(1), &server, key).await.expect("a registration");
     assert!(registered.accepted(), "{registered:?}");
-    let node = cluster.nodes(1).into_iter().find(|node| node["givenName"] == machine.name.as_str()).expect("listed");
+    let node = cluster
+        .nodes(1)
+        .into_iter()
+        .find(|node| node["givenName"] == machine.name.as_str())
+        .expect("the node is listed");
     node["id"].as_str().and_then(|id| id.parse().ok()).expect("an id")
 }
 
@@ -53,7 +57,7 @@ async fn ssh_check_spans_three_replicas() {
     let asks = |id: u64| Session::open(cluster.address(id), &noise, &machine);
     let path = format!("/machine/ssh/action/{laptop}/to/{server}?local_user=root");
     let mut one = asks(1).await.expect("a session");
-    let (status, text) = one.get(&path).await.expect("an answer");
+    let (status, text) = one.get(&path).await.expect("a response");
     assert_eq!(status, 200, "{text}");
     let hold: Value = serde_json::from_str(&text).expect("JSON");
     let url = hold["holdAndDelegate"].as_str().expect("a hold").strip_prefix("https://unused").expect("a path");
@@ -67,7 +71,7 @@ async fn ssh_check_spans_three_replicas() {
     assert!(page.body.contains(&command) && page.body.contains("laptop (alice)"), "{}", page.body);
 
     let mut two = asks(2).await.expect("a session");
-    let waits = async { two.get(url).await.expect("an answer") };
+    let waits = async { two.get(url).await.expect("a response") };
     let approves = async { cluster.ok(3, &["auth", "approve", "--auth-id", auth_id]) };
     let ((status, text), said) = tokio::join!(waits, approves);
     assert_eq!(said, "Auth request approved");
@@ -76,7 +80,7 @@ async fn ssh_check_spans_three_replicas() {
 
     // Every replica remembers the approval.
     let mut three = asks(3).await.expect("a session");
-    let (_, text) = three.get(&path).await.expect("an answer");
+    let (_, text) = three.get(&path).await.expect("a response");
     assert!(text.contains("\"accept\":true"), "{text}");
     let explained = cluster.ok(3, &["policy", "explain", "ssh", "alice@", "root@server"]);
     assert!(explained.contains("check (period 1h)") && explained.contains("were approved by"), "{explained}");
@@ -136,7 +140,7 @@ async fn newest_policy_file_wins() {
     .await;
     write(3, "{ not a policy");
     eventually("the third replica's file is told to be bad", FOLLOWED, || warned(3, "is not valid")).await;
-    assert!(in_force("{} // two"), "a bad file changes nothing");
+    assert!(in_force("{} // two"), "an invalid file should change nothing");
     let refused = cluster.fails(1, &["policy", "set", "-f", &file(&cluster, "{}")]);
     assert!(refused.contains("change the file that policy.path names"), "{refused}");
 }
@@ -177,14 +181,16 @@ async fn policy_change_reaches_1000_streams() {
     let answered = sent.elapsed();
     let reached = streams.iter_mut().map(|(_, stream)| async {
         loop {
-            let message = stream.next().await.expect("the stream goes on");
+            let message = stream.next().await.expect("the stream stays open");
             let filters = [&message["PacketFilters"]["base"], &message["PacketFilter"]];
             if filters.iter().any(|filter| filter.to_string().contains(r#""First":7"#)) {
                 return sent.elapsed();
             }
         }
     });
-    let mut times = tokio::time::timeout(REACHED * 10, futures::future::join_all(reached)).await.expect("all of them");
+    let mut times = tokio::time::timeout(REACHED * 10, futures::future::join_all(reached))
+        .await
+        .expect("all streams receive the policy");
     times.sort();
     let (median, last) = (times[STREAMS / 2], times[STREAMS - 1]);
     println!(
@@ -214,7 +220,7 @@ async fn sighup_reloads_policy_file() {
     cluster.signal(1, "HUP");
     eventually("it is told again", FOLLOWED, || told(&cluster) == 2).await;
     assert!(cluster.log(1).contains("SIGHUP: reading the policy file"));
-    assert!(in_force(&cluster, "{} // one"), "a bad file changes nothing");
+    assert!(in_force(&cluster, "{} // one"), "an invalid file should change nothing");
     std::fs::write(&path, "{} // two").expect("a policy file");
     cluster.signal(1, "HUP");
     eventually("the mended file is in force", FOLLOWED, || in_force(&cluster, "{} // two")).await;

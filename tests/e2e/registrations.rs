@@ -40,11 +40,11 @@ async fn single_use_key_admits_one_of_1000() {
         }
     }
 
-    assert_eq!(winners.len(), 1, "exactly one machine was told that it is in");
+    assert_eq!(winners.len(), 1, "exactly one machine should be accepted");
     for id in 1..=3 {
         let nodes = cluster.nodes(id);
-        assert_eq!(nodes.len(), 1, "replica {id} has exactly one node");
-        assert_eq!(nodes[0]["machineKey"], winners[0].key(), "and it is the one that was told so");
+        assert_eq!(nodes.len(), 1, "replica {id} should have exactly one node");
+        assert_eq!(nodes[0]["machineKey"], winners[0].key(), "the stored node should be the accepted one");
     }
 }
 
@@ -70,12 +70,12 @@ async fn registrations_survive_leader_kill() {
     }
     let deadline = Instant::now() + Duration::from_secs(60);
     while acknowledged.load(Ordering::Relaxed) < MACHINES / 5 {
-        assert!(Instant::now() < deadline, "a fifth of the machines register within 60 s");
+        assert!(Instant::now() < deadline, "fewer than a fifth of the machines registered within 60 s");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
     let before = acknowledged.load(Ordering::Relaxed);
     cluster.kill(leader);
-    assert!(before < MACHINES, "the leader dies in the middle");
+    assert!(before < MACHINES, "all machines registered before the leader was killed");
 
     let machines = all.join_all().await;
     let survivor = (1..=3).find(|id| *id != leader).expect("two are left");
@@ -96,7 +96,7 @@ async fn endpoint_updates_survive_leader_kill() {
     let server = server_key(&cluster.url(1)).await;
     let (reporter, peer) = (Machine::new("reporter"), Machine::new("peer"));
     for machine in [&reporter, &peer] {
-        let registered = machine.register(cluster.address(1), &server, &key).await.expect("an answer");
+        let registered = machine.register(cluster.address(1), &server, &key).await.expect("a response");
         assert!(registered.accepted(), "{registered:?}");
     }
     for round in 1..=3 {
@@ -116,7 +116,7 @@ async fn endpoint_updates_survive_leader_kill() {
                 acknowledged = port;
             }
         }
-        assert!(acknowledged > round * 1000 + 10, "some are taken after the leader died");
+        assert!(acknowledged > round * 1000 + 10, "no update was accepted after the leader died");
         assert!(reported(&cluster, survivor, &server, &peer).await >= acknowledged, "replica {survivor}");
         cluster.start_replica(leader);
         cluster.healthy().await;
@@ -169,14 +169,14 @@ async fn answer_from(
 }
 
 fn each_is_there_once(machines: &[Machine], nodes: &[Value]) {
-    assert_eq!(nodes.len(), machines.len(), "as many nodes as machines");
+    assert_eq!(nodes.len(), machines.len(), "expected one node per machine");
     let unique = |what: &str| nodes.iter().map(|n| n[what].to_string()).collect::<HashSet<_>>();
     for what in ["id", "machineKey", "nodeKey", "givenName", "ipAddresses"] {
-        assert_eq!(unique(what).len(), nodes.len(), "{what} is unique");
+        assert_eq!(unique(what).len(), nodes.len(), "{what} is not unique");
     }
     let keys = unique("machineKey");
     for machine in machines {
-        assert!(keys.contains(&format!("{:?}", machine.key())), "{} is there", machine.name);
+        assert!(keys.contains(&format!("{:?}", machine.key())), "{} is missing", machine.name);
     }
 }
 

@@ -35,7 +35,7 @@ async fn clients_recover_from_relay_failure() {
         if status["peers"].to_string().contains("renamed") {
             break;
         }
-        assert!(std::time::Instant::now() < deadline, "one hears of the change: {status}");
+        assert!(std::time::Instant::now() < deadline, "the peer did not see the rename: {status}");
         tokio::time::sleep(Duration::from_millis(300)).await;
     }
 }

@@ -24,7 +24,7 @@ async fn restarted_replica_serves_quickly() {
         let leader = cluster.leader(1).await;
         let victim = if round % 2 == 0 { leader % 3 + 1 } else { leader };
         let machine = Machine::new(&format!("laptop-{round}"));
-        let registered = machine.register(cluster.address(victim), &noise, &key).await.expect("an answer");
+        let registered = machine.register(cluster.address(victim), &noise, &key).await.expect("a response");
         assert!(registered.accepted(), "{registered:?}");
         cluster.kill(victim);
         let begun = Instant::now();
@@ -32,12 +32,12 @@ async fn restarted_replica_serves_quickly() {
         loop {
             // Retry while the replica is not listening or rejects the upgrade.
             let Ok(mut session) = Session::open(cluster.address(victim), &noise, &machine).await else {
-                assert!(begun.elapsed() < BACK * BUSY, "replica {victim} takes its client");
+                assert!(begun.elapsed() < BACK * BUSY, "replica {victim} did not accept the client in time");
                 tokio::time::sleep(AGAIN).await;
                 continue;
             };
             let taken = Instant::now();
-            let mut stream = session.map(&machine).await.expect("a stream: it was taken");
+            let mut stream = session.map(&machine).await.expect("a stream after an accepted upgrade");
             stream.next().await.expect("a map");
             maps.push(taken.elapsed());
             backs.push(begun.elapsed());
@@ -49,6 +49,6 @@ async fn restarted_replica_serves_quickly() {
     maps.sort();
     println!("from the start of a replica to a client's first map there: {backs:.2?}");
     println!("from the upgrade to the first map: {maps:.3?}");
-    assert!(maps.iter().all(|time| *time < FIRST_MAP * BUSY), "no client waits for its first map: {maps:?}");
-    assert!(backs[ROUNDS / 2] < BACK * BUSY, "half of the times within {BACK:?}: {backs:?}");
+    assert!(maps.iter().all(|time| *time < FIRST_MAP * BUSY), "a client waited too long for its first map: {maps:?}");
+    assert!(backs[ROUNDS / 2] < BACK * BUSY, "the median is far above the target of {BACK:?}: {backs:?}");
 }

@@ -26,5 +26,9 @@ async fn rust_client_joins_and_exchanges_traffic() {
         }
     }
     let seen = web.status().await;
-    assert_eq!(answer.as_deref(), Ok("hello from rust-client"), "and the other way round; web sees {seen}");
+    assert_eq!(
+        answer.as_deref(),
+        Ok("hello from rust-client"),
+        "the reverse direction failed; the status of web is {seen}"
+    );
 }

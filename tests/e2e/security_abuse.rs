@@ -13,7 +13,7 @@ const LATE: Duration = Duration::from_secs(150);
 async fn borne(address: (std::net::Ipv4Addr, u16), first: &[u8], more: &[u8]) -> Option<Duration> {
     let begun = Instant::now();
     let (mut read, mut write) = TcpStream::connect(address).await.expect("a connection").into_split();
-    write.write_all(first).await.expect("the first bytes are taken");
+    write.write_all(first).await.expect("the first write succeeds");
     let slow = async {
         while write.write_all(more).await.is_ok() {
             tokio::time::sleep(Duration::from_secs(2)).await;
@@ -57,7 +57,7 @@ async fn stalled_connections_time_out() {
         let took = took.unwrap_or_else(|| panic!("{what}: the connection is still open after {} s", LATE.as_secs()));
         println!("{what}: {:.0} s", took.as_secs_f64());
     }
-    let health = request("GET", &format!("{}/health", cluster.url(1)), &[], b"").await.expect("an answer");
+    let health = request("GET", &format!("{}/health", cluster.url(1)), &[], b"").await.expect("a response");
     assert_eq!(health.status, 200);
 }
 
@@ -75,9 +75,9 @@ async fn only_pages_and_metrics_check_host() {
         (format!("{}/api/v1/user", cluster.url(1)), 401),
     ];
     for (url, status) in cases {
-        let reply = request("GET", &url, &evil, b"").await.expect("an answer");
+        let reply = request("GET", &url, &evil, b"").await.expect("a response");
         assert_eq!(reply.status, status, "{url}: {reply:?}");
-        let reply = request("GET", &url, &[], b"").await.expect("an answer");
+        let reply = request("GET", &url, &[], b"").await.expect("a response");
         assert_ne!(reply.status, 421, "{url}: {reply:?}");
     }
 }

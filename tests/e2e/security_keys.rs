@@ -88,10 +88,10 @@ async fn secrets_never_leak() {
         let url = format!("{}/api/v1/preauthkey", cluster.url(id));
         let headers = [("authorization", authorization.as_str()), ("idempotency-key", "once")];
         let body = json!({"user": alice, "expiration": "2099-01-02T03:04:05Z"}).to_string();
-        let reply = request("POST", &url, &headers, body.as_bytes()).await.expect("an answer");
+        let reply = request("POST", &url, &headers, body.as_bytes()).await.expect("a response");
         derived = reply.json()["preAuthKey"]["key"].as_str().expect("a key").into();
         let reused = json!({"user": alice, "reusable": true}).to_string();
-        said.push(request("POST", &url, &headers, reused.as_bytes()).await.expect("an answer").body);
+        said.push(request("POST", &url, &headers, reused.as_bytes()).await.expect("a response").body);
     }
     let wrong = format!("{}{}", &auth_key[..auth_key.len() - 64], hex::encode([0xabu8; 32]));
     let wrong_api = format!("{}{}", &admin[..admin.len() - 64], hex::encode([0xcdu8; 32]));
@@ -101,7 +101,7 @@ async fn secrets_never_leak() {
         let mut session = Session::open(cluster.address(id), &server, &machine).await.expect("a connection");
         let mut body = machine.registration();
         body["Auth"] = json!({"AuthKey": key});
-        said.push(format!("{:?}", session.register(&body).await.expect("an answer")));
+        said.push(format!("{:?}", session.register(&body).await.expect("a response")));
     }
     for key in [&admin, &read_only, &wrong_api, &"hskey-api-nonsense-sesame".to_owned()] {
         for path in ["/apikey", "/preauthkey", "/node", "/audit", "/cluster", "/nothing", "/policy", "/user?x=%ff"] {
@@ -131,7 +131,7 @@ async fn secrets_never_leak() {
     ] {
         for port in [8080, 9090] {
             let url = format!("http://{}:{port}{path}", cluster.address(1));
-            said.push(request("GET", &url, &[("authorization", &authorization)], b"").await.expect("an answer").body);
+            said.push(request("GET", &url, &[("authorization", &authorization)], b"").await.expect("a response").body);
         }
     }
     let (file, passphrase) = (cluster.dir().join("backup"), outside.path().join("passphrase"));
@@ -175,7 +175,7 @@ async fn secrets_never_leak() {
     let mut bytes_looked_at = 0;
     for id in 1..=3 {
         let log = cluster.log(id);
-        assert!(log.contains("TRACE"), "replica {id} logs everything");
+        assert!(log.contains("TRACE"), "replica {id} should log at trace level");
         look(format!("the log of replica {id}"), log.as_bytes());
         for path in files(&cluster.replica_dir(id).join("data")) {
             let bytes = std::fs::read(&path).unwrap_or_default();
@@ -184,7 +184,7 @@ async fn secrets_never_leak() {
         }
     }
     look("the backup".into(), &std::fs::read(&file).expect("the backup"));
-    assert!(bytes_looked_at > 10_000, "the data is there");
+    assert!(bytes_looked_at > 10_000, "too little data was searched");
     assert!(found.is_empty(), "{found:#?}");
 }
 
@@ -213,7 +213,11 @@ async fn revoked_key_is_rejected_everywhere() {
         let key = cluster.ok(2, &["apikeys", "create", "--owner", &format!("round{round}")]);
         let prefix = key.split('-').nth(2).expect("a prefix").to_owned();
         for id in 1..=3 {
-            assert_eq!(ask(&cluster, id, &key, "/user").await.0, 200, "replica {id} accepts a new key at once");
+            assert_eq!(
+                ask(&cluster, id, &key, "/user").await.0,
+                200,
+                "replica {id} should accept a new key immediately"
+            );
         }
         if let Some(id) = frozen {
             cluster.freeze(id);
@@ -227,7 +231,7 @@ async fn revoked_key_is_rejected_everywhere() {
         }
         for id in (1..=3).rev() {
             let (status, text) = ask(&cluster, id, &key, "/user").await;
-            assert!([401, 503].contains(&status), "round {round}: replica {id} says {status} {text}");
+            assert!([401, 503].contains(&status), "round {round}: replica {id} returned {status} {text}");
         }
         assert!(took < Duration::from_secs(30), "round {round}: revoking took {took:?}");
         cluster.healthy().await;
@@ -236,7 +240,7 @@ async fn revoked_key_is_rejected_everywhere() {
     let records = cluster.json(3, &["audit", "list", "--action", "apikey"]);
     let of = |name: &str| records.as_array().expect("a list").iter().filter(|it| it["action"] == name).count();
     assert_eq!((of("apikey.create"), of("apikey.expire"), of("apikey.delete")), (3, 2, 1), "{records}");
-    let by = records[0]["by"].as_str().expect("somebody");
+    let by = records[0]["by"].as_str().expect("an actor");
     assert!(by.ends_with(" on replica 1") && records[0]["from"] == "socket of replica 1", "{records}");
     assert_eq!(records, cluster.json(1, &["audit", "list", "--action", "apikey"]));
 }

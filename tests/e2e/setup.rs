@@ -95,7 +95,7 @@ impl Machines {
         let mut process = self.start(machine, line);
         eventually(&format!("{line:?} shows {shown:?}"), JOINED, || {
             let said = process.output();
-            assert!(process.ended().is_none(), "{line:?} goes on as the server: {said}");
+            assert!(process.ended().is_none(), "{line:?} exited instead of serving: {said}");
             said.contains(shown)
         })
         .await;
@@ -117,7 +117,7 @@ impl Machines {
     #[track_caller]
     pub fn fails(&self, machine: u64, line: &str) -> String {
         let output = self.run(machine, line);
-        assert_eq!(output.status.code(), Some(1), "{line:?} on machine {machine} fails: {output:?}");
+        assert_eq!(output.status.code(), Some(1), "{line:?} should fail on machine {machine}: {output:?}");
         String::from_utf8_lossy(&output.stderr).into_owned()
     }
 
@@ -163,11 +163,11 @@ async fn setup_join_and_replace_a_replica() {
     client.up(&machines.url(3), &["--hostname=desk", &format!("--authkey={key}")]).expect("a stock client joins");
 
     first.kill();
-    std::fs::remove_dir_all(machines.dir(1).join("data")).expect("the disk is lost");
+    std::fs::remove_dir_all(machines.dir(1).join("data")).expect("the data can be removed");
     let lost = machines.fails(1, "serve");
     assert!(lost.contains("replica 1 has lost its data") && lost.contains("cluster invite"), "{lost}");
     machines.ok(2, "users create bob");
-    assert!(machines.ok(3, "nodes list").contains("desk"), "work goes on");
+    assert!(machines.ok(3, "nodes list").contains("desk"), "the cluster should still serve requests");
 
     // Replacing a replica uses the same two commands.
     eventually("the others see that it is dead", JOINED, || machines.voters(2) == [2, 3]).await;
@@ -180,8 +180,8 @@ async fn setup_join_and_replace_a_replica() {
         assert!(fourth.output().contains(reported), "{}", fourth.output());
     }
     assert_eq!(machines.voters(4), [2, 3, 4]);
-    assert!(machines.ok(4, "users list").contains("bob"), "it has everything");
-    assert!(machines.ok(4, "audit list").contains("invitation.accept"), "who joined is recorded");
+    assert!(machines.ok(4, "users list").contains("bob"), "the new replica is missing data");
+    assert!(machines.ok(4, "audit list").contains("invitation.accept"), "the join should be audited");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -205,7 +205,7 @@ async fn join_errors_suggest_a_fix() {
 
     let mut late = machines.command(2, &format!("{line} --address {}", address(2)));
     let library = shifted_clock(&machines);
-    let output = late.env("LD_PRELOAD", library).env("SHIFTED_CLOCK", "-3600").output().expect("it runs");
+    let output = late.env("LD_PRELOAD", library).env("SHIFTED_CLOCK", "-3600").output().expect("the binary runs");
     let late = String::from_utf8_lossy(&output.stderr);
     assert!(late.contains("s behind the cluster's: set it"), "{late}");
 
@@ -219,7 +219,7 @@ async fn join_errors_suggest_a_fix() {
     first.kill();
     let closed = join_at(2, &line);
     assert!(closed.contains("refuses connections: start the server there, or open port 7946/tcp"), "{closed}");
-    assert!(!machines.dir(2).join("config.yaml").exists(), "nothing was written");
+    assert!(!machines.dir(2).join("config.yaml").exists(), "a failed join should write nothing");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -233,7 +233,8 @@ async fn setup_force_keeps_data() {
     let url = format!("http://{}:8081", machines.address(1));
     let _server = machines.set_up(1, &format!("setup --force --server-url {url}"), &format!("runs at {url}")).await;
     assert!(machines.ok(1, "users list").contains("alice"));
-    let kept = std::fs::read_to_string(config.with_extension("yaml.before")).expect("the one before");
+    let kept =
+        std::fs::read_to_string(config.with_extension("yaml.before")).expect("a backup of the old configuration");
     assert_eq!(kept, before);
 
     // The generated file is an ordinary configuration file.
@@ -281,7 +282,11 @@ async fn setup_rejects_unusable_virtual_ip() {
         let printed = machines.fails(1, &format!("setup --address {} --virtual-ip {virtual_ip}", machines.address(1)));
         assert!(printed.contains(error), "{virtual_ip}: {printed}");
     }
-    assert_eq!(std::fs::read_dir(machines.dir(1)).expect("a directory").count(), 0, "nothing was written");
+    assert_eq!(
+        std::fs::read_dir(machines.dir(1)).expect("a directory").count(),
+        0,
+        "a failed setup should write nothing"
+    );
 }
 
 /// Builds a preload library that shifts a program's clock by `SHIFTED_CLOCK` seconds.
@@ -301,7 +306,7 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     let (source, library) = (machines.dir.path().join("clock.c"), machines.dir.path().join("clock.so"));
     std::fs::write(&source, SOURCE).expect("a file");
     let output = Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(&source).output();
-    let output = output.expect("cc, which Rust needs as well, is there");
-    assert!(output.status.success(), "cc compiles it: {}", String::from_utf8_lossy(&output.stderr));
+    let output = output.expect("cc is installed");
+    assert!(output.status.success(), "cc failed: {}", String::from_utf8_lossy(&output.stderr));
     library
 }

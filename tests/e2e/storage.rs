@@ -69,17 +69,17 @@ async fn low_disk_blocks_only_writes() {
     let ballast = cluster.dir().join("node1/data/other-program");
     let taken = (free(&cluster.dir().join("node1/data")) - LEFT).to_string();
     let status = std::process::Command::new("fallocate").args(["-l", &taken]).arg(&ballast).status();
-    assert!(status.is_ok_and(|s| s.success()), "another program takes space");
+    assert!(status.is_ok_and(|s| s.success()), "fallocate failed");
     let refused = || {
         let output = cluster.run(1, &["users", "create", "bob"]);
         String::from_utf8_lossy(&output.stderr).contains("cluster.disk_reserve")
     };
     eventually("writes are refused with the reason", TIMEOUT, refused).await;
-    assert!(names(&cluster.json(1, &["users", "list"])).contains("alice"), "reads go on");
+    assert!(names(&cluster.json(1, &["users", "list"])).contains("alice"), "reads should still work");
     let status = cluster.run(1, &["cluster", "status"]);
     let text = String::from_utf8_lossy(&status.stdout).into_owned();
     assert!(!status.status.success() && text.contains("NO WRITES") && text.contains("disk-low"), "{text}");
-    std::fs::remove_file(ballast).expect("the other program gives it back");
+    std::fs::remove_file(ballast).expect("the ballast can be removed");
     let written = || cluster.run(1, &["users", "create", "carol"]).status.success();
     eventually("writes are taken again", TIMEOUT, written).await;
     cluster.healthy().await;
@@ -107,7 +107,7 @@ async fn io_error_stops_only_that_replica() {
     {
         let leader = cluster.leader(1).await;
         let victim = if leads { leader } else { leader % 3 + 1 };
-        let survivor = (1..=3).find(|id| ![leader, victim].contains(id)).expect("there are three");
+        let survivor = (1..=3).find(|id| ![leader, victim].contains(id)).expect("a third replica");
         let before = cluster.log(victim).len();
         cluster.failing_disk(victim).fail(what);
         let begun = Instant::now();
@@ -119,7 +119,7 @@ async fn io_error_stops_only_that_replica() {
             if cluster.has_ended(victim) {
                 break;
             }
-            assert!(begun.elapsed() < TIMEOUT, "replica {victim} goes on although its {what:?} fail");
+            assert!(begun.elapsed() < TIMEOUT, "replica {victim} kept running although its {what:?} fail");
         }
         let log = cluster.ends(victim).await.split_off(before);
         // RocksDB rejects writes after a failed sync, so the replica may exit with either error.
@@ -135,13 +135,13 @@ async fn io_error_stops_only_that_replica() {
         );
         let failed = cluster.failing_disk(victim).heal();
         let of_log = failed.iter().filter(|call| call.contains("/data/store/") && call.ends_with(".log")).count();
-        assert_eq!(of_log, 1, "it does not try again: {failed:?}");
+        assert_eq!(of_log, 1, "the failed call should not be retried: {failed:?}");
 
         let name = format!("user{round}-without");
         cluster.create_user(survivor, &name);
         acknowledged.insert(name);
         let next = cluster.leader(survivor).await;
-        assert!(next != victim, "somebody else leads");
+        assert!(next != victim, "the failed replica is still the leader");
         cluster.start_replica(victim);
         cluster.healthy().await;
         for id in 1..=3 {
@@ -157,7 +157,7 @@ async fn io_error_stops_only_that_replica() {
 fn free(path: &std::path::Path) -> u64 {
     let output = std::process::Command::new("df").args(["--output=avail", "-B1"]).arg(path).output().expect("df runs");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    text.lines().nth(1).and_then(|line| line.trim().parse().ok()).expect("df says what is free")
+    text.lines().nth(1).and_then(|line| line.trim().parse().ok()).expect("df prints the free space")
 }
 
 fn names(users: &Value) -> BTreeSet<String> {
@@ -169,14 +169,14 @@ fn names(users: &Value) -> BTreeSet<String> {
 fn corrupt_a_user(store: &std::path::Path) {
     let options = Options::default();
     let families = DB::list_cf(&options, store).expect("a database");
-    let db = DB::open_cf(&options, store, families).expect("it opens");
-    let state = db.cf_handle("state").expect("the records");
+    let db = DB::open_cf(&options, store, families).expect("the database opens");
+    let state = db.cf_handle("state").expect("the state column family");
     let rows = db.iterator_cf(&state, IteratorMode::Start).map(|row| row.expect("a readable record"));
     let is_alice = |value: &[u8]| value.windows(5).any(|part| part == b"alice");
     let (key, value) = rows.into_iter().find(|(key, value)| key[0] == 7 && is_alice(value)).expect("alice's record");
     let spoiled = String::from_utf8(value.into_vec()).expect("JSON").replacen("alice", "alicf", 1);
-    db.put_cf(&state, key, spoiled).expect("it is written");
-    db.flush_wal(true).expect("it is synced");
+    db.put_cf(&state, key, spoiled).expect("the write succeeds");
+    db.flush_wal(true).expect("the sync succeeds");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -191,7 +191,7 @@ async fn clients_cannot_use_the_last_file_descriptors() {
     }
     let last = connections.last_mut().expect("a connection");
     let closed = tokio::time::timeout(Duration::from_secs(10), last.read(&mut [0])).await;
-    assert!(matches!(closed, Ok(Ok(0))), "the last one is closed without waiting for its timeout: {closed:?}");
+    assert!(matches!(closed, Ok(Ok(0))), "the last connection should be closed immediately: {closed:?}");
     cluster.create_user(1, "alice");
     let log = cluster.log(1);
     assert!(log.contains("may have only 400 open files; raise the limit") && !log.contains("Too many open"), "{log}");

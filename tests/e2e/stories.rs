@@ -46,13 +46,13 @@ async fn relay_only_nodes_connect() {
     }
     homes.sort();
     homes.dedup();
-    assert_eq!(homes.len(), 3, "each replica's relay is a region of its own: {homes:?}");
+    assert_eq!(homes.len(), 3, "each replica's relay should be a separate region: {homes:?}");
 
     all_reach_all(&nodes).await;
     for (node, _) in &nodes {
         let status = node.status().await;
         for peer in status["peers"].as_array().expect("peers") {
-            assert_eq!(peer["direct"], "", "no way but the relay: {peer}");
+            assert_eq!(peer["direct"], "", "the connection should be relayed: {peer}");
         }
     }
 }
@@ -128,7 +128,7 @@ async fn all_four<'a>(cluster: &Cluster, fleet: &'a Fleet, at: [u64; 3]) -> Join
     let alice = cluster.create_user(one, "alice");
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, POLICY).expect("a policy file");
-    assert_eq!(cluster.ok(two, &["policy", "set", "-f", policy.to_str().expect("text")]), "Policy updated.");
+    assert_eq!(cluster.ok(two, &["policy", "set", "-f", policy.to_str().expect("valid text")]), "Policy updated.");
 
     // 1: user-owned, approved by an administrator.
     let laptop = fleet.up("laptop", Up::at(cluster.url(one))).await;
@@ -185,7 +185,7 @@ async fn listed_as_they_joined(cluster: &Cluster, id: u64) {
     }
     let nodes = cluster.nodes(id);
     assert_eq!(nodes.len(), 4, "replica {id}: {nodes:#?}");
-    let node = |name: &str| nodes.iter().find(|n| n["givenName"] == name).expect("listed").clone();
+    let node = |name: &str| nodes.iter().find(|n| n["givenName"] == name).expect("the node is listed").clone();
     let user = |node: &Value| node["user"]["name"].clone();
 
     assert_eq!(user(&node("laptop")), "alice");
@@ -200,7 +200,7 @@ async fn listed_as_they_joined(cluster: &Cluster, id: u64) {
     let mut addresses: Vec<_> = nodes.iter().map(|n| n["ipAddresses"].to_string()).collect();
     addresses.sort();
     addresses.dedup();
-    assert_eq!(addresses.len(), 4, "addresses are unique: {nodes:#?}");
+    assert_eq!(addresses.len(), 4, "addresses are not unique: {nodes:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -213,7 +213,7 @@ async fn unowned_tag_is_rejected() {
 
     let error = cluster.fails(2, &["auth", "register", "--user", "alice", "--auth-id", &key]);
     assert!(error.contains("tag:server") && error.contains("not permitted"), "{error}");
-    assert!(cluster.nodes(3).is_empty(), "nothing was registered");
+    assert!(cluster.nodes(3).is_empty(), "a node was registered");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -33,7 +33,7 @@ async fn leader_kill_moves_only_its_streams() {
     let watchers = Watchers::start(&cluster, &[1, 2, 3], 12, &key).await;
     let leader = cluster.leader(1).await;
     let moving = watchers.at(leader);
-    assert_eq!(moving.len(), 4, "a third of the streams");
+    assert_eq!(moving.len(), 4, "the leader should have a third of the streams");
 
     let killed = Instant::now();
     cluster.kill(leader);
@@ -45,7 +45,7 @@ async fn leader_kill_moves_only_its_streams() {
     tokio::time::sleep(GRACE + Duration::from_secs(3)).await;
 
     let ended = watchers.ended();
-    assert!(ended.iter().all(|e| e.replica == leader), "no stream of a survivor is dropped: {ended:#?}");
+    assert!(ended.iter().all(|e| e.replica == leader), "a survivor dropped a stream: {ended:#?}");
     let slowest = ended.iter().filter_map(|e| e.back).map(|(at, _)| at - killed).max().unwrap_or_default();
     println!("{} streams were back {:.2} s after a SIGKILL at the latest", ended.len(), slowest.as_secs_f64());
     nobody_was_shown_offline(&watchers);
@@ -80,7 +80,7 @@ async fn full_restart_marks_no_node_offline() {
         nobody_was_shown_offline(&watchers);
         for id in 1..=3 {
             let offline = cluster.nodes(id).iter().filter(|node| node["online"] != true).count();
-            assert_eq!(offline, 0, "after {round}, replica {id} shows all as online");
+            assert_eq!(offline, 0, "after {round}, replica {id} shows nodes as offline");
         }
     }
 }
@@ -120,18 +120,18 @@ async fn rolling_restart_loses_no_joins() {
         cluster.healthy().await;
     }
     stop.store(true, Ordering::Relaxed);
-    let joined = load.await.expect("the load ends");
+    let joined = load.await.expect("the load task does not panic");
     watchers.all_up().await;
     tokio::time::sleep(GRACE + Duration::from_secs(3)).await;
     nobody_was_shown_offline(&watchers);
-    assert!(joined.len() > 3, "there was load: {} joins", joined.len());
+    assert!(joined.len() > 3, "too little load: {} joins", joined.len());
     for id in 1..=3 {
         let nodes = cluster.nodes(id);
         let there: HashSet<String> =
             nodes.iter().filter_map(|node| node["machineKey"].as_str().map(str::to_owned)).collect();
         let lost: Vec<_> = joined.difference(&there).collect();
-        assert!(lost.is_empty(), "replica {id} has every machine that was told that it joined: {lost:?}");
-        assert_eq!(nodes.len(), joined.len() + 9, "and each once");
+        assert!(lost.is_empty(), "replica {id} lost acknowledged registrations: {lost:?}");
+        assert_eq!(nodes.len(), joined.len() + 9, "each machine should have exactly one node");
     }
 }
 
@@ -145,7 +145,7 @@ async fn graceful_stop_drains_1000_streams() {
     // Use an empty policy, because a full mesh would send a million peer entries at startup.
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, r#"{"acls": []}"#).expect("a policy file");
-    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("text")]);
+    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("valid text")]);
     let key = reusable_key(&cluster).await;
     let watchers = Watchers::start(&cluster, &[leader], STREAMS, &key).await;
     assert_eq!(watchers.at(leader).len(), STREAMS);
@@ -154,17 +154,17 @@ async fn graceful_stop_drains_1000_streams() {
     cluster.stop(leader).await;
     let took = begun.elapsed();
     println!("a graceful stop with {STREAMS} streams took {:.2} s", took.as_secs_f64());
-    assert!(took < STOP, "it takes at most five times its five seconds: {took:?}");
+    assert!(took < STOP, "the shutdown took too long: {took:?}");
 
     watchers.all_up().await;
     let ended = watchers.ended();
     let (first, last) = (ended.iter().map(|e| e.at).min(), ended.iter().map(|e| e.at).max());
     let spread = last.zip(first).map(|(last, first)| last - first).unwrap_or_default();
     println!("its streams ended over {:.2} s", spread.as_secs_f64());
-    assert!(ended.iter().all(|e| e.replica == leader), "no stream of another replica is dropped");
-    assert!(spread > Duration::from_millis(200), "the streams end in a spread, not at once: {spread:?}");
+    assert!(ended.iter().all(|e| e.replica == leader), "another replica dropped a stream");
+    assert!(spread > Duration::from_millis(200), "streams should close gradually: {spread:?}");
     let next = cluster.leader((1..=3).find(|id| *id != leader).expect("two are left")).await;
-    assert_ne!(next, leader, "somebody else leads");
+    assert_ne!(next, leader, "leadership was not transferred");
     nobody_was_shown_offline(&watchers);
 }
 
@@ -173,7 +173,7 @@ async fn stopping_all_replicas_is_fast() {
     let mut cluster = Cluster::start_with(3, Settings { alone: true, ..Settings::default() }).await;
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, r#"{"acls": []}"#).expect("a policy file");
-    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("text")]);
+    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("valid text")]);
     let key = reusable_key(&cluster).await;
     let watchers = Watchers::start(&cluster, &[1, 2, 3], STREAMS, &key).await;
     // Always stop the leader first. The last replica has no peer to transfer leadership to.
@@ -188,5 +188,5 @@ async fn stopping_all_replicas_is_fast() {
         running.retain(|id| *id != leader);
     }
     println!("stops, one after the other (replica, streams, time): {times:.2?}");
-    assert!(times.iter().all(|(.., took)| *took < STOP), "five seconds at most, times five: {times:?}");
+    assert!(times.iter().all(|(.., took)| *took < STOP), "a shutdown took too long: {times:?}");
 }

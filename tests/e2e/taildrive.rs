@@ -22,7 +22,7 @@ async fn taildrive_follows_policy() {
     let alice = cluster.create_user(1, "alice");
     let policy = cluster.dir().join("policy.hujson");
     std::fs::write(&policy, POLICY).expect("a policy file");
-    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("text")]);
+    cluster.ok(1, &["policy", "set", "-f", policy.to_str().expect("valid text")]);
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice, "--reusable"]);
 
     let files = Tailscaled::start_beside(cluster.network(), 1, None).await;
@@ -36,7 +36,7 @@ async fn taildrive_follows_policy() {
         let folder = cluster.dir().join(name);
         std::fs::create_dir(&folder).expect("a folder");
         std::fs::write(folder.join("hello"), "from alice").expect("a file");
-        let shared = files.tailscale(&["drive", "share", name, folder.to_str().expect("text")]);
+        let shared = files.tailscale(&["drive", "share", name, folder.to_str().expect("valid text")]);
         assert!(shared.status.success(), "{shared:?}");
     }
 
@@ -50,7 +50,7 @@ async fn taildrive_follows_policy() {
     .await;
     assert!(answer.ends_with("\r\n\r\nfrom alice"), "{answer}");
     let answer = ask(cluster.network(), "PUT", &path("docs/hello"), "from the desk");
-    assert!(answer.starts_with("HTTP/1.0 403 "), "the folder is only for reading: {answer}");
+    assert!(answer.starts_with("HTTP/1.0 403 "), "the share should be read-only: {answer}");
     let answer = ask(cluster.network(), "PUT", &path("inbox/new"), "from the desk");
     assert!(answer.starts_with("HTTP/1.0 201 "), "{answer}");
     let read = |file: &str| std::fs::read_to_string(cluster.dir().join(file)).expect("a file");

@@ -12,17 +12,17 @@ async fn up_joins_with_auth_key() {
     daemon.up(&cluster.url(3), &["--hostname=desk", &format!("--authkey={key}")]).expect("tailscale up succeeds");
     cluster.shows_online(1, "desk", true, Duration::from_secs(60)).await;
 
-    let address = String::from_utf8(daemon.tailscale(&["ip", "-4"]).stdout).expect("text");
+    let address = String::from_utf8(daemon.tailscale(&["ip", "-4"]).stdout).expect("valid text");
     assert_eq!(cluster.nodes(2)[0]["ipAddresses"][0], address.trim());
 
     // Every replica sees the logout, and the node can log in again with a new key.
-    assert!(daemon.tailscale(&["logout"]).status.success(), "tailscale logout succeeds");
+    assert!(daemon.tailscale(&["logout"]).status.success(), "tailscale logout failed");
     cluster.shows_online(2, "desk", false, Duration::from_secs(120)).await;
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &alice]);
-    daemon.up(&cluster.url(1), &["--hostname=desk", &format!("--authkey={key}")]).expect("it comes back");
+    daemon.up(&cluster.url(1), &["--hostname=desk", &format!("--authkey={key}")]).expect("the node logs in again");
     let nodes = cluster.nodes(3);
-    assert_eq!(nodes.len(), 1, "as the same node: {nodes:#?}");
-    assert_eq!(nodes[0]["ipAddresses"][0], address.trim(), "with the same address");
+    assert_eq!(nodes.len(), 1, "the node should be reused: {nodes:#?}");
+    assert_eq!(nodes[0]["ipAddresses"][0], address.trim(), "the address changed");
 }
 
 /// A container with `TS_AUTHKEY` does this on every start.
@@ -34,10 +34,10 @@ async fn up_succeeds_after_key_is_deleted() {
     let daemon = Tailscaled::start().await;
     let up = |key: &str| daemon.up(&cluster.url(1), &["--hostname=desk", &format!("--authkey={key}")]);
     let key = created["key"].as_str().expect("a key");
-    up(key).expect("it joins");
+    up(key).expect("the node joins");
     cluster.ok(2, &["preauthkeys", "delete", "--id", created["id"].as_str().expect("an id")]);
-    up(key).expect("it is in already");
-    assert_eq!(cluster.nodes(3).len(), 1, "as the same node");
+    up(key).expect("the node is still logged in");
+    assert_eq!(cluster.nodes(3).len(), 1, "the node should be reused");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,7 +52,7 @@ async fn up_waits_for_admin_approval() {
     })
     .await;
 
-    let key = url.rsplit('/').next().expect("a last part");
+    let key = url.rsplit('/').next().expect("a registration key");
     cluster.ok(2, &["nodes", "register", "--user", "alice", "--key", key]);
     eventually("tailscale up returns", Duration::from_secs(60), || up.ended().is_some()).await;
     assert!(up.ended().is_some_and(|status| status.success()), "{}", up.output());
@@ -67,7 +67,7 @@ async fn up_prints_key_errors() {
 
     let spent = text(&create(&[]));
     let first = Tailscaled::start().await;
-    first.up(&cluster.url(1), &[&format!("--authkey={spent}")]).expect("the key is good once");
+    first.up(&cluster.url(1), &[&format!("--authkey={spent}")]).expect("the first use of the key succeeds");
 
     let expired = create(&[]);
     cluster.ok(2, &["preauthkeys", "expire", "--id", expired["id"].as_str().expect("an id")]);
@@ -90,7 +90,7 @@ async fn up_prints_key_errors() {
         let key = format!("--authkey={key}");
         let arguments = [&[key.as_str()], *more].concat();
         let printed = daemon.up(&server, &arguments).expect_err(what);
-        assert!(printed.contains(error), "{what}: {printed:?} says {error:?}");
+        assert!(printed.contains(error), "{what}: {printed:?} should contain {error:?}");
     }
-    assert_eq!(cluster.nodes(1).len(), nodes, "nothing was registered");
+    assert_eq!(cluster.nodes(1).len(), nodes, "a node was registered");
 }

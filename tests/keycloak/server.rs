@@ -106,7 +106,7 @@ impl Keycloak {
         let tokens = loop {
             match request("POST", &url, &headers, form.as_bytes()).await {
                 Ok(reply) if reply.status == 200 => break reply.json(),
-                other => assert!(std::time::Instant::now() < deadline, "the admin logs in: {other:?}"),
+                other => assert!(std::time::Instant::now() < deadline, "the admin could not log in: {other:?}"),
             }
             tokio::time::sleep(Duration::from_secs(1)).await;
         };

@@ -115,5 +115,5 @@ fn absolute(base: &str, target: &str) -> String {
 
 fn attribute(html: &str, name: &str) -> String {
     let (_, rest) = html.split_once(&format!("{name}=\"")).unwrap_or_else(|| panic!("{name} is in {html}"));
-    rest.split_once('"').expect("a quote at its end").0.to_owned()
+    rest.split_once('"').expect("a closing quote").0.to_owned()
 }

@@ -30,7 +30,7 @@ impl Chromium {
         let driver = format!("http://127.0.0.1:{port}");
         let deadline = Instant::now() + STARTED;
         while !request("GET", &format!("{driver}/status"), &[], b"").await.is_ok_and(|reply| reply.status == 200) {
-            assert!(Instant::now() < deadline, "chromedriver starts: {}", process.output());
+            assert!(Instant::now() < deadline, "chromedriver did not start: {}", process.output());
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
         let arguments = [
@@ -73,7 +73,7 @@ impl Chromium {
     pub async fn until(&self, condition: &str, within: Duration) {
         let deadline = Instant::now() + within;
         while self.run(&format!("return Boolean({condition})")).await != true {
-            assert!(Instant::now() < deadline, "{condition} stays false: {}", self.text().await);
+            assert!(Instant::now() < deadline, "timed out waiting for {condition}: {}", self.text().await);
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
@@ -99,7 +99,7 @@ impl Chromium {
         );
         let deadline = Instant::now() + Duration::from_secs(20);
         while self.run(&script).await != true {
-            assert!(Instant::now() < deadline, "there is no {text:?} to press: {}", self.text().await);
+            assert!(Instant::now() < deadline, "found no {text:?} to click: {}", self.text().await);
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
@@ -140,7 +140,7 @@ impl Chromium {
             if shown.contains(text) {
                 return;
             }
-            assert!(Instant::now() < deadline, "the browser shows {text:?}, not: {shown}");
+            assert!(Instant::now() < deadline, "expected the page to contain {text:?}, got: {shown}");
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }

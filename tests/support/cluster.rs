@@ -180,7 +180,7 @@ impl Cluster {
 
     /// Returns the network, for injecting faults. Requires [`Settings::network`].
     pub fn network(&self) -> &Network {
-        self.network.as_ref().expect("a cluster with a network of its own")
+        self.network.as_ref().expect("`Settings::network` is enabled")
     }
 
     /// Returns a replica's disk. Requires [`Settings::disks`].
@@ -190,7 +190,7 @@ impl Cluster {
 
     /// Returns a replica's I/O error injector. Requires [`Settings::failing_disks`].
     pub fn failing_disk(&self, id: u64) -> &FailingDisk {
-        self.replica(id).failing_disk.as_ref().expect("a cluster whose disks can fail")
+        self.replica(id).failing_disk.as_ref().expect("`Settings::failing_disks` is enabled")
     }
 
     /// Sets a replica's clock offset in seconds. Requires [`Settings::clocks`].
@@ -232,7 +232,7 @@ impl Cluster {
         let status = process.ended();
         assert!(
             status.is_some_and(|s| s.success()),
-            "replica {id} stops with success: {status:?}\n{}",
+            "replica {id} did not exit cleanly: {status:?}\n{}",
             process.output()
         );
     }
@@ -248,9 +248,9 @@ impl Cluster {
     /// Edits a replica's configuration file. The change takes effect at the next start.
     pub fn reconfigure(&self, id: u64, from: &str, to: &str) {
         let path = self.replica(id).config();
-        let text = std::fs::read_to_string(&path).expect("its configuration");
-        assert!(text.contains(from), "{from:?} is in {text}");
-        std::fs::write(path, text.replacen(from, to, 1)).expect("its configuration can be written");
+        let text = std::fs::read_to_string(&path).expect("the configuration is readable");
+        assert!(text.contains(from), "{from:?} not found in {text}");
+        std::fs::write(path, text.replacen(from, to, 1)).expect("the configuration is writable");
     }
 
     /// Returns a replica's working directory.
@@ -272,7 +272,7 @@ impl Cluster {
     pub fn limit_open_files(&mut self, id: u64, files: u32) {
         let pid = self.pid(id).to_string();
         let set = std::process::Command::new("prlimit").args(["--pid", &pid, &format!("--nofile={files}:")]).status();
-        assert!(set.is_ok_and(|status| status.success()), "prlimit sets {files}");
+        assert!(set.is_ok_and(|status| status.success()), "prlimit failed to set the limit to {files}");
     }
 
     /// Returns true if a replica's process has exited.
@@ -336,7 +336,7 @@ impl Cluster {
         let patient = self.command(id, arguments).env("HEADSCALE_CLI_TIMEOUT", "30s").output();
         let output = patient.expect("the binary runs");
         let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{arguments:?} on replica {id} succeeds:\n{errors}\n{}", self.ends_of_logs());
+        assert!(output.status.success(), "{arguments:?} failed on replica {id}:\n{errors}\n{}", self.ends_of_logs());
         String::from_utf8_lossy(&output.stdout).trim_end_matches('\n').into()
     }
 
@@ -345,8 +345,8 @@ impl Cluster {
     pub fn fails(&self, id: u64, arguments: &[&str]) -> String {
         let output = self.run(id, arguments);
         let errors = String::from_utf8_lossy(&output.stderr).trim_end().to_string();
-        assert_eq!(output.status.code(), Some(1), "{arguments:?} on replica {id} fails: {output:?}");
-        assert!(output.stdout.is_empty(), "{arguments:?} prints only an error: {output:?}");
+        assert_eq!(output.status.code(), Some(1), "{arguments:?} should fail on replica {id}: {output:?}");
+        assert!(output.stdout.is_empty(), "{arguments:?} should print nothing to stdout: {output:?}");
         errors
     }
 
@@ -440,7 +440,7 @@ impl Cluster {
                 return;
             }
             let errors = String::from_utf8_lossy(&output.stderr);
-            assert!(std::time::Instant::now() < deadline, "{arguments:?} on replica {by} succeeds: {errors}");
+            assert!(std::time::Instant::now() < deadline, "{arguments:?} failed on replica {by}: {errors}");
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
@@ -556,7 +556,7 @@ fn listens_to_peers(line: &str, peer: Ipv4Addr) -> bool {
 
 /// Returns a replica's client and peer addresses.
 fn addresses(network: Option<&Network>, [a, b]: [u8; 2], id: u64) -> (Ipv4Addr, Ipv4Addr) {
-    let loopback = Ipv4Addr::new(127, a, b, u8::try_from(id).expect("few replicas"));
+    let loopback = Ipv4Addr::new(127, a, b, u8::try_from(id).expect("the replica ID fits in an octet"));
     network.map_or((loopback, loopback), |n| (n.client_address(id), n.peer_address(id)))
 }
 
@@ -596,6 +596,6 @@ fn raise_file_limit() {
     ONCE.call_once(|| {
         let own = std::process::id().to_string();
         let raised = std::process::Command::new("prlimit").args(["--pid", &own, "--nofile=8192:"]).status();
-        assert!(raised.is_ok_and(|s| s.success()), "the limit of open files can be raised to 8192");
+        assert!(raised.is_ok_and(|s| s.success()), "failed to raise the open file limit to 8192");
     });
 }

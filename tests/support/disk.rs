@@ -51,7 +51,7 @@ impl Disk {
     pub fn free(&self) -> u64 {
         let output = Command::new("df").args(["--output=avail", "-B1"]).arg(&self.mounted).output();
         let output = output.map(|o| String::from_utf8_lossy(&o.stdout).into_owned()).unwrap_or_default();
-        output.lines().nth(1).and_then(|line| line.trim().parse().ok()).expect("df says what is free")
+        output.lines().nth(1).and_then(|line| line.trim().parse().ok()).expect("df prints the free space")
     }
 
     /// Uses up all free space.
@@ -62,7 +62,7 @@ impl Disk {
             let size = free.saturating_sub(step * 65_536).to_string();
             run("fallocate", &["-l", &size, &text(&self.ballast)]).is_ok()
         });
-        assert!(fits, "the disk can be filled");
+        assert!(fits, "failed to fill the disk");
         // Fill the remainder with ordinary writes.
         let more = std::fs::File::options().create(true).append(true).open(self.ballast.with_extension("more"));
         if let Ok(mut more) = more {

@@ -25,8 +25,8 @@ impl FailingDisk {
         let library = dir.join("failing-disk.so");
         let mut compiler = Command::new("cc");
         compiler.args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library).args([SOURCE, "-ldl"]);
-        let output = compiler.output().expect("cc, which Rust needs as well, is there");
-        assert!(output.status.success(), "cc compiles it: {}", String::from_utf8_lossy(&output.stderr));
+        let output = compiler.output().expect("cc is installed");
+        assert!(output.status.success(), "cc failed: {}", String::from_utf8_lossy(&output.stderr));
         FailingDisk { library, data: data.into(), switch: dir.join("failing-disk") }
     }
 
@@ -42,12 +42,12 @@ impl FailingDisk {
             Failing::Syncs => "s",
             Failing::Writes => "w",
         };
-        std::fs::write(&self.switch, letter).expect("the switch can be set");
+        std::fs::write(&self.switch, letter).expect("the switch file is writable");
     }
 
     /// Stops injecting errors, and returns the failed calls with their paths.
     pub fn heal(&self) -> Vec<String> {
-        std::fs::remove_file(&self.switch).expect("the switch was set");
+        std::fs::remove_file(&self.switch).expect("the switch file exists");
         let log = self.switch.with_extension("log");
         let failed = std::fs::read_to_string(&log).unwrap_or_default();
         let _ = std::fs::remove_file(log);

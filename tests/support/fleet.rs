@@ -68,14 +68,14 @@ impl Fleet {
             .spawn()
             .expect("tsclient starts");
         let said = Arc::new(Mutex::new(Vec::new()));
-        let (into, output) = (said.clone(), child.stdout.take().expect("piped"));
+        let (into, output) = (said.clone(), child.stdout.take().expect("stdout is piped"));
         std::thread::spawn(move || {
             for line in BufReader::new(output).lines().map_while(Result::ok) {
                 let value = serde_json::from_str(&line).unwrap_or_else(|_| json!({ "error": line }));
-                into.lock().expect("no panic while held").push(value);
+                into.lock().expect("the lock is not poisoned").push(value);
             }
         });
-        let input = Mutex::new(child.stdin.take().expect("piped"));
+        let input = Mutex::new(child.stdin.take().expect("stdin is piped"));
         Fleet { child, input, said, next: AtomicU64::new(1), dir }
     }
 
@@ -99,7 +99,7 @@ impl Fleet {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         command["id"] = json!(id);
         let line = format!("{command}\n");
-        self.input.lock().expect("no panic while held").write_all(line.as_bytes()).map_err(|e| e.to_string())?;
+        self.input.lock().expect("the lock is not poisoned").write_all(line.as_bytes()).map_err(|e| e.to_string())?;
         let answer =
             eventually_some(&format!("an answer to {command}"), ANSWER, || self.find(0, |said| said["id"] == id)).await;
         match answer.get("error") {
@@ -109,12 +109,12 @@ impl Fleet {
     }
 
     fn heard(&self) -> usize {
-        self.said.lock().expect("no panic while held").len()
+        self.said.lock().expect("the lock is not poisoned").len()
     }
 
     /// Returns the newest matching output line, ignoring the first `since` lines.
     fn find(&self, since: usize, is_it: impl Fn(&Value) -> bool) -> Option<Value> {
-        let said = self.said.lock().expect("no panic while held");
+        let said = self.said.lock().expect("the lock is not poisoned");
         said.iter().skip(since).rev().find(|value| is_it(value)).cloned()
     }
 
@@ -176,12 +176,12 @@ impl Tsnet<'_> {
 
     /// Waits for the login URL and returns it.
     pub async fn auth_url(&self) -> String {
-        self.event("auth_url", RUNNING).await.as_str().expect("text").into()
+        self.event("auth_url", RUNNING).await.as_str().expect("a string").into()
     }
 
     /// Waits for a login to fail, and returns the server's error message.
     pub async fn login_error(&self) -> String {
-        self.event("login_error", RUNNING).await.as_str().expect("text").into()
+        self.event("login_error", RUNNING).await.as_str().expect("a string").into()
     }
 
     /// Waits until the node reports a state, such as `NeedsLogin`.
@@ -220,7 +220,7 @@ impl Tsnet<'_> {
         let mut last = String::new();
         for _ in 0..3 {
             match self.get(&url).await {
-                Ok(body) => return assert_eq!(body, format!("hello from {name}"), "{url} is {name}"),
+                Ok(body) => return assert_eq!(body, format!("hello from {name}"), "{url} should be served by {name}"),
                 Err(error) => last = error,
             }
             // Until the peer is in the map, a host without a default route fails at once.

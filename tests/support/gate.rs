@@ -36,7 +36,7 @@ impl Gate {
     /// Waits for the first connection.
     pub async fn asked(&self) {
         let asked = self.asked.clone().wait_for(|asked| *asked).await.is_ok();
-        assert!(asked, "the gate listens");
+        assert!(asked, "the gate stopped listening");
     }
 
     pub fn open(&self) {

@@ -60,9 +60,9 @@ impl Lan {
             let mut replica = Replica::new(id, address, address, lan.dir.path().join(format!("node{id}")));
             replica.runner = Some(lan.command(host_of(id)));
             std::fs::create_dir(&replica.dir).expect("a directory for the replica");
-            std::fs::write(replica.dir.join("secret"), &secret).expect("its secret");
+            std::fs::write(replica.dir.join("secret"), &secret).expect("the secret is writable");
             let config = config_file(id, server_url.unwrap_or(&replica.url())) + cluster_config;
-            std::fs::write(replica.config(), config).expect("its configuration");
+            std::fs::write(replica.config(), config).expect("the configuration is writable");
             lan.replicas.push(replica);
         }
         lan
@@ -117,9 +117,9 @@ impl Lan {
     /// Replaces every occurrence of a text in a replica's configuration file.
     pub fn reconfigure(&mut self, id: u64, from: &str, to: &str) {
         let path = self.replica(id).config();
-        let text = std::fs::read_to_string(&path).expect("its configuration");
-        assert!(text.contains(from), "{from:?} is in {text}");
-        std::fs::write(path, text.replace(from, to)).expect("its configuration can be written");
+        let text = std::fs::read_to_string(&path).expect("the configuration is readable");
+        assert!(text.contains(from), "{from:?} not found in {text}");
+        std::fs::write(path, text.replace(from, to)).expect("the configuration is writable");
     }
 
     /// Starts the replicas that are not running, and waits until all are healthy.

@@ -56,7 +56,7 @@ impl Network {
 
     /// Creates a replica's namespace and connects it to both networks.
     pub fn attach(&self, id: u64) -> Result<(), String> {
-        if !self.attached.lock().expect("nobody panics while it is held").insert(id) {
+        if !self.attached.lock().expect("the lock is not poisoned").insert(id) {
             return Ok(());
         }
         let (hub, own) = (self.namespace("hub"), self.replica(id));
@@ -106,7 +106,7 @@ impl Network {
 
     /// Returns a replica's address on the client network.
     pub fn client_address(&self, id: u64) -> Ipv4Addr {
-        Ipv4Addr::new(10, self.octets[0], self.octets[1], u8::try_from(id).expect("few replicas"))
+        Ipv4Addr::new(10, self.octets[0], self.octets[1], u8::try_from(id).expect("the replica ID fits in an octet"))
     }
 
     /// Returns a replica's address on the peer network.
@@ -191,7 +191,7 @@ impl Network {
 
     /// Removes all faults.
     pub fn heal(&self) {
-        for id in self.attached.lock().expect("nobody panics while it is held").iter() {
+        for id in self.attached.lock().expect("the lock is not poisoned").iter() {
             self.rule(*id, &["-F"]);
             let mut command = Command::new("tc");
             command.args(["-n", &self.replica(*id), "qdisc", "del", "dev", "peers", "root"]);

@@ -94,9 +94,9 @@ impl Pebble {
 
     /// Returns the CA's root certificate in PEM format.
     pub async fn root(&self) -> String {
-        let trusted = std::fs::read_to_string(self.own_certificate()).expect("its certificate");
+        let trusted = std::fs::read_to_string(self.own_certificate()).expect("pebble's certificate is readable");
         let asked = get_by_tls((self.address, 15000), &self.address.to_string(), &trusted, "/roots/0").await;
-        asked.expect("pebble tells its root").0.body
+        asked.expect("pebble serves its root certificate").0.body
     }
 
     /// Returns the path of the CA's HTTPS certificate, for `SSL_CERT_FILE` in ACME clients.
@@ -114,7 +114,7 @@ impl Pebble {
         let body = serde_json::json!({ "host": format!("{name}."), "addresses": at }).to_string();
         for what in ["clear-a", "add-a"] {
             let reply = request("POST", &format!("http://{}:8055/{what}", self.address), &[], body.as_bytes()).await;
-            assert_eq!(reply.expect("the name server answers").status, 200);
+            assert_eq!(reply.expect("the name server responds").status, 200);
         }
     }
 

@@ -29,7 +29,7 @@ pub struct Postgres {
 impl Postgres {
     pub async fn start() -> Postgres {
         let dir = tempfile::Builder::new().prefix("quorumscale-postgres-").tempdir().expect("a directory");
-        std::fs::set_permissions(dir.path(), std::fs::Permissions::from_mode(0o755)).expect("others may enter");
+        std::fs::set_permissions(dir.path(), std::fs::Permissions::from_mode(0o755)).expect("chmod succeeds");
         let data = dir.path().join("data");
         let password = dir.path().join("password");
         std::fs::create_dir(&data).expect("a directory");
@@ -102,7 +102,7 @@ fn as_nobody(program: &str) -> Command {
 
 fn own(path: &Path) {
     if rustix::process::geteuid().is_root() {
-        chown(path, Some(NOBODY), Some(NOBODY)).expect("files can be given away");
+        chown(path, Some(NOBODY), Some(NOBODY)).expect("chown succeeds");
     }
 }
 
@@ -120,7 +120,7 @@ fn certify(dir: &Path, data: &Path) {
     {
         let path = data.join(name);
         std::fs::write(&path, text).expect("a file");
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).expect("it is nobody else's");
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).expect("chmod succeeds");
         own(&path);
     }
 }

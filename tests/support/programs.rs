@@ -13,13 +13,13 @@ pub fn program(name: &str) -> PathBuf {
         None => build(),
     });
     let path = directory.join(name);
-    assert!(path.is_file(), "{} is there: tools/clients builds it", path.display());
+    assert!(path.is_file(), "{} is missing: run tools/clients", path.display());
     path
 }
 
 fn build() -> PathBuf {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/clients");
     let output = Command::new(script).stderr(Stdio::inherit()).output().expect("tools/clients runs");
-    assert!(output.status.success(), "tools/clients succeeds");
+    assert!(output.status.success(), "tools/clients failed");
     PathBuf::from(String::from_utf8_lossy(&output.stdout).trim())
 }

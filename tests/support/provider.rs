@@ -43,7 +43,7 @@ impl Provider {
     pub async fn change(&self, account: &str, change: &str) {
         super::request("POST", &format!("{}/people/{account}?{change}", self.issuer), &[], b"")
             .await
-            .expect("the provider answers");
+            .expect("the provider responds");
     }
 
     /// Follows `location` and logs in. Returns the callback URL that the provider redirects to, without visiting it.
@@ -54,9 +54,9 @@ impl Provider {
             // The browser already has a session with the provider.
             return page.url;
         }
-        assert!(page.reply.body.contains("name=\"login\""), "the provider's page: {page:?}");
+        assert!(page.reply.body.contains("name=\"login\""), "expected the provider's login page: {page:?}");
         let back: Visited = browser.submit(&page, &format!("login={account}"), is_back).await;
-        assert!(is_back(&back.url), "the provider sends the browser back: {back:?}");
+        assert!(is_back(&back.url), "expected a redirect to the callback: {back:?}");
         back.url
     }
 }

@@ -78,8 +78,8 @@ impl Replica {
     /// their peer addresses.
     pub fn configure(&mut self, peers: &[(u64, Ipv4Addr)], secret: &str, settings: &Settings) {
         std::fs::create_dir_all(&self.dir).expect("a directory for the replica");
-        std::fs::write(self.dir.join("secret"), secret).expect("its secret");
-        std::fs::write(self.dir.join("policy.hujson"), &settings.policy).expect("its policy");
+        std::fs::write(self.dir.join("secret"), secret).expect("the secret is writable");
+        std::fs::write(self.dir.join("policy.hujson"), &settings.policy).expect("the policy is writable");
         self.set_clock(0);
         self.environment.clone_from(&settings.environment);
         let Replica { id, address, peer, .. } = self;
@@ -115,7 +115,7 @@ impl Replica {
              \x20   insecure_for_tests: {insecure_relay}\n"
         );
         let server = if settings.headscales_example { self.headscales_example() } else { server };
-        std::fs::write(self.config(), format!("{server}{cluster}{config}")).expect("its configuration");
+        std::fs::write(self.config(), format!("{server}{cluster}{config}")).expect("the configuration is writable");
     }
 
     /// Returns Headscale's example configuration with the changes from docs/guides/migrating.md, adapted to this
@@ -139,7 +139,7 @@ impl Replica {
             ("    - https://controlplane.tailscale.com/derpmap/default\n", ""),
         ];
         changes.into_iter().fold(example, |text, (from, to)| {
-            assert!(text.contains(from), "{from:?} is in Headscale's example");
+            assert!(text.contains(from), "{from:?} not found in Headscale's example");
             text.replace(from, &to.replace("ADDRESS", &address))
         })
     }
@@ -153,7 +153,7 @@ impl Replica {
     }
 
     pub fn start(&mut self) {
-        assert!(self.process.is_none(), "replica {} runs already", self.id);
+        assert!(self.process.is_none(), "replica {} is already running", self.id);
         let mut command = Self::command_of(self.release.as_deref().unwrap_or(BINARY.as_ref()), &self.dir);
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         if let Some(runner) = &self.runner {

@@ -136,7 +136,10 @@ impl Tailscaled {
             if !printed.is_empty() && printed.contains(text) == wanted {
                 return;
             }
-            assert!(std::time::Instant::now() < deadline, "{arguments:?} prints {text:?}: not {wanted}:\n{printed}");
+            assert!(
+                std::time::Instant::now() < deadline,
+                "{arguments:?}: expected contains({text:?}) to be {wanted}:\n{printed}"
+            );
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }

@@ -116,7 +116,7 @@ impl Machine {
 
 /// Fetches the server's Noise public key from `/key`.
 pub async fn server_key(url: &str) -> [u8; 32] {
-    let reply = request("GET", &format!("{url}/key?v={VERSION}"), &[], b"").await.expect("/key answers");
+    let reply = request("GET", &format!("{url}/key?v={VERSION}"), &[], b"").await.expect("/key responds");
     let text = reply.json()["publicKey"].as_str().expect("a public key").to_string();
     let digits = text.strip_prefix("mkey:").expect("a machine key");
     hex::decode(digits).ok().and_then(|bytes| bytes.try_into().ok()).expect("32 bytes in hex")
@@ -381,7 +381,7 @@ impl Cipher {
 
     fn seal(&mut self, plaintext: &[u8]) -> Vec<u8> {
         let nonce = self.nonce();
-        self.aead.encrypt(&nonce, plaintext).expect("a record is short enough")
+        self.aead.encrypt(&nonce, plaintext).expect("the record is within the size limit")
     }
 
     fn open(&mut self, sealed: &[u8]) -> Option<Vec<u8>> {

@@ -16,7 +16,7 @@ pub async fn eventually_some<T>(what: &str, within: Duration, mut find: impl FnM
         if let Some(found) = find() {
             return found;
         }
-        assert!(Instant::now() < deadline, "not within {} s: {what}", within.as_secs());
+        assert!(Instant::now() < deadline, "timed out after {} s waiting for: {what}", within.as_secs());
         tokio::time::sleep(POLL).await;
     }
 }

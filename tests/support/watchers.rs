@@ -117,11 +117,11 @@ impl Watchers {
             let (shared, auth_key, slots) = (shared.clone(), auth_key.to_owned(), slots.clone());
             let home = cluster.address(homes[number % homes.len()]);
             joining.spawn(async move {
-                let _slot = slots.acquire().await.expect("it is never closed");
+                let _slot = slots.acquire().await.expect("the semaphore is never closed");
                 let machine = Machine::new(&format!("watcher-{number}"));
                 let registered = machine.register(home, &shared.server_key, &auth_key).await;
                 let registered = registered.unwrap_or_else(|e| panic!("watcher {number} registers: {e}"));
-                assert!(registered.accepted(), "watcher {number} registers: {registered:?}");
+                assert!(registered.accepted(), "watcher {number} was not accepted: {registered:?}");
                 Watcher { number, machine, home, plan: Vec::new(), session: None, fails: 0, shared }
             });
         }
@@ -173,9 +173,9 @@ impl Watchers {
 
     /// Returns a watcher's node ID. Panics if it has not received a map yet.
     pub fn id(&self, number: usize) -> u64 {
-        let numbers = self.shared.numbers.lock().expect("nobody panics while it is held");
+        let numbers = self.shared.numbers.lock().expect("the lock is not poisoned");
         let found = numbers.iter().find(|(_, n)| **n == number);
-        *found.expect("it has had a map").0
+        *found.expect("the watcher has received a map").0
     }
 
     /// Returns the watchers that have not yet seen node `id` under this name.
@@ -188,11 +188,11 @@ impl Watchers {
 
 impl Shared {
     fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().expect("nobody panics while it is held")
+        self.seen.lock().expect("the lock is not poisoned")
     }
 
     fn number(&self, id: u64) -> Option<usize> {
-        self.numbers.lock().expect("nobody panics while it is held").get(&id).copied()
+        self.numbers.lock().expect("the lock is not poisoned").get(&id).copied()
     }
 }
 
@@ -315,10 +315,10 @@ impl Watcher {
             let what = format!("watcher {}: a first message without a node: {message}", self.number);
             return self.shared.seen().wrong.push(what);
         };
-        self.shared.numbers.lock().expect("nobody panics while it is held").insert(id, self.number);
+        self.shared.numbers.lock().expect("the lock is not poisoned").insert(id, self.number);
         let known: Vec<u64> = {
             let seen = self.shared.seen();
-            let numbers = self.shared.numbers.lock().expect("nobody panics while it is held");
+            let numbers = self.shared.numbers.lock().expect("the lock is not poisoned");
             // Only peers that this node has seen before can be missing.
             numbers.keys().copied().filter(|id| seen.places[self.number].names.contains_key(id)).collect()
         };
