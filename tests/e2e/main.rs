@@ -23,7 +23,7 @@ mod dns;
 mod documented;
 mod failover;
 mod frames;
-mod friends;
+mod headscale_tools;
 mod import;
 mod import_large;
 mod import_postgres;
