@@ -21,26 +21,25 @@ use quorumscale::state::State;
 async fn the_readme() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("README.md").with(&cluster);
-    // Other machines than those of "Try it on one machine".
+    // The quick start deploys on other servers than the local cluster.
     page.go_to("first");
     page.fill("setup", &format!("setup --address {}", cluster.address_of(7)));
     page.up_to("sudo quorumscale join").await;
     invite(&mut page, &cluster.address_of(8).to_string()).await;
     page.go_to("second");
-    page.next().await;
+    page.up_to("make up").await;
 
     page.go_to("");
     page.at(&cluster, 1);
-    page.fill("KEY", &cluster.ok(1, &["apikeys", "create"]));
+    page.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn adding_nodes() {
+    let cluster = Cluster::start(3).await;
+    let mut page = Page::open("docs/guides/adding-nodes.md").with(&cluster);
     page.up_to("qs nodes register").await;
     page.again("tailscale up --login-server http://127.0.0.1:8080").await;
-    page.up_to("sudo quorumscale setup --server-url").await;
-
-    // Who does not ask Let's Encrypt has a private network.
-    page.go_to("third");
-    page.fill("setup", &format!("setup --address {}", cluster.address_of(9)));
-    page.fill("https://vpn.example.org", &format!("http://{}:8080", cluster.address_of(9)));
-    page.next().await;
     page.finish().await;
 }
 
@@ -54,7 +53,7 @@ async fn invite(page: &mut Page, address: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
-async fn the_first_hour() {
+async fn getting_started() {
     let network = Network::require();
     // Waits for tests that need the whole machine.
     let _share = crate::support::Loopback::new().await;
@@ -63,11 +62,22 @@ async fn the_first_hour() {
     page.fill("192.168.1.100", &shared);
     page.fill("setup", &format!("setup --address {first}"));
     page.go_to_host(1);
+
+    // The steps in the console are replaced by the equivalent commands.
+    page.up_to("sudo tailscale up").await;
+    page.next().await;
+    page.also("quorumscale users create alice").await;
+    page.also("quorumscale auth register --user alice --auth-id KEY").await;
+    page.also("quorumscale preauthkeys create --user 1").await;
+    page.up_to("sudo quorumscale policy explain").await;
+    page.write("host1/policy.hujson", &page.block("acls"));
+    page.also("quorumscale policy set -f policy.hujson").await;
+
     page.up_to("sudo quorumscale join").await;
     invite(&mut page, &second).await;
     page.go_to_host(2);
     page.next().await;
-    // "Do the same for the third machine, with an invitation of its own."
+    // "Repeat this for the third server with a new invitation."
     page.go_to_host(1);
     invite(&mut page, &third).await;
     page.go_to_host(3);
@@ -77,14 +87,10 @@ async fn the_first_hour() {
 
     page.stop_server().await;
     page.go_to_host(2);
-    page.up_to("tailscale ping desk").await;
+    page.up_to("tailscale ping laptop").await;
     page.restart_client(1).await;
-    page.fill("FILE", "first.snapshot");
-    page.fill("NAME", "vpn.example.org");
-    for named in ["tailscale up", "tailscale logout", "tailscale up", "sudo quorumscale setup"] {
-        page.up_to(named).await;
-        page.is_named(named).await;
-    }
+    page.next().await;
+    page.is_named("tailscale up").await;
     page.finish().await;
 }
 
@@ -145,7 +151,7 @@ async fn moving_in() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("docs/guides/migrating.md").with(&cluster);
     headscale(&page, &cluster);
-    // "Copy Headscale's config.yaml, and add cluster:" on this machine it is what the replica has.
+    // The replica's own file stands in for the adapted copy of Headscale's configuration.
     for file in ["config.yaml", "secret"] {
         std::fs::copy(cluster.replica_dir(1).join(file), page.dir().join(file)).expect("a copy");
     }
@@ -176,13 +182,13 @@ async fn operations() {
     page.fill("FILE", "first.snapshot");
 
     // "Replace a replica, or add one"
-    page.up_to("qs cluster add 4").await;
+    page.up_to("quorumscale cluster add 4").await;
     cluster.kill(3);
     let fourth = cluster.start_spare().await;
     page.fill("192.0.2.4:7946", &cluster.peer_address(fourth));
 
     // "The quorum is lost"
-    page.up_to("qs cluster recover").await;
+    page.up_to("quorumscale cluster recover").await;
     cluster.kill(2);
     cluster.kill(fourth);
     cluster.stop(1).await;
@@ -197,7 +203,7 @@ async fn operations() {
     page.fill("ID", &fifth.to_string());
 
     // "The secret"
-    page.up_to("qs cluster rotate-secret").await;
+    page.up_to("quorumscale cluster rotate-secret").await;
     cluster.kill(fifth);
     std::fs::copy(page.dir().join("secret.new"), cluster.replica_dir(1).join("secret.new")).expect("a copy");
     cluster.reconfigure(1, "secret_path: secret\n", "secret_path: secret.new\n  previous_secret_path: secret\n");
