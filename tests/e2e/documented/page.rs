@@ -22,6 +22,9 @@ const FIRST_CLIENT_HOST: u64 = 20;
 /// Commands that write the configuration, and then go on as the server.
 const WRITERS: [&str; 2] = ["setup", "join"];
 
+/// The scripts that run `make` targets in CI.
+const CI_SCRIPTS: [&str; 3] = [".ci/run", "tools/suites", "tools/lint"];
+
 /// What to do about a command that fails.
 const REMEDY: &str = "Mend the page or the program. If a reader has something by then that the test has not, give it to \
                       the reader of this page in tests/e2e/documented.rs.";
@@ -417,25 +420,29 @@ fn replace_words(text: &str, meanings: &[(String, String)]) -> String {
     result
 }
 
-/// A target that is there, with variables that somebody reads, and that CI makes.
+/// Checks that a `make` target exists, that CI or a slow suite runs it, and that its variables are used.
 fn check_make(text: &str) -> Result<(), String> {
     let project = Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: &str| std::fs::read_to_string(project.join(path)).unwrap_or_default();
     let target = words(text).nth(1).unwrap_or_default();
-    let (makefile, ci) = (read("Makefile"), read(".ci/run"));
+    let makefile = read("Makefile");
     if !makefile.lines().any(|line| line.split(':').next() == Some(target)) {
         return Err(format!("the Makefile has no target {target:?}"));
     }
-    // The slow suites are run by hand before a release.
-    if target != "check-all" && !ci.lines().any(|line| words(line).take(2).eq(["make", target])) {
-        return Err(format!("nobody runs it: .ci/run has no \"make {target}\""));
+    let runs_target = |line: &str| {
+        let words: Vec<&str> = line.split([' ', '\'']).collect();
+        !line.trim_start().starts_with('#') && words.windows(2).any(|pair| pair == ["make", target])
+    };
+    // `check-all` only starts the slow suites, and is run by hand before a release.
+    if target != "check-all" && !CI_SCRIPTS.iter().any(|script| read(script).lines().any(runs_target)) {
+        return Err(format!("none of {CI_SCRIPTS:?} runs \"make {target}\""));
     }
     let script = read(&format!("tools/{target}"));
     let line = text.split(" #").next().unwrap_or_default();
     let names = line.split_whitespace().filter_map(|word| word.split_once('=')).map(|(name, _)| name.trim_matches('['));
     for name in names {
         if !makefile.contains(&format!("$({name})")) && !script.contains(name) {
-            return Err(format!("nobody reads {name}"));
+            return Err(format!("the variable {name} is not used"));
         }
     }
     Ok(())
