@@ -27,7 +27,7 @@ pub enum Unavailable {
     #[error("the cluster did not answer within {0} s: the change may or may not have been made; look, then try again")]
     Timeout(u64),
     /// The change is larger than the limit for messages between replicas. Nothing was written.
-    #[error("the change is {0} bytes long, and the limit is {limit}: make it smaller", limit = super::propose::PROPOSAL_LIMIT)]
+    #[error("the change is {0} bytes long, and the limit is {limit}: make it smaller", limit = crate::write::PROPOSAL_LIMIT)]
     TooLarge(usize),
     /// The leader refuses writes, and nothing was written. The text has the reason and the remedy.
     #[error("{0}")]
@@ -66,13 +66,13 @@ pub enum MembershipError {
 pub enum StartError {
     /// The file with the shared secret is missing or invalid.
     #[error(transparent)]
-    Secret(#[from] super::secret::SecretError),
+    Secret(#[from] crate::keys::secret::SecretError),
     /// The server's keys, from the state or from a file to import, cannot be used.
     #[error(transparent)]
-    Keys(#[from] super::keys::KeysError),
+    Keys(#[from] crate::keys::KeysError),
     /// The store in the data directory cannot be opened.
     #[error(transparent)]
-    Store(#[from] super::store::StoreError),
+    Store(#[from] crate::store::StoreError),
     /// The peer port is in use, or the address does not belong to this machine.
     #[error("cluster.listen_addr: cannot listen on {address}: {source}")]
     Listen { address: std::net::SocketAddr, source: std::io::Error },

@@ -4,83 +4,51 @@
 //! Other modules only use [`Cluster`]. openraft's types are not used outside this module, on disk,
 //! or in messages.
 
-mod autopilot;
 pub mod backup;
 mod blocking;
-mod bootstrap;
-mod client_access;
-mod clock_skew;
-mod compat;
-mod confirm_leadership;
-#[cfg(test)]
-mod disaster_tests;
-mod disk_latency;
-mod disk_space;
-mod election;
-mod election_history;
-mod error_code;
 mod errors;
 mod feed;
 pub mod first_use;
-mod forward;
-mod freshness;
-mod initial_state;
+mod health;
 mod integrity;
 pub mod invite;
 pub mod journal;
 mod keys;
-mod leader_transfer;
-mod machine_watch;
 mod membership;
 mod meters;
-mod new_identity;
-mod optimistic_write;
 mod options;
 mod peer;
 mod peer_monitor;
-mod placement;
-mod propose;
+mod raft;
 mod read;
 pub mod recover;
 mod replica;
-mod replica_comparison;
-mod report;
-mod request_context;
-mod round_trips;
-mod scrub;
-mod secret;
-mod secret_rotation;
 #[cfg(test)]
 mod sim;
-mod start;
-mod state_hash_history;
 mod status;
 mod store;
-mod subscription;
 #[cfg(any(test, feature = "testing"))]
-mod test_cluster;
+mod testing;
 #[cfg(test)]
 mod tests;
-mod timing;
-mod types;
-mod verify;
 mod wire;
+mod write;
 
-pub use autopilot::Autopilot;
 pub use backup::{BackupFailure, BackupStatus, LastBackup};
-pub use client_access::*;
 pub use errors::{MembershipError, StartError, Unavailable, WriteError};
-pub use initial_state::{InitialState, NEW_CLUSTER};
+pub use feed::subscription::{FeedEvent, Subscription};
+pub use keys::secret::{SecretError, check_secrets};
 pub use keys::{KeysError, import_noise_key};
+pub use membership::autopilot::Autopilot;
 pub use options::{ConfiguredTiming, Options};
 pub use quorumscale_util::process::end_process_after;
-pub use request_context::RequestContext;
-pub use secret::{SecretError, check_secrets};
+pub use replica::initial_state::{InitialState, NEW_CLUSTER};
+pub use status::client_access::*;
 pub use status::{
     ClusterStatus, MemberStatus, PeerContact, Problem, ProblemKind, Rotation, RoundTrip, Verification, VerifiedReplica,
 };
 pub use store::{StoreError, has_data};
-pub use subscription::{FeedEvent, Subscription};
+pub use write::request_context::RequestContext;
 
 use membership::MembershipChange;
 use quorumscale_state::{Batch, Command, Done, ReplicaId, State};
@@ -133,7 +101,7 @@ impl Cluster {
     /// new cluster if the store is empty and `options` allow it. Returns when the replica is
     /// connected to its cluster, or after some seconds without a connection.
     pub async fn start(options: Options) -> Result<Self, StartError> {
-        let replica = start::start(options).await?;
+        let replica = replica::start::start(options).await?;
         Ok(Self { replica: Arc::new(RunningReplica::new(replica)) })
     }
 

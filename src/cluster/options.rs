@@ -19,7 +19,7 @@ pub struct Options {
     /// empty, they start a new cluster.
     pub peers: Vec<(ReplicaId, String)>,
     /// What an empty data directory means.
-    pub initial_state: super::InitialState,
+    pub initial_state: crate::InitialState,
     pub secret_path: PathBuf,
     /// The previous secret, while the cluster changes its secret.
     pub previous_secret_path: Option<PathBuf>,
@@ -30,7 +30,7 @@ pub struct Options {
     pub noise_key_path: Option<PathBuf>,
     pub heartbeat_interval: Duration,
     /// Whether and when the leader removes dead replicas.
-    pub autopilot: super::Autopilot,
+    pub autopilot: crate::Autopilot,
     /// The lower bound has to be greater than `heartbeat_interval`.
     pub election_timeout: Range<Duration>,
     /// Whether `election_timeout` applies as it is. Otherwise it is extended according to the round-trip times.
@@ -53,7 +53,7 @@ pub struct Options {
     /// loses its oldest one, so that no address can block the peers.
     pub peer_handshakes: usize,
     /// Scheduled backups. With `None`, this replica saves none.
-    pub backup: Option<super::backup::BackupSchedule>,
+    pub backup: Option<crate::backup::BackupSchedule>,
 }
 
 impl Options {

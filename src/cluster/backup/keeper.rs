@@ -5,7 +5,7 @@ use super::directory::{BackupDirectory, SavedBackup};
 use super::names::BackupNames;
 use super::{BackupError, BackupSchedule, BackupWriter, EncryptionKey, archive, serve};
 use crate::blocking::blocking;
-use crate::disk_space::{free, size};
+use crate::health::disk_space::{free, size};
 use crate::replica::Replica;
 use quorumscale_state::Time;
 use std::fs::{self, DirBuilder};

@@ -2,7 +2,7 @@
 
 use super::message::{self, Answer, Application, Welcome};
 use crate::WriteError;
-use crate::clock_skew::TOLERATED;
+use crate::health::clock_skew::TOLERATED;
 use crate::membership::members;
 use crate::replica::Replica;
 use quorumscale_state::{Admission, Command, Invitation, InvitationStep, Origin, Refused, ReplicaId, SecretHash, Time};

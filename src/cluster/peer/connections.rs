@@ -4,7 +4,7 @@ use super::MESSAGE_LIMIT;
 use super::identity::Sender;
 use super::tls::{self, PeerTls};
 use crate::feed::Feed;
-use crate::round_trips::RoundTrips;
+use crate::peer::round_trips::RoundTrips;
 use crate::wire::peer_client::PeerClient;
 use arc_swap::ArcSwap;
 use hyper_util::rt::TokioIo;

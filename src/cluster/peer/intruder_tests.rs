@@ -6,7 +6,7 @@ use super::listen::PeerInfo;
 use super::tls::{PeerTls, certificate};
 use crate::feed::Feed;
 use crate::keys::Keyring;
-use crate::secret::{Secret, Secrets};
+use crate::keys::secret::{Secret, Secrets};
 use quorumscale_state::{Allocation, Command, Proposal, ReplicaId, RequestId, Settings, State, Time};
 use quorumscale_util::certificate_verifier::CertificateVerifier;
 use rcgen::{CertificateParams, KeyPair, PKCS_ED25519};

@@ -36,7 +36,7 @@ const CONNECTION_WINDOW: u32 = 8 << 20;
 /// many as a replica can have in progress. With more, HTTP/2 closes the whole connection with all
 /// its calls. The default of 20 was exceeded when a thousand clients registered at once on a busy
 /// machine.
-const GIVEN_UP: usize = crate::propose::IN_FLIGHT;
+const GIVEN_UP: usize = crate::write::IN_FLIGHT;
 
 /// The listening port.
 pub struct Listener {

@@ -12,6 +12,7 @@ mod identity;
 mod intruder_tests;
 mod listen;
 mod network;
+pub mod round_trips;
 mod server;
 mod tls;
 mod voter_logs;

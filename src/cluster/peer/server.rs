@@ -111,7 +111,7 @@ impl peer_server::Peer for PeerService {
         replica.admit(caller.id, caller.knows_us).await?;
         let (vote, file) = receive(&replica, request.into_inner()).await?;
         let path = file.path().to_owned();
-        let snapshot = SnapshotOf::<crate::types::TypeConfig, _>::from(file);
+        let snapshot = SnapshotOf::<crate::raft::types::TypeConfig, _>::from(file);
         let answer = replica.raft.install_full_snapshot(vote, snapshot).await;
         // If the snapshot was installed, its file was renamed, and this fails. Otherwise the file
         // is useless.
@@ -217,7 +217,7 @@ impl wire::NotLeader {
 async fn receive(
     replica: &Replica,
     mut chunks: Streaming<wire::SnapshotChunk>,
-) -> Result<(crate::types::Vote, crate::store::SnapshotFile), Status> {
+) -> Result<(crate::raft::types::Vote, crate::store::SnapshotFile), Status> {
     use wire::snapshot_chunk::Part;
     let failed = |e: std::io::Error| Status::internal(format!("cannot take the snapshot: {e}"));
     let Some(Part::Start(start)) = next_part(&mut chunks).await? else {

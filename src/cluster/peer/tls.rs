@@ -9,7 +9,7 @@
 //! switch to the new secret at the same log index.
 
 use crate::invite;
-use crate::secret::{Secret, SecretSlot, Secrets};
+use crate::keys::secret::{Secret, SecretSlot, Secrets};
 use arc_swap::ArcSwap;
 use quorumscale_state::ReplicaId;
 use quorumscale_util::sensitive::Sensitive;

@@ -3,7 +3,7 @@
 //! A new leader in openraft finds the end of a follower's log by binary search, with one round trip per step: a dozen
 //! for a long log. It cannot commit until then. The vote already contained the result, so those steps are answered here.
 
-use crate::types::{LogId, TypeConfig, Vote};
+use crate::raft::types::{LogId, TypeConfig, Vote};
 use openraft::raft::{AppendEntriesRequest, VoteRequest, VoteResponse};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -35,7 +35,7 @@ impl VoterLogs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::Entry;
+    use crate::raft::types::Entry;
     use openraft::EntryPayload;
     use openraft::entry::RaftEntry;
 

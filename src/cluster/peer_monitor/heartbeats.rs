@@ -2,8 +2,8 @@
 
 use crate::PeerContact;
 use crate::peer::ConnectProblem;
+use crate::raft::types;
 use crate::replica::{Metrics, Replica};
-use crate::types;
 use openraft::ServerState;
 use quorumscale_state::ReplicaId;
 use std::time::Duration;

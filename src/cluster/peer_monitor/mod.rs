@@ -26,9 +26,9 @@ pub use ask::{NoAnswer, PeerAnswer, PeerAnswers, ask};
 pub use quorum::{Quorum, TIMEOUT};
 pub use removal::was_removed;
 
-use super::Problem;
-use super::placement::Placement;
-use super::replica::Replica;
+use crate::Problem;
+use crate::raft::placement::Placement;
+use crate::replica::Replica;
 use standby::Standby;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
 //! Determines whether this replica is connected to a quorum.
 
+use crate::raft::types;
 use crate::replica::{Metrics, Replica};
-use crate::types;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use quorumscale_state::ReplicaId;

@@ -10,13 +10,13 @@ mod plan;
 
 pub use plan::{RecoveryPlan, Survivor};
 
-use super::keys::Keyring;
-use super::new_identity::{NewIdentityError, renew};
-use super::peer::{PeerConnections, PeerTls};
-use super::peer_monitor::{self, was_removed};
-use super::secret::Secrets;
-use super::store::{InitialContents, OfflineStore, StoreContents};
-use super::{KeysError, SecretError, StoreError, wire};
+use crate::keys::Keyring;
+use crate::keys::new_identity::{NewIdentityError, renew};
+use crate::keys::secret::Secrets;
+use crate::peer::{PeerConnections, PeerTls};
+use crate::peer_monitor::{self, was_removed};
+use crate::store::{InitialContents, OfflineStore, StoreContents};
+use crate::{KeysError, SecretError, StoreError, wire};
 use futures::future::join_all;
 use quorumscale_state::{ReplicaId, State};
 use std::collections::BTreeSet;

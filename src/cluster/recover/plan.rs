@@ -164,7 +164,7 @@ const QUORUM_AGE_MS: u64 = 5000;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{LogId, Membership};
+    use crate::raft::types::{LogId, Membership};
     use openraft::BasicNode;
 
     fn held(voters: &[u64], term: u64, index: u64, committed: u64) -> StoreContents {

@@ -5,9 +5,9 @@
 use super::host;
 use super::net::{MS, MachineId, Net};
 use super::wire::{Dialer, Port};
+use crate::keys::secret::Secrets;
 use crate::peer::{Checker, PeerConnections, PeerInfo, PeerService, PeerTls, service};
 use crate::replica::Replica;
-use crate::secret::Secrets;
 use crate::server::leader_tasks;
 use crate::store::simulated::SimDisk;
 use crate::store::{Disk, Store};

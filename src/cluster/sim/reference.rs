@@ -150,7 +150,7 @@ impl Reference {
 
     fn check_raft(&mut self, machine: &Machine, metrics: &crate::replica::Metrics) -> Result<(), Violation> {
         let id = machine.id;
-        let index = |log_id: Option<crate::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
+        let index = |log_id: Option<crate::raft::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
         let (applied, committed) = (index(metrics.last_applied), index(metrics.local_committed));
         // A snapshot is applied before the committed index is updated.
         if applied > committed.max(index(metrics.snapshot)) {

@@ -1,9 +1,9 @@
 //! Group commit: one thread syncs the disk, and each sync covers all writes that wait for one.
 
 use super::disk::Disk;
-use crate::disk_latency::SyncLatency;
+use crate::health::disk_latency::SyncLatency;
 use crate::meters::METERS;
-use crate::types::TypeConfig;
+use crate::raft::types::TypeConfig;
 use openraft::storage::IOFlushed;
 use std::io;
 use std::sync::Arc;

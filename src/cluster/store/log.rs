@@ -5,7 +5,7 @@ use super::disk::{ColumnFamily, Disk};
 use super::flusher::SyncQueue;
 use super::log_cache::LogCache;
 use crate::meters::METERS;
-use crate::types::{Entry, LogId, TypeConfig, Vote};
+use crate::raft::types::{Entry, LogId, TypeConfig, Vote};
 use crate::wire;
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};

@@ -1,7 +1,7 @@
 //! Keeps the newest log entries in memory. Each entry is read soon after it is written: to apply
 //! it, and by the leader for each follower.
 
-use crate::types::Entry;
+use crate::raft::types::Entry;
 use openraft::EntryPayload;
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -105,7 +105,7 @@ fn size(entry: &Entry) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::LoggedProposal;
+    use crate::raft::types::LoggedProposal;
     use crate::wire;
 
     fn entry(index: u64, bytes: usize) -> Entry {

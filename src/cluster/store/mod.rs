@@ -37,8 +37,8 @@ pub use snapshot::Rows as SnapshotRows;
 pub use snapshot::{SnapshotFile, Snapshots};
 pub use state_machine::StateMachine;
 
-use super::disk_latency::SyncLatency;
-use super::feed::Feed;
+use crate::feed::Feed;
+use crate::health::disk_latency::SyncLatency;
 use flusher::Flusher;
 use log::RaftLog;
 use log_cache::LogCache;

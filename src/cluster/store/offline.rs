@@ -3,7 +3,7 @@
 use super::state_machine::{AppliedPosition, StateMachine};
 use super::{Store, StoreError};
 use crate::feed::Feed;
-use crate::types::{LogId, Membership, StoredMembership};
+use crate::raft::types::{LogId, Membership, StoredMembership};
 use crate::wire;
 use openraft::BasicNode;
 use openraft::storage::{RaftLogReader, RaftLogStorage};

@@ -9,7 +9,7 @@ use super::snapshot::{self, SnapshotFile, Snapshots};
 use crate::blocking::blocking;
 use crate::feed::Feed;
 use crate::meters::METERS;
-use crate::types::{ApplyResponse, Entry, LogId, LoggedProposal, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::raft::types::{ApplyResponse, Entry, LogId, LoggedProposal, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::wire;
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot};

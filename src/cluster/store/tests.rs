@@ -1,7 +1,7 @@
 //! Runs openraft's test suite on the store, and tests what the suite does not cover.
 
 use super::*;
-use crate::types::{Entry, LoggedProposal, TypeConfig};
+use crate::raft::types::{Entry, LoggedProposal, TypeConfig};
 use crate::wire;
 use openraft::storage::RaftStateMachine;
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -103,7 +103,7 @@ fn a_store_that_another_one_is_about_to_close_is_waited_for() {
 pub fn filled(machine: &mut StateMachine, users: u64) {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
-        let secret = crate::secret::Secret::random_for_tests();
+        let secret = crate::keys::secret::Secret::random_for_tests();
         let (_, keys) = crate::keys::Keyring::generate(&secret, None);
         let settings = crate::tests::settings();
         let mut commands = vec![Command::Bootstrap { settings, keys }];

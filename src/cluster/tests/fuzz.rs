@@ -1,8 +1,9 @@
 //! Fuzz tests with messages of peers, data on disk, and log entries.
 
 use super::golden::samples;
+use crate::raft::types;
 use crate::store::{SnapshotFile, SnapshotRows};
-use crate::{types, wire};
+use crate::wire;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest};
 use prost::Message;
 use quorumscale_state::{Proposal, State};

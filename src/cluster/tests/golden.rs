@@ -12,8 +12,8 @@
 pub(super) mod samples;
 
 use super::*;
+use crate::raft::types::{Entry, LoggedProposal};
 use crate::store::{SnapshotFile, StateMachine, Store};
-use crate::types::{Entry, LoggedProposal};
 use crate::wire;
 use openraft::RaftSnapshotBuilder;
 use openraft::storage::RaftStateMachine;
@@ -304,7 +304,7 @@ fn the_snapshot_of_an_earlier_release_is_installed() {
         incoming.write(&bytes).unwrap();
         let file = incoming.finish().unwrap();
         let runtime = tokio::runtime::Runtime::new().unwrap();
-        let meta = openraft::alias::SnapshotMetaOf::<crate::types::TypeConfig> {
+        let meta = openraft::alias::SnapshotMetaOf::<crate::raft::types::TypeConfig> {
             last_log_id: Some((&wire::LogId { term: 1, replica: 1, index: log_of(&version).len() as u64 }).into()),
             last_membership: Default::default(),
         };

@@ -282,9 +282,7 @@ async fn what_a_member_does_not_know_is_refused_by_name_until_it_is_upgraded() {
         command: standing(),
     };
     let attempt = running(&replicas, leader).propose_here(proposal, TIMEOUT).await.unwrap();
-    assert!(
-        matches!(attempt, propose::WriteAttempt::Unknown(mixed) if mixed.replica == old && mixed.release == "0.0.9")
-    );
+    assert!(matches!(attempt, write::WriteAttempt::Unknown(mixed) if mixed.replica == old && mixed.release == "0.0.9"));
     create(replicas.at(old), "alice").await;
     assert_eq!(replicas.at(leader).view().command_format(), 1, "nothing newer is in the log");
     running(&replicas, leader).check_release(ReplicaId(4), "0.0.9", 0).unwrap();

@@ -1,0 +1,162 @@
+//! Detects a full disk and a missing data directory. Below a reserve of free space this replica
+//! refuses writes and hands leadership over, while there is still room for what the other replicas
+//! write. When the directory is deleted or unmounted, RocksDB continues with its open files, and
+//! the next start would find no data.
+
+use crate::replica::Replica;
+use crate::store::REPLACE;
+use metrics::gauge;
+use quorumscale_state::ReplicaId;
+use std::io;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+/// The free space on the disk of the data directory.
+pub struct DiskSpace {
+    /// The bytes that have to stay free. With 0, the free space is not checked.
+    reserve: u64,
+    free: AtomicU64,
+    low: AtomicBool,
+    /// The data directory is missing, and no other replica has the data.
+    gone: AtomicBool,
+    /// The free bytes that a test sets; `u64::MAX` if it sets none.
+    #[cfg(test)]
+    pub pretended: AtomicU64,
+}
+
+impl DiskSpace {
+    pub fn new(reserve: u64) -> Self {
+        Self {
+            reserve,
+            free: AtomicU64::new(u64::MAX),
+            low: AtomicBool::new(false),
+            gone: AtomicBool::new(false),
+            #[cfg(test)]
+            pretended: AtomicU64::new(u64::MAX),
+        }
+    }
+
+    /// Returns whether less than the reserve is free, or writes would be lost because the data
+    /// directory is missing.
+    pub fn is_low(&self) -> bool {
+        self.low.load(Ordering::Relaxed) || self.gone.load(Ordering::Relaxed)
+    }
+
+    /// Describes the problem for administrators.
+    pub fn problem(&self) -> Option<String> {
+        if self.gone.load(Ordering::Relaxed) {
+            return Some(
+                "its data directory is gone, and its memory has the only copy: before it stops, run \"cluster snapshot \
+                 save FILE --stale\", then restore that"
+                    .into(),
+            );
+        }
+        self.is_low().then(|| {
+            format!(
+                "its disk has {} left, less than cluster.disk_reserve ({}): free space there",
+                size(self.free.load(Ordering::Relaxed)),
+                size(self.reserve)
+            )
+        })
+    }
+
+    /// Returns why replica `id` refuses writes, if it does.
+    pub fn refusal(&self, id: ReplicaId) -> Option<String> {
+        let problem = self.problem()?;
+        Some(format!("nothing can be written: replica {id} leads, and {problem}; reads go on"))
+    }
+
+    /// Stores the free space. Once the space is low, it stays low until it exceeds the reserve by a
+    /// tenth, so that the state does not change with every file that is created or deleted.
+    fn update(&self, free: u64) {
+        self.free.store(free, Ordering::Relaxed);
+        gauge!("quorumscale_disk_free_bytes").set(free as f64);
+        let was = self.low.load(Ordering::Relaxed);
+        let enough = if was { self.reserve + self.reserve / 10 } else { self.reserve };
+        let low = free < enough;
+        self.low.store(low, Ordering::Relaxed);
+        gauge!("quorumscale_disk_low").set(if low { 1.0 } else { 0.0 });
+        match (was, low) {
+            (false, true) => tracing::error!(
+                "{} are left on the disk, less than cluster.disk_reserve ({}): this replica takes no writes, and \
+                 leaves the lead to others, until there is more",
+                size(free),
+                size(self.reserve)
+            ),
+            (true, false) => tracing::info!("{} are left on the disk: this replica takes writes again", size(free)),
+            _ => {}
+        }
+    }
+}
+
+impl Replica {
+    /// Checks how much space is free.
+    pub fn check_free_space(&self) {
+        #[cfg(test)]
+        if self.space.pretended.load(Ordering::Relaxed) != u64::MAX {
+            return self.space.update(self.space.pretended.load(Ordering::Relaxed));
+        }
+        if self.space.reserve == 0 {
+            return;
+        }
+        let store = self.options.data_dir.join("store");
+        match free(&store) {
+            Ok(free) => self.space.update(free),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => self.lose_data(&store),
+            Err(error) => tracing::warn!("how much is free in {}: {error}", store.display()),
+        }
+    }
+
+    /// Ends the process, as after a failed write. The only voter keeps running and refuses writes,
+    /// because the data that it has in memory would be lost with the process.
+    fn lose_data(&self, store: &Path) {
+        if !self.metrics().membership_config.membership().voter_ids().eq([self.id.0]) {
+            let remedy = format!("put it back (is its disk mounted?); if it is lost, {REPLACE}");
+            return self.exit_fatally("the data directory is gone", &store.display().to_string(), &remedy);
+        }
+        if !self.space.gone.swap(true, Ordering::Relaxed) {
+            gauge!("quorumscale_disk_low").set(1.0);
+            tracing::error!("{} is gone: {}", store.display(), self.space.problem().unwrap_or_default());
+        }
+    }
+}
+
+/// Returns how many bytes this process may still write below `path`.
+pub fn free(path: &Path) -> io::Result<u64> {
+    let of = rustix::fs::statvfs(path)?;
+    Ok(of.f_bavail.saturating_mul(of.f_frsize))
+}
+
+/// Formats a number of bytes for people.
+pub fn size(bytes: u64) -> String {
+    match bytes {
+        0..1024 => format!("{bytes} bytes"),
+        1024..1_048_576 => format!("{} KiB", bytes >> 10),
+        1_048_576..10_737_418_240 => format!("{} MiB", bytes >> 20),
+        _ => format!("{} GiB", bytes >> 30),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_is_low_below_the_reserve_and_well_again_a_tenth_above_it() {
+        let space = DiskSpace::new(100 << 20);
+        space.update(100 << 20);
+        assert!(space.refusal(ReplicaId(1)).is_none());
+        space.update((100 << 20) - 1);
+        let refusal = space.refusal(ReplicaId(1)).unwrap();
+        assert!(refusal.contains("99 MiB left") && refusal.contains("cluster.disk_reserve (100 MiB)"), "{refusal}");
+        space.update(105 << 20);
+        assert!(space.is_low(), "it does not change its mind for a little");
+        space.update(110 << 20);
+        assert!(!space.is_low());
+    }
+
+    #[test]
+    fn a_real_directory_has_room() {
+        assert!(free(tempfile::tempdir().unwrap().path()).unwrap() > 0);
+    }
+}

@@ -1,0 +1,242 @@
+//! Compares all replicas every few seconds at one log index. Each replica maintains a hash over its
+//! records, and the leader compares these hashes. This costs one message per replica, and no record
+//! is read.
+
+use crate::membership::members;
+use crate::peer::ConnectionPurpose;
+use crate::replica::Replica;
+use crate::wire::{self, state_hash_response};
+use futures::future::join_all;
+use metrics::counter;
+use quorumscale_state::{KindHash, ReplicaId, StateHash};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The format of the records that the hashes cover. Only hashes of the same format can be compared.
+///
+/// All releases have the same format, so that a cluster can be compared during an upgrade. A field
+/// that a later release adds to a record is not in the record's bytes until it is set, and only
+/// commands that all members know set it (see [`Command::format`](quorumscale_state::Command::format)).
+/// So at each log index, all members have the bytes that the oldest release writes. A release that
+/// has to write other bytes for the same record needs another number here, and is only compared
+/// with replicas of the same format.
+const FORM: &str = "1";
+
+/// How soon the comparison is repeated after a difference, before the replicas act on it.
+const AGAIN: Duration = Duration::from_millis(300);
+/// How long a replica waits until it has applied the requested index.
+const REACH_TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout for another replica's answer.
+const ASK_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// One replica at the compared index: whether it is a voter, and its hashes.
+#[derive(Clone, Debug)]
+struct ReplicaHash {
+    votes: bool,
+    form: String,
+    state_hash: StateHash,
+    halted: bool,
+}
+
+impl Replica {
+    /// Compares the replicas while this replica leads.
+    pub async fn compare_continuously(self: Arc<Self>) {
+        let mut suspicion: Option<BTreeMap<u64, Vec<String>>> = None;
+        loop {
+            let pause = self.options.compare_every;
+            tokio::time::sleep(if suspicion.is_some() { pause.min(AGAIN) } else { pause }).await;
+            if !*self.leads.borrow() {
+                suspicion = None;
+                continue;
+            }
+            let Some((comparison, halted)) = self.compare_once().await else { continue };
+            let wrong: BTreeMap<_, _> = comparison.wrong.iter().map(|w| (w.replica, w.kinds.clone())).collect();
+            let result = if wrong.is_empty() { "equal" } else { "different" };
+            counter!("quorumscale_comparisons_total", "result" => result).increment(1);
+            let news = !wrong.is_empty() || halted || !self.integrity.wrong().is_empty();
+            if !wrong.is_empty() && suspicion.as_ref() != Some(&wrong) {
+                suspicion = Some(wrong);
+                continue;
+            }
+            suspicion = None;
+            if news {
+                self.announce_comparison(comparison).await;
+            }
+        }
+    }
+
+    /// Compares the replicas once. Returns the result, and whether a replica refuses writes; or
+    /// `None` if this replica no longer remembers its own hash for the index.
+    async fn compare_once(self: &Arc<Self>) -> Option<(wire::ComparisonResult, bool)> {
+        let index = *self.feed.applied().borrow();
+        let members = members(self.metrics().membership_config.membership());
+        let asked = members.iter().map(async |(id, (address, votes))| {
+            let answer = match *id == self.id {
+                true => self.state_hash(index).await,
+                false => self.ask_state_hash(*id, address, index).await?,
+            };
+            Some((*id, found(answer, *votes)?))
+        });
+        let found: BTreeMap<ReplicaId, ReplicaHash> = join_all(asked).await.into_iter().flatten().collect();
+        let halted = found.values().any(|found| found.halted);
+        let voters = members.values().filter(|(_, votes)| *votes).count();
+        let mut comparison = judge(voters, &found);
+        comparison.index = index;
+        comparison.members = members.keys().map(|id| id.0).collect();
+        found.contains_key(&self.id).then_some((comparison, halted))
+    }
+
+    async fn ask_state_hash(&self, id: ReplicaId, address: &str, index: u64) -> Option<wire::StateHashResponse> {
+        let mut client = self.links.client(id, address, ConnectionPurpose::Calls);
+        let call = client.tally(wire::StateHashRequest { index });
+        Some(tokio::time::timeout(ASK_TIMEOUT, call).await.ok()?.ok()?.into_inner())
+    }
+
+    /// Returns this replica's hash at an index that it has applied recently, or will apply soon.
+    pub async fn state_hash(&self, index: u64) -> wire::StateHashResponse {
+        let mut applied = self.feed.applied();
+        let reached = tokio::time::timeout(REACH_TIMEOUT, applied.wait_for(|applied| *applied >= index)).await;
+        let state_hash = reached.ok().and_then(Result::ok).and_then(|_| self.feed.state_hash_at(index));
+        let result = match state_hash {
+            None => state_hash_response::Result::MissedAt(*self.feed.applied().borrow()),
+            Some(state_hash) => state_hash_response::Result::StateHash(state_hash_response::Hashes {
+                form: FORM.into(),
+                kinds: state_hash.kinds().map(Into::into).collect(),
+                halted: self.integrity.halted().is_some(),
+            }),
+        };
+        wire::StateHashResponse { result: Some(result) }
+    }
+
+    /// Informs the peers first: this replica may end its own process.
+    async fn announce_comparison(self: &Arc<Self>, comparison: wire::ComparisonResult) {
+        let members = members(self.metrics().membership_config.membership());
+        let others = members.into_iter().filter(|(id, _)| *id != self.id);
+        let told = others.map(|(id, (address, _))| {
+            let (mut client, comparison) =
+                (self.links.client(id, &address, ConnectionPurpose::Calls), comparison.clone());
+            async move {
+                // A replica that misses this message receives the next one.
+                let _ = tokio::time::timeout(ASK_TIMEOUT, client.judge(comparison)).await;
+            }
+        });
+        join_all(told).await;
+        self.apply_comparison(comparison).await;
+    }
+}
+
+/// Reads a replica's answer. Returns `None` if the replica missed the index, or the answer is
+/// malformed.
+fn found(answer: wire::StateHashResponse, votes: bool) -> Option<ReplicaHash> {
+    let Some(state_hash_response::Result::StateHash(answer)) = answer.result else { return None };
+    let kinds: Option<Vec<_>> = answer.kinds.iter().map(|kind| kind.try_into().ok()).collect();
+    Some(ReplicaHash { votes, form: answer.form, state_hash: StateHash::from_kinds(kinds?), halted: answer.halted })
+}
+
+/// Decides which replicas are wrong: those that differ from what more than half of all voters have.
+/// If replicas differ and no version has this majority, all of them are wrong.
+fn judge(voters: usize, found: &BTreeMap<ReplicaId, ReplicaHash>) -> wire::ComparisonResult {
+    let supporters = |one: &ReplicaHash| {
+        let same = |other: &&ReplicaHash| other.votes && other.form == one.form && other.state_hash == one.state_hash;
+        found.values().filter(same).count()
+    };
+    let right = found.values().find(|one| supporters(one) * 2 > voters);
+    let wrong = found.iter().filter_map(|(id, own)| {
+        let mut kinds = BTreeSet::new();
+        for other in found.values().filter(|other| other.form == own.form) {
+            // If one version has the majority, only differences to that version count.
+            if right.is_none_or(|right| right.form != own.form || right.state_hash == other.state_hash) {
+                kinds.extend(own.state_hash.differences(&other.state_hash).into_iter().map(str::to_owned));
+            }
+        }
+        let kinds: Vec<String> = kinds.into_iter().collect();
+        (!kinds.is_empty()).then_some(wire::comparison_result::Wrong { replica: id.0, kinds })
+    });
+    let wrong: Vec<_> = wrong.collect();
+    // Replicas with another format can only be compared with each other, so the majority does not
+    // decide which of them is right.
+    let decided = right.is_some_and(|right| {
+        wrong.iter().all(|w| found.get(&ReplicaId(w.replica)).is_some_and(|wrong| wrong.form == right.form))
+    });
+    wire::ComparisonResult {
+        majority: decided,
+        wrong,
+        compared: found.keys().map(|id| id.0).collect(),
+        ..wire::ComparisonResult::default()
+    }
+}
+
+impl From<(u8, KindHash)> for wire::RecordKindHash {
+    fn from((kind, state_hash): (u8, KindHash)) -> Self {
+        Self { kind: kind.into(), records: state_hash.records, hash: state_hash.hash().into() }
+    }
+}
+
+impl TryFrom<&wire::RecordKindHash> for (u8, KindHash) {
+    type Error = wire::WireError;
+    fn try_from(kind: &wire::RecordKindHash) -> Result<Self, wire::WireError> {
+        let malformed = || wire::WireError::Missing("the hash of a kind");
+        let number = u8::try_from(kind.kind).map_err(|_| malformed())?;
+        let hash = kind.hash.as_slice().try_into().map_err(|_| malformed())?;
+        Ok((number, KindHash::new(kind.records, hash)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn replica(users: u8, votes: bool, form: &str) -> ReplicaHash {
+        let mut state_hash = StateHash::default();
+        state_hash.add(&[7, 1], &[users]);
+        state_hash.add(&[10, 1], b"the same everywhere");
+        ReplicaHash { votes, form: form.into(), state_hash, halted: false }
+    }
+
+    fn judged(voters: usize, found: &[ReplicaHash]) -> (Vec<u64>, bool) {
+        let found = found.iter().cloned().enumerate().map(|(n, found)| (ReplicaId(n as u64 + 1), found)).collect();
+        let comparison = judge(voters, &found);
+        assert!(comparison.wrong.iter().all(|wrong| wrong.kinds == ["users"]), "{comparison:?}");
+        (comparison.wrong.iter().map(|wrong| wrong.replica).collect(), comparison.majority)
+    }
+
+    #[test]
+    fn whoever_differs_from_the_majority_of_all_voters_is_wrong() {
+        let v = |users| replica(users, true, "a");
+        assert_eq!(judged(3, &[v(1), v(1), v(1)]), (vec![], true));
+        assert_eq!(judged(3, &[v(1), v(2), v(1)]), (vec![2], true));
+        assert_eq!(judged(5, &[v(1), v(2), v(1), v(3), v(1)]), (vec![2, 4], true));
+        assert_eq!(judged(1, &[v(1), replica(2, false, "a")]), (vec![2], true), "a learner");
+    }
+
+    #[test]
+    fn without_a_majority_of_all_voters_nobody_is_right() {
+        let v = |users| replica(users, true, "a");
+        assert_eq!(judged(3, &[v(1), v(2), v(3)]), (vec![1, 2, 3], false));
+        assert_eq!(judged(2, &[v(1), v(2)]), (vec![1, 2], false));
+        assert_eq!(judged(3, &[v(1), v(2)]), (vec![1, 2], false), "the third may be either");
+        assert_eq!(judged(5, &[v(1), v(1), v(2)]), (vec![1, 2, 3], false), "the others may be as the third");
+        assert_eq!(
+            judged(2, &[v(1), v(2), replica(1, false, "a")]),
+            (vec![1, 2, 3], false),
+            "a learner does not count"
+        );
+    }
+
+    #[test]
+    fn who_gave_no_answer_is_not_called_wrong() {
+        let v = |users| replica(users, true, "a");
+        assert_eq!(judged(3, &[v(1), v(1)]), (vec![], true));
+        assert_eq!(judged(5, &[v(1), v(1)]), (vec![], false), "too few to call anything right");
+    }
+
+    #[test]
+    fn records_of_another_form_are_not_compared_with_each_other() {
+        let of = |users, form| replica(users, true, form);
+        assert_eq!(judged(3, &[of(1, "a"), of(1, "a"), of(2, "b")]), (vec![], true));
+        assert_eq!(judged(3, &[of(1, "a"), of(2, "b"), of(3, "c")]), (vec![], false));
+        assert_eq!(judged(3, &[of(1, "a"), of(2, "a"), of(3, "b")]), (vec![1, 2], false));
+        assert_eq!(judged(5, &[of(1, "a"), of(1, "a"), of(1, "a"), of(2, "b"), of(3, "b")]), (vec![4, 5], false));
+    }
+}

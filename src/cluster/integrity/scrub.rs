@@ -1,0 +1,97 @@
+//! Reads all data regularly: the records on disk and in memory, and the snapshot. Otherwise damage
+//! to data that is rarely read would only be noticed when the data is needed.
+
+use crate::replica::Replica;
+use crate::store::{REPLACE, RecordCheck, RecordChecker};
+use metrics::{counter, histogram};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio_util::sync::CancellationToken;
+
+/// Bytes read per second, low enough not to slow down other work.
+const RATE: u64 = 16 << 20;
+/// Bytes read between two checks of the rate.
+const RATE_CHECK_BYTES: u64 = 256 << 10;
+/// The remedy for wrong records in memory. The disk either has the right records, or the next start
+/// reports that it does not.
+const MEMORY_REMEDY: &str = "look at this machine's memory (its kernel log, a memory test)";
+
+impl Replica {
+    /// Checks all data every `cluster.scrub_interval`, or never if that is 0.
+    pub async fn scrub_continuously(self: Arc<Self>) {
+        let pause = self.options.scrub_interval;
+        if pause.is_zero() {
+            return;
+        }
+        loop {
+            tokio::time::sleep(pause).await;
+            self.scrub().await;
+            self.check_snapshot().await;
+        }
+    }
+
+    /// Reads all records once. Ends this replica if they differ.
+    pub async fn scrub(&self) {
+        let (record_checker, stopping) = (self.record_checker.clone(), self.stopping.clone());
+        let begun = Instant::now();
+        let result = tokio::task::spawn_blocking(move || read(&record_checker, &stopping)).await;
+        if self.stopping.is_cancelled() {
+            return;
+        }
+        let (result, problem) = match result {
+            Ok(Ok(audit)) if audit == RecordCheck::default() => ("equal", None),
+            Ok(Ok(audit)) => ("different", Some(explain(&audit))),
+            Ok(Err(error)) => {
+                let what = "the store cannot be read";
+                ("unreadable", Some((what, error.to_string(), REPLACE)))
+            }
+            Err(panic) => return tracing::error!("the comparison of disk and memory did not end: {panic}"),
+        };
+        counter!("quorumscale_scrubs_total", "result" => result).increment(1);
+        histogram!("quorumscale_scrub_seconds").record(begun.elapsed());
+        if let Some((what, reason, remedy)) = problem {
+            self.exit_fatally(what, &reason, remedy);
+        }
+    }
+
+    /// Checks the snapshot. A damaged one is useless, so a new one is made.
+    pub async fn check_snapshot(&self) {
+        let Some(file) = self.snapshots.current() else { return };
+        let path = file.path().to_owned();
+        let Ok(Err(error)) = tokio::task::spawn_blocking(move || file.check()).await else { return };
+        // If a newer snapshot replaced this one in the meantime, the deleted file stays readable,
+        // so that is not the cause.
+        tracing::error!("snapshot {} is damaged ({error}): it is made anew", path.display());
+        counter!("quorumscale_damaged_snapshots_total").increment(1);
+        // If Raft has failed, this replica ends anyway.
+        let _ = self.raft.trigger().snapshot().await;
+    }
+}
+
+fn read(record_checker: &RecordChecker, stopping: &CancellationToken) -> std::io::Result<RecordCheck> {
+    let begun = Instant::now();
+    let (mut read, mut looked) = (0u64, 0u64);
+    record_checker.audit(|bytes| {
+        read += bytes as u64;
+        if read - looked >= RATE_CHECK_BYTES {
+            looked = read;
+            let due = Duration::from_micros(read.saturating_mul(1_000_000) / RATE);
+            std::thread::sleep(due.saturating_sub(begun.elapsed()));
+        }
+        !stopping.is_cancelled()
+    })
+}
+
+/// Describes what is wrong, with the reason and the remedy.
+fn explain(audit: &RecordCheck) -> (&'static str, String, &'static str) {
+    let names = |kinds: &std::collections::BTreeSet<&str>| kinds.iter().copied().collect::<Vec<_>>().join(", ");
+    if let Some(reason) = &audit.applied {
+        ("the disk changed or lost records", reason.clone(), REPLACE)
+    } else if audit.memory.is_empty() {
+        let reason = format!("records of kind {} on disk are not those that were written", names(&audit.disk));
+        ("the disk changed or lost records", reason, REPLACE)
+    } else {
+        let reason = format!("records of kind {} in memory are not those that were applied", names(&audit.memory));
+        ("this machine's memory changed records", reason, MEMORY_REMEDY)
+    }
+}

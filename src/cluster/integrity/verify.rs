@@ -1,0 +1,237 @@
+//! Checks that all replicas have the same records. Each replica hashes its records at one log
+//! index, and compares its disk with its memory.
+
+use crate::RequestContext;
+use crate::membership::members;
+use crate::peer::ConnectionPurpose;
+use crate::replica::Replica;
+use crate::store::RecordCheck;
+use crate::wire::{self, digest_response};
+use crate::{Unavailable, Verification, VerifiedReplica};
+use futures::future::join_all;
+use quorumscale_state::{Command, ReplicaId, Row, State};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a replica waits for the index.
+const REACH_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout for another replica's answer, for which that replica reads all of its records.
+const DIGEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// How many entries ahead the index is in each attempt. Under load, a nearby index is applied
+/// before all replicas have received the request.
+const AHEAD: [u64; 4] = [8, 64, 512, 4096];
+/// How many commands that only advance the log are written at one time.
+const PUSHES: u64 = 64;
+
+/// A replica's hashes, or why there are none.
+type DigestAnswer = Result<wire::DigestResponse, String>;
+
+impl Replica {
+    /// Compares all members.
+    pub async fn verify(self: &Arc<Self>) -> Result<Verification, Unavailable> {
+        let replica = self.clone();
+        self.handle.spawn(async move { replica.compare_all().await }).await.unwrap_or(Err(Unavailable::Stopping))
+    }
+
+    async fn compare_all(self: &Arc<Self>) -> Result<Verification, Unavailable> {
+        let mut last = None;
+        for ahead in AHEAD {
+            self.linearizable().await?;
+            let index = *self.feed.applied().borrow() + ahead;
+            let members = members(self.metrics().membership_config.membership());
+            if members.keys().eq([&self.id]) {
+                // Without other members, the current index can be compared, and nothing has to be
+                // written.
+                let (index, state) = (*self.feed.applied().borrow(), self.feed.view());
+                let own = Ok(self.digest_state(State::clone(&state)).await);
+                return Ok(summarize(index, BTreeMap::from([(self.id, own)])));
+            }
+            let asked =
+                members.into_iter().map(async |(id, (address, _))| (id, self.digest_of(id, &address, index).await));
+            let (answers, ()) = tokio::join!(join_all(asked), self.push_to(index));
+            let missed = |(_, answer): &(ReplicaId, DigestAnswer)| matches!(answer, Ok(a) if a.missed().is_some());
+            let all = !answers.iter().any(missed);
+            last = Some((index, answers));
+            if all {
+                break;
+            }
+        }
+        let (index, answers) = last.expect("there is a first attempt");
+        Ok(summarize(index, answers.into_iter().collect()))
+    }
+
+    /// Advances the log to the index by writing commands without an effect, in case there are no
+    /// other writes.
+    async fn push_to(self: &Arc<Self>, index: u64) {
+        loop {
+            let missing = index.saturating_sub(*self.feed.applied().borrow());
+            if missing == 0 {
+                return;
+            }
+            let ticks = (0..missing.min(PUSHES)).map(|_| self.write(RequestContext::default(), Command::Tick));
+            if join_all(ticks).await.into_iter().all(|tick| tick.is_err()) {
+                return;
+            }
+        }
+    }
+
+    async fn digest_of(&self, id: ReplicaId, address: &str, index: u64) -> DigestAnswer {
+        if id == self.id {
+            return Ok(self.digest(index).await);
+        }
+        let mut client = self.links.client(id, address, ConnectionPurpose::Calls);
+        let call = client.digest(wire::DigestRequest { index });
+        match tokio::time::timeout(DIGEST_TIMEOUT, call).await {
+            Ok(Ok(response)) => Ok(response.into_inner()),
+            Ok(Err(status)) => Err(self.links.explain(id, address).unwrap_or_else(|| status.message().to_owned())),
+            Err(_) => Err(format!("replica {id} at {address} does not answer")),
+        }
+    }
+
+    /// Returns the hashes of this replica's records at an index that is not applied yet.
+    pub async fn digest(&self, index: u64) -> wire::DigestResponse {
+        let state = tokio::time::timeout(REACH_TIMEOUT, self.feed.at(index)).await;
+        let Ok(Some(state)) = state else {
+            let applied = *self.feed.applied().borrow();
+            return wire::DigestResponse { result: Some(digest_response::Result::MissedAt(applied)) };
+        };
+        self.digest_state(state).await
+    }
+
+    async fn digest_state(&self, state: State) -> wire::DigestResponse {
+        let record_checker = self.record_checker.clone();
+        let work = move || (kinds(&state), record_checker.audit(|_| true));
+        let (kinds, disk) = match tokio::task::spawn_blocking(work).await {
+            Ok((kinds, Ok(RecordCheck { applied: Some(problem), .. }))) => (kinds, Err(problem)),
+            Ok((kinds, Ok(different))) => (kinds, Ok(different.disk.into_iter().map(str::to_owned).collect())),
+            Ok((kinds, Err(error))) => (kinds, Err(error.to_string())),
+            Err(error) => (Vec::new(), Err(error.to_string())),
+        };
+        let disk_problem = disk.as_ref().err().cloned().unwrap_or_default();
+        let digest = digest_response::Digest { kinds, differs_on_disk: disk.unwrap_or_default(), disk_problem };
+        wire::DigestResponse { result: Some(digest_response::Result::Digest(digest)) }
+    }
+}
+
+impl wire::DigestResponse {
+    /// Returns the applied index of the replica if it missed the requested one.
+    fn missed(&self) -> Option<u64> {
+        match &self.result {
+            Some(digest_response::Result::MissedAt(applied)) => Some(*applied),
+            _ => None,
+        }
+    }
+}
+
+/// Returns the number and the hash of the records of each kind.
+fn kinds(state: &State) -> Vec<digest_response::Kind> {
+    let mut kinds: Vec<(&'static str, u64, blake2s_simd::State)> = Vec::new();
+    for row in state.rows() {
+        let name = Row::kind(&row.key);
+        if kinds.last().is_none_or(|(last, ..)| *last != name) {
+            kinds.push((name, 0, blake2s_simd::State::new()));
+        }
+        let Some((_, records, hash)) = kinds.last_mut() else { continue };
+        *records += 1;
+        for part in [row.key, row.value.unwrap_or_default()] {
+            hash.update(&(part.len() as u64).to_be_bytes());
+            hash.update(part.as_ref());
+        }
+    }
+    let kind = |(name, records, hash): (&str, u64, blake2s_simd::State)| digest_response::Kind {
+        name: name.into(),
+        records,
+        hash: hash.finalize().as_bytes().to_vec(),
+    };
+    kinds.into_iter().map(kind).collect()
+}
+
+/// Evaluates the answers. The version that the majority of the answers has is right.
+pub fn summarize(index: u64, answers: BTreeMap<ReplicaId, DigestAnswer>) -> Verification {
+    let mut replicas: Vec<VerifiedReplica> = Vec::new();
+    let mut hashes: BTreeMap<ReplicaId, BTreeMap<String, Vec<u8>>> = BTreeMap::new();
+    for (id, answer) in answers {
+        let mut replica = VerifiedReplica { id: id.0, ..VerifiedReplica::default() };
+        match answer.map(|response| response.result) {
+            Ok(Some(digest_response::Result::Digest(digest))) => {
+                replica.records = Some(digest.kinds.iter().map(|kind| kind.records).sum());
+                replica.hash = whole(&digest.kinds);
+                replica.differs_on_disk = digest.differs_on_disk;
+                replica.problem = (!digest.disk_problem.is_empty())
+                    .then(|| format!("its disk cannot be read: {}", digest.disk_problem));
+                hashes.insert(id, digest.kinds.into_iter().map(|kind| (kind.name, kind.hash)).collect());
+            }
+            Ok(Some(digest_response::Result::MissedAt(applied))) => {
+                replica.problem = Some(format!("it was not at log entry {index} in time, but at {applied}"));
+            }
+            Ok(None) => replica.problem = Some("its answer is empty".into()),
+            Err(reason) => replica.problem = Some(reason),
+        }
+        replicas.push(replica);
+    }
+    let majority = hashes.values().find(|one| hashes.values().filter(|other| other == one).count() * 2 > hashes.len());
+    for replica in &mut replicas {
+        let Some(own) = hashes.get(&ReplicaId(replica.id)) else { continue };
+        // Without a majority, each replica is compared with all others.
+        let others = match majority {
+            Some(right) => vec![right],
+            None => hashes.values().collect(),
+        };
+        let names = own.keys().chain(others.iter().flat_map(|other| other.keys()));
+        let differs = names.filter(|name| others.iter().any(|other| other.get(*name) != own.get(*name)));
+        replica.differs = differs.cloned().collect::<std::collections::BTreeSet<_>>().into_iter().collect();
+    }
+    let good = |r: &VerifiedReplica| r.problem.is_none() && r.differs.is_empty() && r.differs_on_disk.is_empty();
+    Verification { index, equal: replicas.iter().all(good), majority: majority.is_some(), replicas }
+}
+
+fn whole(kinds: &[digest_response::Kind]) -> String {
+    let mut hash = blake2s_simd::State::new();
+    for kind in kinds {
+        hash.update(&(kind.name.len() as u64).to_be_bytes());
+        hash.update(kind.name.as_bytes());
+        hash.update(&kind.hash);
+    }
+    hex::encode(hash.finalize())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn answer(users: u8, on_disk: &[&str]) -> DigestAnswer {
+        let kind = |name: &str, hash: u8| digest_response::Kind { name: name.into(), records: 2, hash: vec![hash; 32] };
+        let digest = digest_response::Digest {
+            kinds: vec![kind("nodes", 1), kind("users", users)],
+            differs_on_disk: on_disk.iter().map(|kind| kind.to_string()).collect(),
+            disk_problem: String::new(),
+        };
+        Ok(wire::DigestResponse { result: Some(digest_response::Result::Digest(digest)) })
+    }
+
+    fn summary(answers: Vec<DigestAnswer>) -> Verification {
+        summarize(7, answers.into_iter().enumerate().map(|(n, a)| (ReplicaId(n as u64 + 1), a)).collect())
+    }
+
+    #[test]
+    fn the_replica_and_the_kind_of_record_that_differ_are_named() {
+        let equal = summary(vec![answer(5, &[]), answer(5, &[]), answer(5, &[])]);
+        assert!(equal.equal && equal.majority, "{equal:?}");
+        let found = summary(vec![answer(5, &[]), answer(6, &[]), answer(5, &["users"])]);
+        assert!(!found.equal && found.majority);
+        assert_eq!(found.replicas[0].differs, [""; 0]);
+        assert_eq!(found.replicas[1].differs, ["users"]);
+        assert_eq!(found.replicas[2].differs_on_disk, ["users"]);
+    }
+
+    #[test]
+    fn without_a_majority_nobody_is_called_right_and_a_missing_answer_is_no_equality() {
+        let split = summary(vec![answer(5, &[]), answer(6, &[])]);
+        assert!(!split.equal && !split.majority, "{split:?}");
+        assert!(split.replicas.iter().all(|replica| replica.differs == ["users"]));
+        let alone = summary(vec![answer(5, &[]), answer(5, &[]), Err("it is not running".into())]);
+        assert!(!alone.equal && alone.majority);
+        assert_eq!(alone.replicas[2].problem.as_deref(), Some("it is not running"));
+    }
+}

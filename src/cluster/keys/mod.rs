@@ -1,0 +1,297 @@
+//! The server's own keys. They are created once, stored in the state, and readable only with the
+//! cluster's shared secret.
+//!
+//! A random *data key* encrypts the private keys, and the shared secret encrypts the data key. So
+//! when the shared secret changes, only the data key has to be encrypted again.
+
+pub mod new_identity;
+pub mod rotation;
+pub mod secret;
+
+use crate::keys::secret::{Secret, SecretSlot, Secrets};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use chacha20poly1305::aead::{Aead, KeyInit, Payload};
+use chacha20poly1305::{ChaCha20Poly1305, Key, Nonce};
+use quorumscale_state::ServerKeys;
+use quorumscale_tailcfg::{MachineKey, PrivateKey};
+use quorumscale_util::sensitive::Sensitive;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The length of a ChaCha20-Poly1305 nonce, which precedes the ciphertext.
+const NONCE_BYTES: usize = 12;
+
+/// Replaces the cluster's id for data that does not depend on it.
+const ANY_CLUSTER: &str = "";
+
+/// An error with the server's keys.
+#[derive(Debug, thiserror::Error)]
+pub enum KeysError {
+    /// The keys were encrypted with another shared secret.
+    #[error(
+        "the cluster's keys do not open with the secret in {0}: it is not this cluster's secret, \
+         or the data directory is another cluster's; put the right file there"
+    )]
+    WrongSecret(PathBuf),
+    /// This release cannot read the encrypted keys.
+    #[error("the cluster's sealed keys are malformed ({0}): they were written by another release, or are damaged")]
+    Malformed(&'static str),
+    /// The file at `noise.private_key_path` is not a key file.
+    #[error("noise.private_key_path: {path}: {reason}; remove the file, and the cluster makes a key of its own")]
+    Import { path: PathBuf, reason: String },
+}
+
+/// The server's keys, decrypted.
+pub(super) struct Keyring {
+    noise: Arc<PrivateKey>,
+    noise_public: MachineKey,
+    data_key: Sensitive<[u8; 32]>,
+}
+
+impl Keyring {
+    /// Generates new keys, and returns them with the form to propose at bootstrap. The Noise key is
+    /// `noise`, if given.
+    pub fn generate(secret: &Secret, noise: Option<PrivateKey>) -> (Self, ServerKeys) {
+        let noise = noise.unwrap_or_else(PrivateKey::generate);
+        let legacy = PrivateKey::generate();
+        let data_key = Sensitive::new(rand::random::<[u8; 32]>());
+        let cluster_id = hex::encode(rand::random::<[u8; 16]>());
+        let private = Sensitive::new([noise.0, legacy.0].concat());
+        let keys = ServerKeys {
+            noise_public: MachineKey(noise.public()),
+            legacy_public: MachineKey(legacy.public()),
+            sealed: seal(&data_key, "private keys", &cluster_id, &private),
+            wrapped_data_key: seal(&secret.wrapping_key(), "data key", &cluster_id, &*data_key),
+            cluster_id,
+            previous_cluster_ids: Vec::new(),
+        };
+        (Self { noise_public: keys.noise_public, noise: Arc::new(noise), data_key }, keys)
+    }
+
+    /// Decrypts the keys in the state, and returns them with the secret that fits.
+    pub fn open(secrets: &Secrets, keys: &ServerKeys) -> Result<(Self, SecretSlot), KeysError> {
+        for (which, secret) in secrets.all() {
+            let data_key = unseal(&secret.wrapping_key(), "data key", &keys.cluster_id, &keys.wrapped_data_key)?;
+            let Some(data_key) = data_key else { continue };
+            let data_key = <[u8; 32]>::try_from(data_key.as_slice()).map_err(|_| KeysError::Malformed("data key"))?;
+            return Ok((Self::with_data_key(&data_key, keys)?, which));
+        }
+        Err(KeysError::WrongSecret(secrets.current().path().to_owned()))
+    }
+
+    /// Decrypts the keys with the data key itself, which a backup contains.
+    pub fn with_data_key(data_key: &[u8; 32], keys: &ServerKeys) -> Result<Self, KeysError> {
+        let private = private_keys(data_key, keys)?;
+        let noise = private.first_chunk::<32>().ok_or(KeysError::Malformed("Noise key"))?;
+        Ok(Self {
+            noise: Arc::new(PrivateKey(*noise)),
+            noise_public: keys.noise_public,
+            data_key: Sensitive::new(*data_key),
+        })
+    }
+
+    /// Encrypts the data key with a secret, for [`ServerKeys::wrapped_data_key`].
+    pub fn wrap(&self, secret: &Secret, cluster_id: &str) -> String {
+        seal(&secret.wrapping_key(), "data key", cluster_id, &*self.data_key)
+    }
+
+    /// Encrypts the same keys for a cluster with a new id, under `secret`. For clients it remains
+    /// the same server.
+    pub fn renew(&self, secret: &Secret, keys: &ServerKeys) -> Result<ServerKeys, KeysError> {
+        let cluster_id = hex::encode(rand::random::<[u8; 16]>());
+        let private = private_keys(&self.data_key, keys)?;
+        Ok(ServerKeys {
+            sealed: seal(&self.data_key, "private keys", &cluster_id, &private),
+            wrapped_data_key: self.wrap(secret, &cluster_id),
+            cluster_id,
+            previous_cluster_ids: Vec::new(),
+            ..keys.clone()
+        })
+    }
+
+    /// Encrypts the private keys with another Noise key among them, for [`ServerKeys::sealed`].
+    pub fn seal_noise(&self, noise: &PrivateKey, keys: &ServerKeys) -> Result<String, KeysError> {
+        let mut private = private_keys(&self.data_key, keys)?;
+        private.get_mut(..noise.0.len()).ok_or(KeysError::Malformed("Noise key"))?.copy_from_slice(&noise.0);
+        Ok(seal(&self.data_key, "private keys", &keys.cluster_id, &private))
+    }
+
+    /// Returns whether these are the keys in the state.
+    pub fn fits(&self, keys: &ServerKeys) -> bool {
+        self.noise_public == keys.noise_public
+    }
+
+    /// Returns the data key, for a backup, which is encrypted as a whole.
+    pub fn data_key(&self) -> &[u8; 32] {
+        &self.data_key
+    }
+
+    /// Returns the server's Noise key.
+    pub fn noise(&self) -> Arc<PrivateKey> {
+        self.noise.clone()
+    }
+
+    /// Encrypts other data that the state stores, for one purpose. A cluster that was recovered or
+    /// restored from this one can decrypt it, too, although it has another id.
+    pub fn seal(&self, purpose: &str, plain: &[u8]) -> String {
+        seal(&self.data_key, purpose, ANY_CLUSTER, plain)
+    }
+
+    /// Decrypts the result of [`Keyring::seal`] for the same purpose.
+    pub fn unseal(&self, purpose: &'static str, sealed: &str) -> Result<Sensitive<Vec<u8>>, KeysError> {
+        unseal(&self.data_key, purpose, ANY_CLUSTER, sealed)?.ok_or(KeysError::Malformed(purpose))
+    }
+
+    /// Derives 32 bytes for a purpose (`label`) and an `input`.
+    pub fn derive(&self, label: &str, input: &[u8]) -> [u8; 32] {
+        derive(&self.data_key, label, input)
+    }
+}
+
+/// Decrypts the Noise key and the legacy key.
+fn private_keys(data_key: &[u8; 32], keys: &ServerKeys) -> Result<Sensitive<Vec<u8>>, KeysError> {
+    unseal(data_key, "private keys", &keys.cluster_id, &keys.sealed)?.ok_or(KeysError::Malformed("private keys"))
+}
+
+/// Derives 32 bytes from a key, for a purpose and an input, with HKDF-SHA256 (RFC 5869). The length
+/// of the label is included, so that different pairs of label and input never give the same bytes.
+pub(super) fn derive(key: &[u8; 32], label: &str, input: &[u8]) -> [u8; 32] {
+    let length = (label.len() as u64).to_be_bytes();
+    let mut output = [0; 32];
+    hkdf::Hkdf::<sha2::Sha256>::new(None, key)
+        .expand_multi_info(&[b"quorumscale derive 1", &length, label.as_bytes(), input], &mut output)
+        .expect("32 bytes are fewer than HKDF's limit");
+    output
+}
+
+/// Reads a key file of Headscale (`privkey:` and hexadecimal digits). Returns `None` if there is no
+/// file.
+pub fn import_noise_key(path: &Path) -> Result<Option<PrivateKey>, KeysError> {
+    let error = |reason: String| KeysError::Import { path: path.to_owned(), reason };
+    let text = match quorumscale_util::text_file::read(path) {
+        Ok(text) => Sensitive::new(text),
+        Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        Err(e) => return Err(error(e.to_string())),
+    };
+    text.parse().map(Some).map_err(|e: quorumscale_tailcfg::KeyParseError| error(e.to_string()))
+}
+
+/// Encrypts `plain` for one purpose in one cluster, and returns nonce and ciphertext as base64.
+fn seal(key: &[u8; 32], purpose: &str, cluster_id: &str, plain: &[u8]) -> String {
+    let nonce: [u8; NONCE_BYTES] = rand::random();
+    let aad = format!("quorumscale {purpose} 1 {cluster_id}");
+    let sealed = ChaCha20Poly1305::new(&Key::from(*key))
+        .encrypt(&Nonce::from(nonce), Payload { msg: plain, aad: aad.as_bytes() })
+        .expect("a few dozen bytes are fewer than the cipher's limit");
+    BASE64.encode([&nonce[..], &sealed].concat())
+}
+
+/// Decrypts the result of [`seal`]. Returns `None` if it was made with another key, purpose or
+/// cluster.
+fn unseal(
+    key: &[u8; 32],
+    purpose: &'static str,
+    cluster_id: &str,
+    sealed: &str,
+) -> Result<Option<Sensitive<Vec<u8>>>, KeysError> {
+    let bytes = BASE64.decode(sealed).map_err(|_| KeysError::Malformed(purpose))?;
+    let (nonce, sealed) = bytes.split_first_chunk::<NONCE_BYTES>().ok_or(KeysError::Malformed(purpose))?;
+    let aad = format!("quorumscale {purpose} 1 {cluster_id}");
+    let plain = ChaCha20Poly1305::new(&Key::from(*key))
+        .decrypt(&Nonce::from(*nonce), Payload { msg: sealed, aad: aad.as_bytes() });
+    Ok(plain.ok().map(Sensitive::new))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_open_with_the_secret_that_sealed_them_and_no_other() {
+        let secret = Secret::random_for_tests();
+        let (made, sealed) = Keyring::generate(&secret, None);
+        let (opened, which) = Keyring::open(&secret.clone().into(), &sealed).unwrap();
+        assert_eq!(which, SecretSlot::Current);
+        assert_eq!(opened.noise(), made.noise());
+        assert_eq!(MachineKey(opened.noise().public()), sealed.noise_public);
+        assert_eq!(opened.derive("a", b"b"), made.derive("a", b"b"));
+        assert!(!sealed.legacy_public.is_zero());
+
+        let other = Keyring::open(&Secret::random_for_tests().into(), &sealed);
+        assert!(matches!(other, Err(KeysError::WrongSecret(_))));
+    }
+
+    #[test]
+    fn a_data_key_that_is_wrapped_anew_opens_with_the_new_secret_alone() {
+        let (old, new) = (Secret::random_for_tests(), Secret::random_for_tests());
+        let (ring, mut keys) = Keyring::generate(&old, None);
+        keys.wrapped_data_key = ring.wrap(&new, &keys.cluster_id);
+        let (opened, _) = Keyring::open(&new.into(), &keys).unwrap();
+        assert_eq!(opened.noise(), ring.noise());
+        assert!(Keyring::open(&old.into(), &keys).is_err());
+    }
+
+    #[test]
+    fn a_cluster_with_a_new_name_is_the_same_server_to_clients() {
+        let (old, new) = (Secret::random_for_tests(), Secret::random_for_tests());
+        let (ring, keys) = Keyring::generate(&old, None);
+        let renewed = ring.renew(&new, &keys).unwrap();
+        assert_ne!(renewed.cluster_id, keys.cluster_id);
+        assert_eq!(renewed.noise_public, keys.noise_public);
+        let (opened, _) = Keyring::open(&new.into(), &renewed).unwrap();
+        assert_eq!((opened.noise(), opened.derive("a", b"")), (ring.noise(), ring.derive("a", b"")));
+        assert!(Keyring::open(&old.into(), &renewed).is_err());
+    }
+
+    #[test]
+    fn an_imported_noise_key_changes_nothing_else() {
+        let secret = Secret::random_for_tests();
+        let (ring, mut keys) = Keyring::generate(&secret, None);
+        let noise = PrivateKey::generate();
+        keys.sealed = ring.seal_noise(&noise, &keys).unwrap();
+        keys.noise_public = MachineKey(noise.public());
+        assert!(!ring.fits(&keys));
+        let (opened, _) = Keyring::open(&secret.into(), &keys).unwrap();
+        assert_eq!((opened.noise().reveal(), opened.fits(&keys)), (noise.reveal(), true));
+        assert_eq!(opened.derive("a", b"b"), ring.derive("a", b"b"));
+    }
+
+    #[test]
+    fn keys_of_one_cluster_do_not_open_as_anothers() {
+        let secret = Secret::random_for_tests();
+        let (_, mut sealed) = Keyring::generate(&secret, None);
+        sealed.cluster_id = "another".into();
+        assert!(Keyring::open(&secret.into(), &sealed).is_err());
+    }
+
+    #[test]
+    fn what_state_keeps_sealed_opens_for_its_purpose_also_in_a_cluster_with_a_new_name() {
+        let (old, new) = (Secret::random_for_tests(), Secret::random_for_tests());
+        let (ring, keys) = Keyring::generate(&old, None);
+        let sealed = ring.seal("a purpose", b"secret");
+        let (renewed, _) = Keyring::open(&new.clone().into(), &ring.renew(&new, &keys).unwrap()).unwrap();
+        assert_eq!(renewed.unseal("a purpose", &sealed).unwrap().as_slice(), b"secret");
+        assert!(ring.unseal("another purpose", &sealed).is_err());
+        assert!(Keyring::generate(&old, None).0.unseal("a purpose", &sealed).is_err());
+    }
+
+    #[test]
+    fn derived_bytes_differ_by_label_and_input_however_they_are_cut() {
+        let (ring, _) = Keyring::generate(&Secret::random_for_tests(), None);
+        assert_ne!(ring.derive("ab", b"c"), ring.derive("a", b"bc"));
+        assert_ne!(ring.derive("a", b"b"), ring.derive("a", b"c"));
+    }
+
+    #[test]
+    fn headscales_key_file_becomes_the_noise_key() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("noise_private.key");
+        assert!(import_noise_key(&path).unwrap().is_none());
+        let key = PrivateKey::generate();
+        std::fs::write(&path, format!("{}\n", key.reveal())).unwrap();
+        assert_eq!(import_noise_key(&path).unwrap(), Some(key));
+        std::fs::write(&path, "privkey:zz").unwrap();
+        assert!(import_noise_key(&path).unwrap_err().to_string().contains("noise_private.key"));
+    }
+}

@@ -1,0 +1,41 @@
+//! Gives the state of a cluster a new cluster id, for a cluster that was restored from a backup or
+//! recovered from a surviving replica. Replicas of the old cluster are not members of the new one.
+//! For clients it remains the same server.
+
+use crate::keys::secret::Secret;
+use crate::keys::{Keyring, KeysError};
+use quorumscale_state::{Row, ServerKeys, State};
+
+/// Why the state cannot get a new cluster id.
+#[derive(Debug, thiserror::Error)]
+pub enum NewIdentityError {
+    #[error(transparent)]
+    Keys(#[from] KeysError),
+    #[error("{0}")]
+    Unreadable(String),
+}
+
+/// Returns the same state with a new cluster id, and with its keys encrypted under `secret`.
+/// `previous` has the ids of the clusters that the new one replaces.
+pub fn renew(
+    state: &State,
+    keyring: &Keyring,
+    secret: &Secret,
+    previous: Vec<String>,
+) -> Result<State, NewIdentityError> {
+    let unreadable = |error: &dyn std::fmt::Display| NewIdentityError::Unreadable(error.to_string());
+    let old = state.server_keys().ok_or_else(|| unreadable(&"it has no server keys"))?;
+    let keys = ServerKeys { previous_cluster_ids: previous, ..keyring.renew(secret, old)? };
+    let keys = serde_json::to_vec(&keys).map_err(|e| unreadable(&e))?;
+    // These records are about the members of the old cluster.
+    let stays =
+        |row: &Row| !matches!(Row::kind(&row.key), "replicas" | "invitations" | "file_settings" | "replica_access");
+    let rows = state.rows().filter(stays).map(|row| {
+        let value = match Row::kind(&row.key) {
+            "server_keys" => keys.clone(),
+            _ => row.value.unwrap_or_default(),
+        };
+        (row.key, value)
+    });
+    State::load(rows).map_err(|e| unreadable(&e))
+}

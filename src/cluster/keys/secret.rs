@@ -1,0 +1,283 @@
+//! The cluster's shared secret: the only thing that an operator has to copy to a new replica.
+
+use crate::keys::derive;
+use quorumscale_util::sensitive::Sensitive;
+use std::fmt;
+use std::fs;
+use std::io::Write;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+/// 32 random bytes that only the replicas of a cluster have. The file has them as 64 hexadecimal
+/// digits.
+#[derive(Clone)]
+pub struct Secret {
+    bytes: Sensitive<[u8; 32]>,
+    path: PathBuf,
+}
+
+/// Why the secret's file cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum SecretError {
+    /// The file does not contain a secret.
+    #[error(
+        "cluster.secret_path: {path}: not a cluster secret (expected 64 hex digits, got {got} characters); \
+         copy the file from another replica"
+    )]
+    Malformed { path: PathBuf, got: usize },
+    /// The file cannot be read or created.
+    #[error("cluster.secret_path: {path}: {source}")]
+    Io { path: PathBuf, source: std::io::Error },
+    /// The file is missing. While the secret is being changed, both files are needed, and none is
+    /// created.
+    #[error(
+        "{0} is not there: while cluster.previous_secret_path is set, both secrets must be; copy it from another replica"
+    )]
+    Missing(PathBuf),
+    /// Both files contain the same secret.
+    #[error(
+        "cluster.secret_path {0} and cluster.previous_secret_path {1} hold the same secret: put a new one into the \
+         first (\"generate secret\"), or remove cluster.previous_secret_path"
+    )]
+    Same(PathBuf, PathBuf),
+}
+
+/// The secrets that a replica accepts: one, or two while the secret is being changed.
+#[derive(Clone, Debug)]
+pub(crate) struct Secrets {
+    current: Secret,
+    previous: Option<Secret>,
+}
+
+/// Checks the files. The file at `cluster.secret_path` may be missing, because the replica creates
+/// it when it starts.
+pub fn check_secrets(current: &Path, previous: Option<&Path>) -> Result<(), SecretError> {
+    match previous.is_none() && matches!(current.try_exists(), Ok(false)) {
+        true => Ok(()),
+        false => Secrets::load(current, previous).map(drop),
+    }
+}
+
+/// Names one of the [`Secrets`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SecretSlot {
+    /// The secret in `cluster.secret_path`.
+    Current,
+    /// The secret in `cluster.previous_secret_path`.
+    Previous,
+}
+
+impl Secrets {
+    /// Reads the files. Creates the first one if it is missing and there is no previous secret.
+    pub fn load(current: &Path, previous: Option<&Path>) -> Result<Self, SecretError> {
+        let Some(previous) = previous else { return Ok(Secret::load_or_create(current)?.into()) };
+        let secrets = Self { previous: Some(Secret::load(previous)?), current: Secret::load(current)? };
+        let same = secrets.previous.as_ref().is_some_and(|previous| previous.bytes == secrets.current.bytes);
+        match same {
+            true => Err(SecretError::Same(current.to_owned(), previous.to_owned())),
+            false => Ok(secrets),
+        }
+    }
+
+    /// Returns the secret in `cluster.secret_path`.
+    pub fn current(&self) -> &Secret {
+        &self.current
+    }
+
+    /// Returns the secret in `cluster.previous_secret_path`.
+    pub fn previous(&self) -> Option<&Secret> {
+        self.previous.as_ref()
+    }
+
+    /// Returns one of the secrets. If there is no previous one, this is the current one.
+    pub fn get(&self, which: SecretSlot) -> &Secret {
+        match which {
+            SecretSlot::Current => &self.current,
+            SecretSlot::Previous => self.previous.as_ref().unwrap_or(&self.current),
+        }
+    }
+
+    /// Returns all accepted secrets, the current one first.
+    pub fn all(&self) -> impl Iterator<Item = (SecretSlot, &Secret)> {
+        let previous = self.previous.iter().map(|secret| (SecretSlot::Previous, secret));
+        std::iter::once((SecretSlot::Current, &self.current)).chain(previous)
+    }
+}
+
+impl From<Secret> for Secrets {
+    fn from(current: Secret) -> Self {
+        Self { current, previous: None }
+    }
+}
+
+impl Secret {
+    /// Reads the file, or creates it (mode 0600, its directory 0700) if it is missing.
+    pub fn load_or_create(path: &Path) -> Result<Self, SecretError> {
+        match Self::load(path) {
+            Err(SecretError::Missing(_)) => Self::create(path),
+            loaded => loaded,
+        }
+    }
+
+    /// Reads a file that has to exist.
+    fn load(path: &Path) -> Result<Self, SecretError> {
+        match quorumscale_util::text_file::read(path) {
+            Ok(text) => {
+                warn_if_open(path);
+                Self::parse(&Sensitive::new(text), path)
+            }
+            Err(e) if e.kind() == std::io::ErrorKind::NotFound => Err(SecretError::Missing(path.to_owned())),
+            Err(source) => Err(SecretError::Io { path: path.to_owned(), source }),
+        }
+    }
+
+    /// Returns eight hexadecimal digits that distinguish secrets without revealing them.
+    pub fn fingerprint(&self) -> String {
+        hex::encode(&derive(&self.bytes, "fingerprint", b"")[..4])
+    }
+
+    /// Returns the secret as it is in its file, for a new replica.
+    pub fn reveal(&self) -> Sensitive<String> {
+        Sensitive::new(hex::encode(*self.bytes))
+    }
+
+    /// Generates a new secret without writing its file.
+    fn random(path: &Path) -> Self {
+        Self { bytes: Sensitive::new(rand::random()), path: path.to_owned() }
+    }
+
+    /// Generates a secret for a test, without a file.
+    #[cfg(any(test, feature = "testing"))]
+    pub(crate) fn random_for_tests() -> Self {
+        Self::random(Path::new("(none)"))
+    }
+
+    /// Returns the path of the secret's file.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Derives the key that encrypts the data key.
+    pub(crate) fn wrapping_key(&self) -> Sensitive<[u8; 32]> {
+        Sensitive::new(derive(&self.bytes, "data key wrapping", b""))
+    }
+
+    /// Derives the seed for the key of the certificate authority for peers.
+    pub(crate) fn authority_seed(&self) -> Sensitive<[u8; 32]> {
+        Sensitive::new(derive(&self.bytes, "peer certificate authority", b""))
+    }
+
+    fn parse(text: &str, path: &Path) -> Result<Self, SecretError> {
+        let mut bytes = Sensitive::new([0; 32]);
+        let digits = text.trim();
+        let malformed = |_| SecretError::Malformed { path: path.to_owned(), got: digits.chars().count() };
+        hex::decode_to_slice(digits, &mut *bytes).map_err(malformed)?;
+        Ok(Self { bytes, path: path.to_owned() })
+    }
+
+    fn create(path: &Path) -> Result<Self, SecretError> {
+        let secret = Self::random(path);
+        match secret.write_new() {
+            Ok(()) => {
+                tracing::info!("made the cluster's secret in {}: copy it to every replica that joins", path.display());
+                Ok(secret)
+            }
+            // Another process created the file in the meantime: its secret is used.
+            Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists => Self::load_or_create(path),
+            Err(source) => Err(SecretError::Io { path: path.to_owned(), source }),
+        }
+    }
+
+    /// Writes a temporary file, then links it to its place: so a reader never sees half a secret,
+    /// and an existing secret is never overwritten.
+    fn write_new(&self) -> std::io::Result<()> {
+        let directory = match self.path.parent() {
+            Some(parent) if parent != Path::new("") => parent,
+            _ => Path::new("."),
+        };
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        let temporary = directory.join(format!(".secret-{:016x}", rand::random::<u64>()));
+        let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
+        let text = Sensitive::new(format!("{}\n", hex::encode(*self.bytes)));
+        let written = file.write_all(text.as_bytes()).and_then(|()| file.sync_all());
+        let linked = written.and_then(|()| fs::hard_link(&temporary, &self.path));
+        fs::remove_file(&temporary)?;
+        linked?;
+        fs::File::open(directory)?.sync_all()
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Secret(redacted, from {})", self.path.display())
+    }
+}
+
+fn warn_if_open(path: &Path) {
+    if let Ok(metadata) = fs::metadata(path)
+        && metadata.permissions().mode() & 0o077 != 0
+    {
+        tracing::warn!("{0} can be read by other users of this machine: run \"chmod 600 {0}\"", path.display());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_start_makes_a_private_file_and_the_second_reads_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("new/secret");
+        let first = Secret::load_or_create(&path).unwrap();
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::metadata(path.parent().unwrap()).unwrap().permissions().mode() & 0o777, 0o700);
+        assert_eq!(fs::read_dir(path.parent().unwrap()).unwrap().count(), 1);
+        let second = Secret::load_or_create(&path).unwrap();
+        assert_eq!(first.wrapping_key(), second.wrapping_key());
+    }
+
+    #[test]
+    fn a_file_that_holds_something_else_is_refused_by_name_and_kept() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("secret");
+        fs::write(&path, "hunter2\n").unwrap();
+        let error = Secret::load_or_create(&path).unwrap_err().to_string();
+        assert!(error.contains(&path.display().to_string()) && error.contains("got 7 characters"), "{error}");
+        assert!(!error.contains("hunter2"));
+        assert_eq!(fs::read_to_string(&path).unwrap(), "hunter2\n");
+    }
+
+    #[test]
+    fn a_secret_that_is_shorter_than_32_bytes_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("secret");
+        for short in ["", "00", &"5".repeat(62), &"5".repeat(63), &"5".repeat(66)] {
+            fs::write(&path, short).unwrap();
+            let error = Secret::load_or_create(&path).unwrap_err().to_string();
+            assert!(error.contains("expected 64 hex digits"), "{short:?}: {error}");
+        }
+    }
+
+    #[test]
+    fn two_secrets_must_both_be_there_and_differ() {
+        let dir = tempfile::tempdir().unwrap();
+        let (new, old) = (dir.path().join("new"), dir.path().join("old"));
+        Secret::load_or_create(&old).unwrap();
+        let missing = Secrets::load(&new, Some(&old)).unwrap_err().to_string();
+        assert!(missing.contains("new is not there") && !new.exists(), "{missing}");
+        fs::copy(&old, &new).unwrap();
+        assert!(matches!(Secrets::load(&new, Some(&old)), Err(SecretError::Same(..))));
+        fs::remove_file(&new).unwrap();
+        Secret::load_or_create(&new).unwrap();
+        let secrets = Secrets::load(&new, Some(&old)).unwrap();
+        assert_ne!(secrets.get(SecretSlot::Current).fingerprint(), secrets.get(SecretSlot::Previous).fingerprint());
+        assert_eq!(secrets.all().count(), 2);
+    }
+
+    #[test]
+    fn a_secret_prints_as_redacted() {
+        let secret = Secret::random_for_tests();
+        assert!(!format!("{secret:?}").contains(&hex::encode(*secret.bytes)));
+    }
+}

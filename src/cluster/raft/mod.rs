@@ -1,0 +1,8 @@
+//! Runs openraft: its type parameters, timeouts, elections and leadership transfers.
+
+pub mod election;
+pub mod election_history;
+pub mod leader_transfer;
+pub mod placement;
+pub mod timing;
+pub mod types;

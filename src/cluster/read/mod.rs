@@ -1,0 +1,184 @@
+//! Linearizable reads. The leader confirms with a quorum that it leads, and returns a log id. A
+//! state that is applied up to this log id contains every write that was acknowledged before.
+//!
+//! A follower's request counts as its own confirmation. With three voters, that completes the quorum, and the read takes
+//! a single round trip.
+
+pub mod confirm_leadership;
+pub mod freshness;
+
+use crate::Unavailable;
+use crate::peer::ConnectionPurpose;
+use crate::raft::types::{LogId, Vote};
+use crate::read::freshness::Moment;
+use crate::replica::{Replica, ReplicaStopped};
+use crate::wire;
+use crate::write::Backoff;
+use openraft::LinearizerOption;
+use openraft::errors::{LinearizableReadError, RaftError};
+use quorumscale_state::{ReplicaId, State};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The timeout of a read.
+const READ_TIMEOUT: Duration = Duration::from_secs(6);
+/// The timeout for the leader to confirm its leadership with a quorum and answer.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How far the log has to be applied before a read.
+#[derive(Debug, PartialEq)]
+enum ReadPosition {
+    Id(LogId),
+    /// The answer of a leader of the first release, which only sends the index.
+    Index(u64),
+}
+
+impl ReadPosition {
+    /// Converts a leader's answer. Returns `None` if that replica does not lead any more.
+    fn of(answer: &wire::ReadIndexResponse) -> Option<Self> {
+        match answer.result.as_ref()? {
+            wire::read_index_response::Result::Index(index) => {
+                Some(wire::from_wire(answer.log_id.as_ref()).map_or(Self::Index(*index), Self::Id))
+            }
+            wire::read_index_response::Result::NotLeader(_) => None,
+        }
+    }
+}
+
+impl Replica {
+    /// Returns a view that contains every write that was acknowledged before the call.
+    pub async fn linearizable(self: &Arc<Self>) -> Result<Arc<State>, Unavailable> {
+        if self.stopping.is_cancelled() {
+            return Err(Unavailable::Stopping);
+        }
+        if self.peers.quorum.is_removed() {
+            return Err(Unavailable::Removed(self.id));
+        }
+        let replica = self.clone();
+        let task = async move {
+            tokio::select! {
+                () = replica.stopping.cancelled() => Err(Unavailable::Stopping),
+                view = replica.read() => view,
+            }
+        };
+        self.handle.spawn(task).await.unwrap_or(Err(Unavailable::Stopping))
+    }
+
+    async fn read(&self) -> Result<Arc<State>, Unavailable> {
+        let (begun, started) = (Instant::now(), Moment::now());
+        let deadline = begun + READ_TIMEOUT;
+        let mut backoff = Backoff::new();
+        loop {
+            let known = self.leader();
+            let position = match known.filter(|_| !self.peers.quorum.is_lost()) {
+                None => None,
+                Some(leader) if leader == self.id => {
+                    let position =
+                        self.read_position_here(None).await.map_err(|ReplicaStopped| Unavailable::Stopping)?;
+                    position.ok().map(ReadPosition::Id)
+                }
+                Some(leader) => self.read_position_at(leader).await,
+            };
+            if let Some(position) = position {
+                self.applied_up_to(position, deadline).await.map_err(|()| Unavailable::Behind(self.id))?;
+                self.freshness.record(started);
+                return Ok(self.feed.view());
+            }
+            if self.peers.quorum.should_give_up(begun) || Instant::now() >= deadline {
+                return Err(Unavailable::NoQuorum);
+            }
+            self.pause_before_retry(&mut backoff, known).await;
+        }
+    }
+
+    /// Returns the log id to wait for if this replica leads, and otherwise the leader. `witness` is the follower that
+    /// reads, and its vote after the read began.
+    pub async fn read_position_here(
+        &self,
+        witness: Option<(ReplicaId, Vote)>,
+    ) -> Result<Result<LogId, Option<ReplicaId>>, ReplicaStopped> {
+        // Confirmations would work as heartbeats, and keep the followers from electing another leader.
+        if self.has_lease_expired() {
+            return Ok(Err(None));
+        }
+        let read = async {
+            // This only provides the log id. openraft's lease is not trusted as a confirmation.
+            let id = match self.raft.get_read_linearizer(LinearizerOption::new(None, true)).await {
+                Ok(linearizer) => *linearizer.read_log_id().log_id(),
+                Err(RaftError::Fatal(_)) => return Err(ReplicaStopped),
+                Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
+                    return Ok(Err(to.leader_id.map(ReplicaId)));
+                }
+                Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => return Ok(Err(None)),
+            };
+            // The id is always that of an entry from the leader's current term.
+            let vote = Vote::new_committed(id.leader_id.term, id.leader_id.node_id);
+            let witness = witness.filter(|(_, theirs)| theirs.leader_id() == vote.leader_id()).map(|(id, _)| id);
+            Ok(if self.confirm_leadership(vote, witness).await { Ok(id) } else { Err(None) })
+        };
+        tokio::time::timeout(ATTEMPT_TIMEOUT, read).await.unwrap_or(Ok(Err(None)))
+    }
+
+    async fn read_position_at(&self, leader: ReplicaId) -> Option<ReadPosition> {
+        let address = self.address(leader)?;
+        let vote = self.voter_state().await.ok()?.vote;
+        let request = wire::ReadIndexRequest { vote: Some((&vote).into()) };
+        let mut client = self.links.client(leader, &address, ConnectionPurpose::Calls);
+        let call = tokio::time::timeout(self.timing().allow(ATTEMPT_TIMEOUT, 2), client.read_index(request));
+        let answer = tokio::select! {
+            answer = call => answer.ok()?.ok()?.into_inner(),
+            () = self.replaced(leader) => return None,
+        };
+        ReadPosition::of(&answer)
+    }
+
+    async fn applied_up_to(&self, position: ReadPosition, deadline: Instant) -> Result<(), ()> {
+        match position {
+            ReadPosition::Index(index) => self.applied_here(index, deadline).await,
+            // An earlier leader may have had another entry at the same index. Raft reports an entry
+            // as applied once the view contains it.
+            ReadPosition::Id(id) => {
+                let mut applied = self.raft.watch_apply_progress();
+                let id = Some(id);
+                let wait = applied.wait_until_ge(&id);
+                tokio::time::timeout_at(deadline, wait).await.map_err(drop)?.map(drop).map_err(drop)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{TestReplicas, create};
+    use wire::read_index_response::Result::{Index, NotLeader};
+
+    #[test]
+    fn a_leader_that_names_an_index_alone_is_understood() {
+        let id = wire::LogId { term: 3, replica: 2, index: 7 };
+        let answer = |result, log_id| ReadPosition::of(&wire::ReadIndexResponse { result: Some(result), log_id });
+        assert_eq!(answer(Index(7), Some(id)), Some(ReadPosition::Id((&id).into())));
+        assert_eq!(answer(Index(7), None), Some(ReadPosition::Index(7)));
+        assert_eq!(answer(NotLeader(wire::NotLeader { leader: 1 }), None), None);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_read_waits_for_the_entry_of_its_leader_and_not_for_another_at_that_index() {
+        let mut replicas = TestReplicas::new(1, 1);
+        replicas.start_all(&[1]).await;
+        create(replicas.at(1), "alice").await;
+        let replica = replicas.replica(1).clone();
+        let applied = wire::LogId::from(&replica.metrics().last_applied.unwrap());
+        let is_applied = async |position| {
+            let deadline = Instant::now() + Duration::from_millis(200);
+            replica.applied_up_to(position, deadline).await.is_ok()
+        };
+        assert!(is_applied(ReadPosition::Index(applied.index)).await);
+        assert!(is_applied(ReadPosition::Id((&applied).into())).await);
+        let later = wire::LogId { term: applied.term + 1, ..applied };
+        assert!(!is_applied(ReadPosition::Id((&later).into())).await);
+        drop(replica);
+        replicas.stop_all().await;
+    }
+}

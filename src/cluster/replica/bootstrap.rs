@@ -1,0 +1,234 @@
+//! Starts a cluster: creates its first membership and the server's keys.
+
+use crate::RequestContext;
+use crate::keys::{self, Keyring};
+use crate::replica::Replica;
+use crate::replica::initial_state::cluster_has_begun;
+use crate::wire;
+use crate::{StartError, WriteError};
+use futures::future::join_all;
+use openraft::BasicNode;
+use openraft::errors::{InitializeError, RaftError};
+use quorumscale_state::{Command, Refused, ReplicaId};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// The timeout for asking a peer whether it belongs to a cluster.
+const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often this replica repeats the question to peers that did not answer.
+const ASK_INTERVAL: Duration = Duration::from_millis(200);
+/// After how many such rounds the log repeats that this replica waits for its peers.
+const PROGRESS_INTERVAL: u32 = 50;
+
+/// The role of a replica at its start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StartRole {
+    /// A member of the cluster, or one of the first voters.
+    Member,
+    /// Not a member: an administrator has to add this replica.
+    Waiting,
+}
+
+/// What the other first voters answered.
+enum Peers {
+    /// None of the peers that answered belongs to a cluster. `waiting` has the reasons why the
+    /// others did not answer.
+    Empty { waiting: Vec<String> },
+    /// A peer belongs to a cluster. `with_us`: this replica is a member, and its leader will
+    /// contact it.
+    Cluster { with_us: bool },
+}
+
+impl Replica {
+    /// Determines the role of a replica whose store is empty: the only voter, one of the first
+    /// voters, or waiting to be added. Refuses a replica that lost its data: it may have
+    /// acknowledged log entries that it no longer has, and if it voted, those entries could be
+    /// lost.
+    pub async fn found(&self) -> Result<StartRole, StartError> {
+        if self.is_initialized().await? {
+            self.check_same_cluster().await?;
+            cluster_has_begun(&self.options.data_dir);
+            return Ok(StartRole::Member);
+        }
+        let peers = &self.options.peers;
+        if peers.iter().all(|(id, _)| *id == self.id) {
+            self.check_may_begin()?;
+            self.initialize(&[(self.id, self.options.advertise_addr.clone())]).await?;
+            return Ok(StartRole::Member);
+        }
+        if !peers.iter().any(|(id, _)| *id == self.id) {
+            return Ok(self.wait_to_be_added());
+        }
+        let mut said = 0u32;
+        while !self.is_initialized().await? {
+            let waiting = match self.ask_peers().await? {
+                Peers::Empty { waiting } => waiting,
+                Peers::Cluster { with_us: true } => return Ok(StartRole::Member),
+                Peers::Cluster { with_us: false } => return Ok(self.wait_to_be_added()),
+            };
+            // All peers have to answer, and not only a majority: two replicas that lost their disks
+            // would otherwise start an empty cluster although the third, which only starts later,
+            // has all data.
+            if waiting.is_empty() {
+                self.check_may_begin()?;
+                tracing::info!("beginning a cluster of {} replicas", peers.len());
+                self.initialize(peers).await?;
+                return Ok(StartRole::Member);
+            }
+            if said.is_multiple_of(PROGRESS_INTERVAL) {
+                tracing::info!(
+                    "a new cluster begins when all replicas in cluster.peers are there: {}; unless there was a cluster \
+                     before, one that is dead can be left out of cluster.peers, on all replicas",
+                    waiting.join("; ")
+                );
+            }
+            said += 1;
+            tokio::time::sleep(ASK_INTERVAL).await;
+        }
+        Ok(StartRole::Member)
+    }
+
+    fn wait_to_be_added(&self) -> StartRole {
+        tracing::info!(
+            "replica {0} waits to be added to the cluster: run \"cluster add {0} {1}\" on a member",
+            self.id,
+            self.options.advertise_addr
+        );
+        StartRole::Waiting
+    }
+
+    /// Asks the other first voters whether a cluster exists already.
+    async fn ask_peers(&self) -> Result<Peers, StartError> {
+        let others = self.options.peers.iter().filter(|(id, _)| *id != self.id);
+        let answers = join_all(others.map(|(id, address)| self.ask(*id, address, ASK_TIMEOUT))).await;
+        let mut waiting = Vec::new();
+        for answer in answers {
+            match answer {
+                Err(none) => waiting.push(none.text),
+                Ok(status) if status.initialized => {
+                    if status.knows_caller {
+                        return Err(StartError::Config(self.lost_its_data(ReplicaId(status.id))));
+                    }
+                    let members = status.membership.unwrap_or_default().members;
+                    // A peer that is about to start the cluster reports no members.
+                    let with_us = members.is_empty() || members.iter().any(|member| member.id == self.id.0);
+                    if with_us {
+                        tracing::info!("replica {} is in a cluster already: waiting for its leader", status.id);
+                    }
+                    return Ok(Peers::Cluster { with_us });
+                }
+                Ok(status) => self.check_same_peers(&status)?,
+            }
+        }
+        Ok(Peers::Empty { waiting })
+    }
+
+    /// Refuses Raft requests from a replica that knows this one as a member while the store here is
+    /// empty. The leader would otherwise fill the store, and this replica would vote although it
+    /// has forgotten its vote and its log.
+    pub async fn admit(&self, caller: ReplicaId, knows_us: bool) -> Result<(), tonic::Status> {
+        if !knows_us || self.has_data.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        if self.raft.is_initialized().await.unwrap_or(true) {
+            self.has_data.store(true, Ordering::Relaxed);
+            return Ok(());
+        }
+        let reason = self.lost_its_data(caller);
+        self.exit_fatally("this replica cannot take its place in the cluster", &reason, "do that");
+        Err(tonic::Status::failed_precondition(reason))
+    }
+
+    /// Returns an error if `cluster.initial_state` says that a cluster existed before.
+    fn check_may_begin(&self) -> Result<(), StartError> {
+        let data_dir = &self.options.data_dir;
+        if self.options.initial_state.may_begin(data_dir) {
+            return Ok(());
+        }
+        Err(StartError::Config(format!(
+            "replica {} has lost its data: {} is empty, and cluster.initial_state says that there was a cluster. If the \
+             data are on another disk, mount it. If other replicas are alive, run \"quorumscale cluster invite\" on one \
+             of them, and what it prints here, with --force. If there is a backup, run \"quorumscale cluster snapshot restore FILE\" \
+             here. \"quorumscale setup --force\" begins anew, with no users and no nodes",
+            self.id,
+            data_dir.display()
+        )))
+    }
+
+    fn lost_its_data(&self, says: ReplicaId) -> String {
+        format!(
+            "replica {0} was a member of this cluster before (replica {1} says so), but {2} is empty: a replica that \
+             lost its data must not come back under its number; run \"cluster remove {0}\" on a member (where a \
+             majority lost its data, \"cluster recover\" on one that has it), then start this one with a new \
+             cluster.id and add it",
+            self.id,
+            says,
+            self.options.data_dir.display()
+        )
+    }
+
+    fn check_same_peers(&self, status: &wire::StatusResponse) -> Result<(), StartError> {
+        let theirs: BTreeMap<u64, &str> = status.configured_peers.iter().map(|m| (m.id, &*m.address)).collect();
+        let ours: BTreeMap<u64, &str> = self.options.peers.iter().map(|(id, addr)| (id.0, &**addr)).collect();
+        if theirs == ours {
+            return Ok(());
+        }
+        Err(StartError::Config(format!(
+            "cluster.peers differs: here {ours:?}, on replica {} {theirs:?}; make them the same",
+            status.id
+        )))
+    }
+
+    async fn is_initialized(&self) -> Result<bool, StartError> {
+        self.raft.is_initialized().await.map_err(|e| self.raft_failed(e))
+    }
+
+    async fn initialize(&self, members: &[(ReplicaId, String)]) -> Result<(), StartError> {
+        let members: BTreeMap<u64, BasicNode> =
+            members.iter().map(|(id, address)| (id.0, BasicNode::new(address))).collect();
+        match self.raft.initialize(members).await {
+            // In the meantime the leader of another replica's cluster has begun to replicate to
+            // this one.
+            Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
+                cluster_has_begun(&self.options.data_dir);
+                Ok(())
+            }
+            Err(error) => Err(self.raft_failed(error)),
+        }
+    }
+
+    fn raft_failed(&self, error: impl ToString) -> StartError {
+        StartError::Raft(error.to_string(), self.options.data_dir.clone())
+    }
+
+    /// Creates the cluster's keys if this replica leads, and returns when the cluster has keys.
+    pub async fn provide_keys(self: Arc<Self>) {
+        let mut leads = self.leads.subscribe();
+        let mut applied = self.feed.applied();
+        while self.feed.view().server_keys().is_none() {
+            if *leads.borrow_and_update() {
+                self.make_keys().await;
+            }
+            tokio::select! {
+                () = self.stopping.cancelled() => return,
+                _ = leads.changed() => {}
+                _ = applied.changed() => {}
+            }
+        }
+    }
+
+    async fn make_keys(self: &Arc<Self>) {
+        // The file was read and validated when this replica started.
+        let path = self.options.noise_key_path.as_deref();
+        let noise = path.and_then(|path| keys::import_noise_key(path).ok().flatten());
+        let (_, keys) = Keyring::generate(self.secrets.get(self.tls.presented()), noise);
+        let command = Command::Bootstrap { settings: self.options.settings.clone(), keys };
+        match self.write(RequestContext::default(), command).await {
+            Ok(_) => tracing::info!("the cluster is set up"),
+            Err(WriteError::Refused(Refused::Bootstrapped)) => {}
+            Err(error) => tracing::warn!("the cluster is not set up yet: {error}"),
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Decides whether a replica without data may start a new cluster.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+/// The file in `data_dir` that allows one new cluster there, whatever the configuration says.
+/// `setup` creates it.
+pub const NEW_CLUSTER: &str = "new-cluster";
+
+/// The configuration key `cluster.initial_state`: what an empty `data_dir` means.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum InitialState {
+    /// There was no cluster before: a new one starts.
+    #[default]
+    New,
+    /// There is a cluster, and this replica has lost its data.
+    Existing,
+}
+
+impl InitialState {
+    /// Returns whether a new cluster may start with this `data_dir`.
+    pub(crate) fn may_begin(self, data_dir: &Path) -> bool {
+        self == Self::New || data_dir.join(NEW_CLUSTER).exists()
+    }
+}
+
+/// Removes the file that allows a new cluster, because a cluster exists now.
+pub(crate) fn cluster_has_begun(data_dir: &Path) {
+    match fs::remove_file(data_dir.join(NEW_CLUSTER)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            tracing::warn!("cannot remove {NEW_CLUSTER} from {}: {error}; remove it", data_dir.display());
+        }
+        _ => {}
+    }
+}

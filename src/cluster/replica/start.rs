@@ -1,0 +1,235 @@
+//! Starts a replica's part of the cluster. Everything is checked before Raft runs.
+
+use crate::feed::Feed;
+use crate::health::disk_latency::SyncLatency;
+use crate::integrity::Integrity;
+use crate::keys::secret::Secrets;
+use crate::keys::{self, Keyring};
+use crate::peer::{Checker, Listener, PeerConnections, PeerService, PeerTls, RaftNetwork};
+use crate::peer_monitor::was_removed;
+use crate::raft::timing::Timing;
+use crate::raft::types::Raft;
+use crate::replica::bootstrap::StartRole;
+use crate::replica::{OwnRuntime, Replica, ReplicaParts, ShutdownHandles};
+use crate::store::{StateMachine, Store};
+use crate::{Options, StartError};
+use openraft::{Config, SnapshotPolicy};
+use quorumscale_util::process::die;
+use quorumscale_util::supervisor::{supervised, supervised_until};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The number of threads for Raft, its store and its peers. Work in other parts of the server
+/// cannot delay these threads.
+const THREADS: usize = 2;
+/// How long the start waits until this replica is connected to its cluster and the cluster has its
+/// keys. After that, the replica starts without, and its status says so.
+const READY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Starts a replica.
+pub async fn start(options: Options) -> Result<Arc<Replica>, StartError> {
+    let system = |what: &str| {
+        let what = what.to_owned();
+        move |source| StartError::System { what, source }
+    };
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(THREADS)
+        .thread_name("raft")
+        .enable_all()
+        .build()
+        .map_err(system("a runtime for Raft"))?;
+    let runtime = OwnRuntime::new(runtime);
+    let handle = runtime.handle();
+    let started = handle.spawn(assemble(options, runtime)).await;
+    match started {
+        Ok(replica) => replica,
+        Err(panic) => Err(StartError::System { what: "its tasks".into(), source: std::io::Error::other(panic) }),
+    }
+}
+
+/// Builds and starts a replica on the runtime that it uses.
+async fn assemble(options: Options, runtime: OwnRuntime) -> Result<Arc<Replica>, StartError> {
+    let secrets = Secrets::load(&options.secret_path, options.previous_secret_path.as_deref())?;
+    let tls = PeerTls::new(&secrets, options.id).map_err(|e| StartError::Config(e.to_string()))?;
+    let listener = match options.listen_addr {
+        Some(address) => {
+            let listener = Listener::bind(address, tls.clone(), options.peer_handshakes).await;
+            Some(listener.map_err(|source| StartError::Listen { address, source })?)
+        }
+        None => None,
+    };
+
+    let (data_dir, id) = (options.data_dir.clone(), options.id);
+    let syncs = SyncLatency::new(options.slow_sync);
+    let opened = tokio::task::spawn_blocking(move || Store::open_watched(&data_dir, id, syncs)).await;
+    let (store, machine, feed) =
+        opened.map_err(|e| StartError::System { what: "its store".into(), source: std::io::Error::other(e) })??;
+    match (feed.view().server_keys(), &options.noise_key_path) {
+        (Some(sealed), _) => tls.present(Keyring::open(&secrets, sealed)?.1),
+        (None, Some(path)) => drop(keys::import_noise_key(path)?),
+        (None, None) => {}
+    }
+
+    let links = Arc::new(PeerConnections::new(id, tls.clone(), options.secret_path.clone(), feed.clone()));
+    let replica = build(options, (secrets, tls), links, (&store, machine, feed)).await?;
+    replica.own(ShutdownHandles { runtime, store });
+    if let Some(listener) = listener {
+        let checker = Checker { own: id, feed: replica.feed.clone() };
+        // If this task fails, the peers cannot reach this replica, so the process ends.
+        let serving = listener.serve(PeerService::new(&replica), checker);
+        spawn(&replica, supervised_until(replica.stopping.clone(), serving));
+    }
+    run(&replica).await?;
+    Ok(replica)
+}
+
+/// Builds a replica whose Raft does not run yet, on the current runtime.
+pub async fn build(
+    options: Options,
+    (secrets, tls): (Secrets, PeerTls),
+    links: Arc<PeerConnections>,
+    (store, machine, feed): (&Store, StateMachine, Arc<Feed>),
+) -> Result<Arc<Replica>, StartError> {
+    let config = Arc::new(raft_config(&options)?);
+    let network = RaftNetwork::new(links.clone(), options.id);
+    let record_checker = machine.record_checker();
+    let raft = Raft::build(options.id.0, config, network, store.log(), machine).await;
+    let raft = raft.map_err(|e| StartError::Raft(e.to_string(), options.data_dir.clone()))?;
+    let (snapshots, handle) = (store.snapshots().clone(), tokio::runtime::Handle::current());
+    let halted = record_checker.halted().map_err(|e| StartError::Raft(e.to_string(), options.data_dir.clone()))?;
+    let (syncs, integrity) = (store.syncs().clone(), Integrity::new(halted));
+    Ok(Arc::new(Replica::new(ReplicaParts {
+        options,
+        raft,
+        feed,
+        snapshots,
+        record_checker,
+        links,
+        secrets,
+        tls,
+        handle,
+        syncs,
+        integrity,
+    })))
+}
+
+/// Starts Raft and the replica's tasks, and waits for the replica to become ready.
+pub async fn run(replica: &Arc<Replica>) -> Result<(), StartError> {
+    replica.raft.run();
+    spawn(replica, replica.clone().follow_raft());
+    spawn(replica, replica.clone().send_heartbeats());
+    spawn(replica, replica.clone().run_election_timer());
+    spawn(replica, replica.clone().follow_quorum());
+    spawn(replica, replica.clone().stay_fresh());
+    spawn(replica, replica.clone().provide_keys());
+    spawn(replica, replica.clone().follow_secret());
+    spawn(replica, replica.clone().run_autopilot());
+    spawn(replica, replica.clone().admit_invited());
+    spawn(replica, replica.clone().poll_continuously());
+    spawn(replica, replica.clone().compare_continuously());
+    spawn(replica, replica.clone().scrub_continuously());
+    spawn(replica, replica.clone().watch_machine());
+    spawn(replica, replica.clone().keep_backups());
+    spawn(replica, replica.clone().schedule_backups());
+    if was_removed(&replica.options.data_dir) {
+        replica.set_removed();
+        return Ok(());
+    }
+
+    if replica.options.listen_addr.is_some() {
+        spawn(replica, replica.clone().announce_address());
+    }
+    let (tell, found) = tokio::sync::oneshot::channel();
+    spawn(replica, found_cluster(replica.clone(), tell));
+    let ready = async {
+        if found.await.unwrap_or(Ok(StartRole::Waiting))? == StartRole::Waiting {
+            return Ok(());
+        }
+        elect_alone(replica).await;
+        replica.ready().await;
+        Ok(())
+    };
+    match tokio::time::timeout(READY_TIMEOUT, ready).await {
+        Ok(result) => result,
+        Err(_) => {
+            tracing::warn!("replica {} starts without being in touch with its cluster yet", replica.id);
+            Ok(())
+        }
+    }
+}
+
+/// Determines this replica's role. This may take longer than the start waits.
+async fn found_cluster(replica: Arc<Replica>, tell: tokio::sync::oneshot::Sender<Result<StartRole, StartError>>) {
+    let result = replica.found().await;
+    if let Err(Err(error)) = tell.send(result) {
+        die("this replica cannot take its place in the cluster", error, "do that");
+    }
+}
+
+/// Starts an election at once if this replica is the only voter, without waiting for the election
+/// timeout.
+async fn elect_alone(replica: &Replica) {
+    let metrics = replica.metrics();
+    let mut voters = metrics.membership_config.membership().voter_ids();
+    if voters.next() == Some(replica.id.0) && voters.next().is_none() {
+        // If Raft has failed, the tasks that wait for it report that.
+        let _ = replica.raft.trigger().elect(false).await;
+    }
+}
+
+/// Runs a task until this replica stops.
+fn spawn(replica: &Arc<Replica>, task: impl Future<Output = ()> + Send + 'static) {
+    let stopping = replica.stopping.clone();
+    tokio::spawn(async move {
+        tokio::select! {
+            () = stopping.cancelled() => {}
+            () = supervised(task) => {}
+        }
+    });
+}
+
+impl Replica {
+    /// Returns when this replica is connected to its cluster and the cluster has its keys.
+    async fn ready(&self) {
+        let mut quorum = self.peers.quorum.subscribe();
+        let mut applied = self.feed.applied();
+        // These channels close only when the replica ends.
+        let _ = quorum.wait_for(|quorum| *quorum).await;
+        while self.feed.view().server_keys().is_none() && applied.changed().await.is_ok() {}
+    }
+}
+
+/// Returns openraft's configuration. Its timeouts are upper limits: see [`crate::raft::election`].
+fn raft_config(options: &Options) -> Result<Config, StartError> {
+    let millis = |d: Duration| u64::try_from(d.as_millis()).unwrap_or(u64::MAX);
+    if options.election_timeout.is_empty() || options.election_timeout.start <= options.heartbeat_interval {
+        let (heartbeat, election) = (options.heartbeat_interval, &options.election_timeout);
+        let text =
+            format!("the election timeout ({election:?}) must be a range above the heartbeat interval ({heartbeat:?})");
+        return Err(StartError::Config(text));
+    }
+    let longest = Timing::longest(options);
+    let config = Config {
+        cluster_name: "quorumscale".into(),
+        enable_heartbeat: false,
+        // Only the deadline for the response to a heartbeat, or for opening a stream.
+        heartbeat_interval: millis(longest.follower_lease),
+        election_timeout_min: millis(longest.leader_lease),
+        election_timeout_max: millis(longest.leader_lease + longest.election_delay.end),
+        enable_pre_vote: Some(true),
+        // After a restart, this replica would lead with an older state than before, because applied
+        // records are not synced to the disk.
+        enable_leader_restore: Some(false),
+        install_snapshot_timeout: 600_000,
+        max_payload_entries: 512,
+        snapshot_policy: SnapshotPolicy::LogsSinceLast(options.snapshot_every),
+        // Larger than the distance between two snapshots. Otherwise followers would be sent
+        // snapshots again and again.
+        replication_lag_threshold: options.snapshot_every.saturating_mul(2),
+        max_in_snapshot_log_to_keep: options.keep_log,
+        purge_batch_size: options.keep_log.clamp(1, 1024),
+        backoff: "50ms 100ms 200ms ...2s".into(),
+        ..Config::default()
+    };
+    config.validate().map_err(|e| StartError::Config(format!("heartbeat and election times do not fit: {e}")))
+}

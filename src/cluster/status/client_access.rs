@@ -1,0 +1,57 @@
+//! What `cluster status` reports about how clients reach the cluster, and the checks that the virtual IP relies on.
+
+use crate::membership::members;
+use crate::{Cluster, ProblemKind};
+use quorumscale_state::{LeaseHolder, ReplicaId};
+use std::sync::PoisonError;
+
+/// How many log entries a replica may be behind and still hold the virtual IP.
+const MAX_LAG: u64 = 1000;
+
+/// How clients reach the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
+pub struct ClientAccess {
+    /// The URL that clients log in with.
+    pub server_url: String,
+    #[serde(default)]
+    pub virtual_ip: Option<String>,
+    /// The replica that holds the virtual IP.
+    #[serde(default)]
+    pub virtual_ip_holder: Option<u64>,
+    /// The replicas that are set up to hold the virtual IP.
+    #[serde(default)]
+    pub virtual_ip_candidates: Vec<u64>,
+    /// Why the other replicas cannot hold the virtual IP, each with the fix.
+    #[serde(default)]
+    pub virtual_ip_problems: Vec<String>,
+    /// Set while the loss of a replica would lock clients out: why, and the remedy.
+    #[serde(default)]
+    pub single_point_of_failure: Option<String>,
+    /// The replicas that clients depend on while there is a single point of failure.
+    #[serde(default)]
+    pub depends_on: Vec<u64>,
+}
+
+impl Cluster {
+    /// Sets what `cluster status` reports about client access.
+    pub fn set_client_access(&self, access: ClientAccess) {
+        *self.replica.client_access.lock().unwrap_or_else(PoisonError::into_inner) = Some(access);
+    }
+
+    /// Returns every member with its peer address.
+    pub fn peer_addresses(&self) -> Vec<(ReplicaId, String)> {
+        let members = members(self.replica.metrics().membership_config.membership());
+        members.into_iter().map(|(id, (address, _))| (id, address)).collect()
+    }
+
+    /// Asks a member for its status. Returns true if this run of it responds, is up to date and can serve clients.
+    pub async fn serves_clients(&self, run: LeaseHolder) -> bool {
+        let Some(address) = self.replica.address(run.replica) else { return false };
+        let (replica, index) = (self.replica.replica.clone(), self.view().index());
+        let request = self.replica.handle.spawn(async move { replica.ask_member(run.replica, &address).await });
+        let Ok(Ok(status)) = request.await else { return false };
+        status.incarnation == run.incarnation
+            && status.applied.is_some_and(|applied| index.saturating_sub(applied) <= MAX_LAG)
+            && !status.problems.iter().any(|problem| ProblemKind::named(&problem.kind).serves_nobody())
+    }
+}

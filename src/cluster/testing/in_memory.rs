@@ -1,0 +1,108 @@
+//! A cluster for the tests of other modules.
+
+use crate::keys::secret::{Secret, Secrets};
+use crate::peer::{PeerConnections, PeerTls};
+use crate::replica::start;
+use crate::replica::{OwnRuntime, Replica, ShutdownHandles};
+use crate::store::simulated::SimDisk;
+use crate::store::{Disk, Store};
+use crate::{Autopilot, Cluster, InitialState, Options, RequestContext, RunningReplica, WriteError};
+use quorumscale_state::{Command, Done, ReplicaId, Settings};
+use std::path::PathBuf;
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+impl Cluster {
+    /// Starts a cluster of one replica with `settings`. It is a complete replica on a simulated
+    /// disk, whose syncs take no time. It runs on its own thread, so that tests without a tokio
+    /// runtime can start it, too.
+    pub fn in_memory(settings: Settings) -> Self {
+        let data_dir = tempfile::tempdir().expect("a directory");
+        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
+        let runtime = OwnRuntime::new(runtime.expect("a runtime"));
+        let (tell, started) = mpsc::channel();
+        let options = Options::for_tests(ReplicaId(1), data_dir.path().into(), settings);
+        runtime.handle().spawn(async move { tell.send(start_alone(options, runtime).await) });
+        let replica = started.recv().expect("the replica starts");
+        Self { replica: Arc::new(RunningReplica { replica, _data_dir: Some(data_dir) }) }
+    }
+
+    /// Applies a command, and blocks the caller's thread until it is applied.
+    pub fn write_now(&self, command: Command) -> Result<Done, WriteError> {
+        self.block_on(|replica| async move { replica.write(RequestContext::default(), command).await })
+    }
+
+    /// Adds a member that cannot be reached.
+    pub fn add_silent(&self, id: ReplicaId) {
+        let nowhere = openraft::BasicNode::new("nowhere");
+        self.block_on(|replica| async move { replica.raft.add_learner(id.0, nowhere, false).await.map(drop) })
+            .expect("one more member");
+    }
+
+    fn block_on<T, F>(&self, work: impl FnOnce(Arc<Replica>) -> F) -> T
+    where
+        T: Send + 'static,
+        F: Future<Output = T> + Send + 'static,
+    {
+        let (tell, done) = mpsc::channel();
+        let work = work(self.replica.replica.clone());
+        self.replica.handle.spawn(async move { tell.send(work.await) });
+        done.recv().expect("the replica runs")
+    }
+
+    /// Sets the replica's clock, which keeps running.
+    pub fn set_clock(&self, time: quorumscale_state::Time) {
+        let offset = time.0 - quorumscale_state::Time::now().0;
+        self.replica.clocks.off.store(offset, std::sync::atomic::Ordering::Relaxed);
+    }
+
+    /// Simulates the loss of the quorum, or ends that.
+    pub fn set_quorum(&self, is_there: bool) {
+        self.replica.peers.quorum.take_away(!is_there);
+    }
+}
+
+impl Options {
+    /// Returns the default options for a cluster of one replica, without the checks of its disk.
+    pub fn for_tests(id: ReplicaId, data_dir: PathBuf, settings: Settings) -> Self {
+        Self {
+            id,
+            data_dir,
+            listen_addr: None,
+            advertise_addr: "127.0.0.1:1".into(),
+            peers: Vec::new(),
+            secret_path: "secret".into(),
+            previous_secret_path: None,
+            settings,
+            noise_key_path: None,
+            heartbeat_interval: Self::HEARTBEAT_INTERVAL,
+            initial_state: InitialState::New,
+            autopilot: Autopilot::default(),
+            election_timeout: Self::ELECTION_TIMEOUT,
+            fixed_election_timeout: false,
+            snapshot_every: Self::SNAPSHOT_INTERVAL,
+            keep_log: Self::KEEP_LOG,
+            compare_every: Self::COMPARE_INTERVAL,
+            // Disabled, because it would use separate threads, which a simulation cannot control.
+            scrub_interval: Duration::ZERO,
+            disk_reserve: 0,
+            slow_sync: Duration::ZERO,
+            peer_handshakes: 256,
+            backup: None,
+        }
+    }
+}
+
+/// Starts the replica on the runtime that it uses.
+async fn start_alone(options: Options, runtime: OwnRuntime) -> Arc<Replica> {
+    let secrets = Secrets::from(Secret::random_for_tests());
+    let tls = PeerTls::new(&secrets, options.id).expect("a certificate");
+    let disk = Disk::simulated(SimDisk::default());
+    let (store, machine, feed) = Store::on(disk, &options.data_dir, options.id).expect("an empty store");
+    let links = PeerConnections::new(options.id, tls.clone(), options.secret_path.clone(), feed.clone());
+    let replica = start::build(options, (secrets, tls), Arc::new(links), (&store, machine, feed)).await;
+    let replica = replica.expect("a replica");
+    replica.own(ShutdownHandles { runtime, store });
+    start::run(&replica).await.expect("it begins a cluster");
+    replica
+}

@@ -1,0 +1,3 @@
+//! Support for the tests of this crate and of the crates above it.
+
+mod in_memory;

@@ -1,0 +1,324 @@
+//! Tests of backups and recoveries after the loss of a cluster, on real disks.
+
+use crate::backup::{BackupSchedule, BackupWriter, EncryptionKey, Restore, RestoreTarget};
+use crate::recover::{RecoverError, Recovery, Survivors};
+use crate::tests::{TestReplicas, create, eventually};
+use crate::*;
+use quorumscale_util::sensitive::Sensitive;
+use std::io::Write;
+use std::path::PathBuf;
+use std::time::Duration;
+
+async fn save(cluster: &Cluster, path: PathBuf) -> backup::Contents {
+    let view = cluster.linearizable().await.unwrap();
+    let mut parts = cluster.backup(view).unwrap();
+    let mut saving = BackupWriter::begin(&path, lock()).unwrap();
+    while let Some(part) = parts.recv().await {
+        saving.write_all(&part.unwrap()).unwrap();
+    }
+    saving.finish().unwrap()
+}
+
+fn lock() -> EncryptionKey {
+    EncryptionKey::Key(Sensitive::new([7; 32]))
+}
+
+/// Returns the hashes of the records that a restored cluster must have unchanged.
+fn hashes(contents: &backup::Contents) -> Vec<(String, String)> {
+    let own = ["clock", "server_keys", "replicas", "incarnations", "outcomes", "sessions"];
+    let kinds = contents.kinds.iter().filter(|kind| !own.contains(&kind.name.as_str()));
+    kinds.map(|kind| (kind.name.clone(), kind.hash.clone())).collect()
+}
+
+fn survivor(replicas: &TestReplicas, id: u64) -> Survivors {
+    Survivors {
+        id: ReplicaId(id),
+        data_dir: replicas.data_dir(id),
+        address: replicas.address(id),
+        secret_path: replicas.secret_path(),
+        previous_secret_path: None,
+    }
+}
+
+/// Stops all three replicas, and deletes their data and the secret. Returns the target for the
+/// restore of replica 1.
+async fn lose_everything(replicas: &mut TestReplicas) -> RestoreTarget {
+    for cluster in replicas.running.iter_mut().filter_map(Option::take) {
+        cluster.shutdown().await;
+    }
+    for id in [1, 2, 3] {
+        std::fs::remove_dir_all(replicas.data_dir(id)).unwrap();
+    }
+    std::fs::remove_file(replicas.secret_path()).unwrap();
+    RestoreTarget {
+        id: ReplicaId(1),
+        data_dir: replicas.data_dir(1),
+        address: replicas.address(1),
+        secret_path: replicas.secret_path(),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_becomes_a_new_cluster_with_another_secret_that_is_the_same_server() {
+    let mut replicas = TestReplicas::three().await;
+    for n in 0..80 {
+        create(replicas.at(n % 3 + 1), &format!("user{n}")).await;
+    }
+    let file = replicas.dir.path().join("backup");
+    let saved = save(replicas.at(2), file.clone()).await;
+    create(replicas.at(1), "too-late").await;
+    let noise = replicas.at(1).noise_key().unwrap();
+    let old = replicas.at(1).status().await.cluster_id;
+
+    let target = lose_everything(&mut replicas).await;
+    let new = Restore::read(&file, &lock(), target).unwrap().run().await.unwrap();
+    assert_ne!(new, old);
+    replicas.start_all(&[1]).await;
+    assert_eq!(replicas.at(1).noise_key().unwrap(), noise);
+    let view = replicas.at(1).linearizable().await.unwrap();
+    assert!(view.users().count() == 80 && view.user_by_name("too-late").is_none());
+    let again = save(replicas.at(1), replicas.dir.path().join("again")).await;
+    assert_eq!(hashes(&again), hashes(&saved));
+
+    replicas.start_all(&[2, 3]).await;
+    let place = replicas.replica(2).found().await.unwrap();
+    assert_eq!(place, bootstrap::StartRole::Waiting, "its own cluster.peers name it, and the cluster does not");
+    for id in [2, 3] {
+        replicas.at(1).add(ReplicaId(id), replicas.address(id)).await.unwrap();
+        replicas.at(1).promote(ReplicaId(id)).await.unwrap();
+    }
+    create(replicas.at(3), "afterwards").await;
+    assert_eq!(replicas.at(2).linearizable().await.unwrap().users().count(), 81);
+    assert_eq!(replicas.at(3).noise_key().unwrap(), noise);
+    assert!(replicas.at(2).verify().await.unwrap().equal);
+    let leader = replicas.leader_of(&[1, 2, 3]).await;
+    replicas.stop(leader).await;
+    let left = leader % 3 + 1;
+    create(replicas.at(left), "later").await;
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_forgets_the_files_of_the_old_replicas() {
+    use quorumscale_state::{Command, FileSetting};
+    let mut replicas = TestReplicas::three().await;
+    for id in [1, 2] {
+        let value = FileSetting { summary: id.to_string(), replaced_by: None, optional: false };
+        let values = [("policy.mode".to_owned(), value)].into();
+        replicas.at(1).write(Command::ReplicaUp(quorumscale_state::testing::replica(id, 1))).await.unwrap();
+        replicas.at(1).write(Command::ReportFileSettings { replica: ReplicaId(id), values }).await.unwrap();
+    }
+    assert_eq!(replicas.at(1).view().settings_warnings().len(), 1);
+    let file = replicas.dir.path().join("backup");
+    save(replicas.at(1), file.clone()).await;
+
+    let target = lose_everything(&mut replicas).await;
+    Restore::read(&file, &lock(), target).unwrap().run().await.unwrap();
+    replicas.start_all(&[1]).await;
+    assert_eq!(replicas.at(1).linearizable().await.unwrap().settings_warnings(), [""; 0]);
+    replicas.stop_all().await;
+}
+
+/// Waits until there is a scheduled backup on another replica than `than`, and returns it.
+async fn backup_of_another(replicas: &TestReplicas, asked: u64, than: u64) -> LastBackup {
+    let is_there = |status: &ClusterStatus| status.backup.as_ref()?.last.clone().filter(|last| last.replica != than);
+    let status = replicas.status_when(asked, |status| is_there(status).is_some()).await;
+    is_there(&status).unwrap_or_else(|| panic!("no backup: {status:#?}"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scheduled_backups_survive_the_replica_that_saved_them_and_the_loss_of_all() {
+    let mut replicas = TestReplicas::new(3, 3);
+    let key_path = replicas.dir.path().join("backup.key");
+    std::fs::write(&key_path, "07".repeat(32) + "\n").unwrap();
+    let start = async |id: u64| {
+        let schedule = BackupSchedule {
+            interval: Duration::from_secs(20),
+            directory: Some(replicas.dir.path().join(format!("backups{id}"))),
+            s3: None,
+            keep: 2,
+            key: crate::backup::KeySource::File(key_path.clone()),
+        };
+        replicas.try_start(Options { backup: Some(schedule), ..replicas.options(id) }).await.unwrap()
+    };
+    let started = futures::future::join_all([1, 2, 3].map(start)).await;
+    replicas.running = started.into_iter().map(Some).collect();
+    create(replicas.at(1), "alice").await;
+    let noise = replicas.at(1).noise_key().unwrap();
+    let leader = replicas.leader_of(&[1, 2, 3]).await;
+
+    let first = backup_of_another(&replicas, leader, leader).await;
+    assert!(
+        std::path::Path::new(&first.path).starts_with(replicas.dir.path().join(format!("backups{}", first.replica)))
+    );
+    create(replicas.at(leader), "bob").await;
+    replicas.stop(first.replica).await;
+    let second = backup_of_another(&replicas, leader, first.replica).await;
+    let files =
+        |id: u64| std::fs::read_dir(replicas.dir.path().join(format!("backups{id}"))).map_or(0, Iterator::count);
+    assert_eq!(files(6 - first.replica - second.replica), 0, "one replica at a time saves them");
+
+    let target = lose_everything(&mut replicas).await;
+    let key = EncryptionKey::from_file(&key_path).unwrap();
+    Restore::read(std::path::Path::new(&second.path), &key, target).unwrap().run().await.unwrap();
+    replicas.start_all(&[1]).await;
+    let view = replicas.at(1).linearizable().await.unwrap();
+    assert!(view.user_by_name("alice").is_some() && view.user_by_name("bob").is_some());
+    assert_eq!(replicas.at(1).noise_key().unwrap(), noise);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_survivor_goes_on_with_everything_that_was_acknowledged() {
+    let mut replicas = TestReplicas::new(5, 3);
+    replicas.start_all(&[1, 2, 3]).await;
+    for n in 0..120 {
+        create(replicas.at(n % 3 + 1), &format!("user{n}")).await;
+    }
+    let noise = replicas.at(1).noise_key().unwrap();
+    let error = Recovery::plan_recovery(survivor(&replicas, 1)).await.err().unwrap();
+    assert!(matches!(error, RecoverError::InUse { .. }), "{error}");
+    let everything = |replicas: &TestReplicas| replicas.at(1).view().users().count() == 120;
+    eventually("replica 1 has everything", || everything(&replicas)).await;
+
+    replicas.stop(1).await;
+    let plan = Recovery::plan_recovery(survivor(&replicas, 1)).await.unwrap();
+    let refused = plan.run().await.err().unwrap().to_string();
+    assert!(refused.contains("there is a quorum: replicas 2 (") && refused.contains("start replica 1"), "{refused}");
+    replicas.stop(2).await;
+    let one = Recovery::plan_recovery(survivor(&replicas, 1)).await.unwrap().plan().refusal().unwrap();
+    assert!(one.contains("replica 3 (") && one.contains("answers"), "with this one it is a quorum: {one}");
+    replicas.stop(3).await;
+
+    let recovering = Recovery::plan_recovery(survivor(&replicas, 1)).await.unwrap();
+    assert_eq!(recovering.plan().refusal(), None, "{:?}", recovering.plan());
+    let (cluster, copy) = recovering.run().await.unwrap();
+    assert!(copy.join("store").exists());
+    replicas.start_all(&[1]).await;
+    let status = replicas.at(1).status().await;
+    assert_eq!((status.cluster_id, status.members.len()), (cluster, 1));
+    assert_eq!(replicas.at(1).linearizable().await.unwrap().users().count(), 120);
+    assert_eq!(replicas.at(1).noise_key().unwrap(), noise);
+
+    let error = replicas.at(1).add(ReplicaId(2), replicas.address(2)).await.unwrap_err().to_string();
+    assert!(error.contains("number 2 belonged to a replica that was removed"), "{error}");
+    replicas.start_all(&[4, 5]).await;
+    for id in [4, 5] {
+        replicas.at(1).add(ReplicaId(id), replicas.address(id)).await.unwrap();
+        replicas.at(1).promote(ReplicaId(id)).await.unwrap();
+    }
+    create(replicas.at(5), "afterwards").await;
+    assert_eq!(replicas.at(4).linearizable().await.unwrap().users().count(), 121);
+    assert!(replicas.at(4).verify().await.unwrap().equal);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_secret_is_changed_while_three_replicas_run_and_write() {
+    let mut replicas = TestReplicas::three().await;
+    create(replicas.at(1), "alice").await;
+    let refused = replicas.at(1).rotate_secret().await.unwrap_err().to_string();
+    assert!(refused.contains("replica 1 has one secret"), "{refused}");
+    let (old, new) = (replicas.secret_path(), replicas.dir.path().join("new-secret"));
+    std::fs::write(&new, "5".repeat(64)).unwrap();
+
+    let both = |replicas: &TestReplicas, id| Options {
+        secret_path: new.clone(),
+        previous_secret_path: Some(old.clone()),
+        ..replicas.options(id)
+    };
+    let restart = async |replicas: &mut TestReplicas, id: u64, options: Options| {
+        replicas.stop(id).await;
+        let cluster = replicas.try_start(options).await.unwrap();
+        replicas.running[usize::try_from(id).unwrap() - 1] = Some(cluster);
+        create(replicas.at(id % 3 + 1), &format!("user{id}-{}", replicas.at(id).incarnation())).await;
+    };
+    for id in [1, 2] {
+        let options = both(&replicas, id);
+        restart(&mut replicas, id, options).await;
+    }
+    let refused = replicas.at(1).rotate_secret().await.unwrap_err().to_string();
+    assert!(refused.contains("replica 3 accepts"), "{refused}");
+    let options = both(&replicas, 3);
+    restart(&mut replicas, 3, options).await;
+
+    let before = replicas.at(1).status().await;
+    let rotation = replicas.at(2).rotate_secret().await.unwrap();
+    assert_eq!(rotation.pending, [0; 0]);
+    let after = replicas.status_when(1, |status| status.members.iter().all(|m| m.secret == rotation.secret)).await;
+    assert!(before.members.iter().all(|m| m.secret != rotation.secret), "{before:?}");
+    assert!(after.members.iter().all(|m| m.secret == rotation.secret), "{after:?}");
+    assert!(after.warnings.iter().any(|w| w.contains("remove cluster.previous_secret_path")), "{after:?}");
+    for id in [1, 2, 3] {
+        let options = Options { secret_path: new.clone(), ..replicas.options(id) };
+        restart(&mut replicas, id, options).await;
+    }
+    create(replicas.at(3), "bob").await;
+    replicas.stop(2).await;
+    let error = replicas.try_start(replicas.options(2)).await.err().unwrap().to_string();
+    assert!(error.contains("do not open with the secret"), "the old secret alone: {error}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_autopilot_removes_a_dead_replica_once_another_has_taken_its_place() {
+    let mut replicas = TestReplicas::new(4, 3);
+    let options = |replicas: &TestReplicas, id| Options {
+        autopilot: Autopilot {
+            cleanup_dead_servers: true,
+            dead_server_last_contact_threshold: Duration::from_secs(2),
+            ..Autopilot::default()
+        },
+        ..replicas.options(id)
+    };
+    let started = [1, 2, 3, 4].map(|id| replicas.try_start(options(&replicas, id)));
+    let started = futures::future::join_all(started).await;
+    replicas.running = started.into_iter().map(|cluster| Some(cluster.unwrap())).collect();
+    create(replicas.at(1), "alice").await;
+    let leader = replicas.leader_of(&[1, 2, 3]).await;
+    let dead = leader % 3 + 1;
+    replicas.stop(dead).await;
+    tokio::time::sleep(Duration::from_secs(6)).await;
+    let members = |status: ClusterStatus| status.members.iter().map(|member| member.id).collect::<Vec<_>>();
+    assert!(members(replicas.at(leader).status().await).contains(&dead), "two voters would tolerate no failure");
+
+    replicas.at(leader).add(ReplicaId(4), replicas.address(4)).await.unwrap();
+    replicas.at(leader).promote(ReplicaId(4)).await.unwrap();
+    let begun = std::time::Instant::now();
+    while members(replicas.at(leader).status().await).contains(&dead) {
+        assert!(begun.elapsed() < Duration::from_secs(60), "the dead replica is removed");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!(members(replicas.at(leader).status().await).len(), 3);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_voter_is_not_removed() {
+    let mut replicas = TestReplicas::new(1, 1);
+    replicas.start_all(&[1]).await;
+    let error = replicas.at(1).remove(ReplicaId(1)).await.unwrap_err().to_string();
+    assert!(error.contains("only voter"), "{error}");
+    create(replicas.at(1), "alice").await;
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_replica_that_lost_its_data_begins_no_other_cluster() {
+    let mut replicas = TestReplicas::new(1, 1);
+    let options = |replicas: &TestReplicas| Options { initial_state: InitialState::Existing, ..replicas.options(1) };
+    let new_cluster = replicas.data_dir(1).join(NEW_CLUSTER);
+    std::fs::create_dir_all(replicas.data_dir(1)).unwrap();
+    std::fs::write(&new_cluster, "").unwrap();
+    replicas.running = vec![Some(replicas.try_start(options(&replicas)).await.unwrap())];
+    create(replicas.at(1), "alice").await;
+    assert!(!new_cluster.exists(), "one cluster begins with it");
+    replicas.stop(1).await;
+    replicas.running = vec![Some(replicas.try_start(options(&replicas)).await.unwrap())];
+    assert_eq!(replicas.at(1).linearizable().await.unwrap().users().count(), 1);
+    replicas.stop(1).await;
+
+    std::fs::remove_dir_all(replicas.data_dir(1)).unwrap();
+    let error = replicas.try_start(options(&replicas)).await.err().expect("it refuses").to_string();
+    assert!(error.contains("replica 1 has lost its data") && error.contains("cluster snapshot restore"), "{error}");
+}

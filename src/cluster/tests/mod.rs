@@ -1,0 +1,618 @@
+//! Tests with several replicas in one process, with real sockets, TLS and disks.
+
+mod disaster;
+mod fuzz;
+mod golden;
+mod handover;
+
+use super::*;
+use quorumscale_state::testing::replica;
+use quorumscale_state::{Allocation, Refused, Settings};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+use tempfile::TempDir;
+
+mod integrity;
+
+/// The timeout for conditions without a promised time. Only a test that hangs takes this long.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+pub fn settings() -> Settings {
+    Settings {
+        prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
+        prefix_v6: Some("fd7a:115c:a1e0::/48".parse().unwrap()),
+        allocation: Allocation::Sequential,
+        base_domain: "tailnet.internal".into(),
+        node_expiry: Duration::ZERO,
+        ephemeral_timeout: Duration::from_secs(1800),
+    }
+}
+
+/// Replicas with ids from 1. Each has its own directory and port.
+pub struct TestReplicas {
+    pub dir: TempDir,
+    pub addresses: Vec<String>,
+    pub voters: u64,
+    pub running: Vec<Option<Cluster>>,
+}
+
+impl TestReplicas {
+    pub fn new(places: u64, voters: u64) -> Self {
+        // A random loopback address, so that no other process gets the ports of a replica that is
+        // stopped.
+        let host = std::net::Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), rand::random_range(1..255));
+        let sockets: Vec<_> = (0..places).map(|_| std::net::TcpListener::bind((host, 0)).unwrap()).collect();
+        let addresses = sockets.iter().map(|s| s.local_addr().unwrap().to_string()).collect();
+        let running = (0..places).map(|_| None).collect();
+        Self { dir: tempfile::tempdir().unwrap(), addresses, voters, running }
+    }
+
+    pub async fn three() -> Self {
+        let mut replicas = Self::new(3, 3);
+        replicas.start_all(&[1, 2, 3]).await;
+        replicas.in_touch().await;
+        replicas
+    }
+
+    /// Waits until three replicas have a quorum and keys. On a slow machine, they start without.
+    async fn in_touch(&self) {
+        let ready = |id: &u64| *self.at(*id).quorum().borrow() && self.at(*id).noise_key().is_some();
+        eventually("all are in touch", || [1, 2, 3].iter().all(ready)).await;
+    }
+
+    pub fn address(&self, id: u64) -> String {
+        self.addresses[usize::try_from(id).unwrap() - 1].clone()
+    }
+
+    pub fn secret_path(&self) -> PathBuf {
+        self.dir.path().join("secret")
+    }
+
+    pub fn data_dir(&self, id: u64) -> PathBuf {
+        self.dir.path().join(format!("node{id}"))
+    }
+
+    pub fn options(&self, id: u64) -> Options {
+        Options {
+            listen_addr: Some(self.address(id).parse().unwrap()),
+            advertise_addr: self.address(id),
+            peers: (1..=self.voters).map(|id| (ReplicaId(id), self.address(id))).collect(),
+            secret_path: self.secret_path(),
+            // Long enough for a busy machine.
+            heartbeat_interval: Duration::from_millis(200),
+            election_timeout: Duration::from_millis(600)..Duration::from_millis(1000),
+            snapshot_every: 50,
+            keep_log: 5,
+            compare_every: Duration::from_millis(300),
+            disk_reserve: 100 << 20,
+            ..Options::for_tests(ReplicaId(id), self.data_dir(id), settings())
+        }
+    }
+
+    pub async fn try_start(&self, options: Options) -> Result<Cluster, StartError> {
+        Cluster::start(options).await
+    }
+
+    pub async fn start_all(&mut self, ids: &[u64]) {
+        let started = ids.iter().map(async |id| (*id, self.try_start(self.options(*id)).await.unwrap()));
+        let started = futures::future::join_all(started).await;
+        for (id, cluster) in started {
+            self.running[usize::try_from(id).unwrap() - 1] = Some(cluster);
+        }
+    }
+
+    pub fn at(&self, id: u64) -> &Cluster {
+        self.running[usize::try_from(id).unwrap() - 1].as_ref().unwrap()
+    }
+
+    pub fn replica(&self, id: u64) -> &Arc<Replica> {
+        &self.at(id).replica
+    }
+
+    pub async fn stop(&mut self, id: u64) {
+        self.running[usize::try_from(id).unwrap() - 1].take().unwrap().shutdown().await;
+    }
+
+    pub async fn stop_all(mut self) {
+        let running: Vec<Cluster> = self.running.drain(..).flatten().collect();
+        futures::future::join_all(running.into_iter().map(Cluster::shutdown)).await;
+    }
+
+    /// Waits until one of these replicas leads, and returns it.
+    pub async fn leader_of(&self, ids: &[u64]) -> u64 {
+        let find = || ids.iter().copied().find(|id| self.at(*id).is_leader() && *self.at(*id).quorum().borrow());
+        let mut found = None;
+        eventually("somebody leads", || {
+            found = find();
+            found.is_some()
+        })
+        .await;
+        found.unwrap()
+    }
+
+    /// Returns a replica's status as soon as `is_so` is true, or the last status after the timeout.
+    /// A replica that does not answer within a second is missing in the status, so one call may not
+    /// be enough.
+    pub async fn status_when(&self, id: u64, is_so: impl Fn(&ClusterStatus) -> bool) -> ClusterStatus {
+        let begun = Instant::now();
+        loop {
+            let status = self.at(id).status().await;
+            if is_so(&status) || begun.elapsed() > TIMEOUT {
+                return status;
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+}
+
+pub async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
+    let begun = Instant::now();
+    while !condition() {
+        assert!(begun.elapsed() < TIMEOUT, "in vain: {what}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+pub fn user(name: &str) -> Command {
+    Command::CreateUser {
+        name: name.into(),
+        display_name: String::new(),
+        email: String::new(),
+        profile_pic_url: String::new(),
+    }
+}
+
+/// Creates a user, and retries like a client with an idempotency key, which recognises its own
+/// earlier success.
+pub async fn create(cluster: &Cluster, name: &str) {
+    let begun = Instant::now();
+    loop {
+        match cluster
+            .write_once(RequestContext { idempotency_key: Some(format!("key-{name}")), origin: None }, user(name))
+            .await
+        {
+            Ok(_) => return,
+            Err(WriteError::Unavailable(_)) if begun.elapsed() < TIMEOUT => {}
+            Err(error) => panic!("{name}: {error}"),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_of_one_keeps_everything_over_a_restart() {
+    let mut replicas = TestReplicas::new(1, 1);
+    replicas.start_all(&[1]).await;
+    assert!(*replicas.at(1).quorum().borrow(), "it is its own quorum when the start returns");
+    create(replicas.at(1), "alice").await;
+    let (noise, derived) = (replicas.at(1).noise_key().unwrap(), replicas.at(1).derive("cookie", b"1"));
+    let hash = replicas.at(1).linearizable().await.unwrap().hash();
+    replicas.stop(1).await;
+    replicas.start_all(&[1]).await;
+    let view = replicas.at(1).linearizable().await.unwrap();
+    assert!(view.user_by_name("alice").is_some());
+    assert_eq!(view.hash(), hash);
+    assert_eq!(replicas.at(1).noise_key().unwrap(), noise);
+    assert_eq!(replicas.at(1).derive("cookie", b"1"), derived);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_of_one_that_has_nothing_to_do_stays_in_touch_with_itself() {
+    let mut replicas = TestReplicas::new(1, 1);
+    replicas.start_all(&[1]).await;
+    let cluster = replicas.at(1);
+    let mut quorum = cluster.quorum();
+    let lost = tokio::time::timeout(peer_monitor::TIMEOUT + Duration::from_secs(2), quorum.wait_for(|quorum| !quorum));
+    assert!(lost.await.is_err(), "it has a quorum as long as it runs");
+    let status = cluster.status().await;
+    assert!(status.has_quorum && status.members[0].role == "leader", "{status:?}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_through_any_replica_is_seen_there_at_once_and_by_linearizable_reads_everywhere() {
+    let replicas = TestReplicas::three().await;
+    for id in [1, 2, 3] {
+        let name = format!("user{id}");
+        create(replicas.at(id), &name).await;
+        assert!(replicas.at(id).view().user_by_name(&name).is_some(), "its own write on replica {id}");
+        for other in [1, 2, 3] {
+            let view = replicas.at(other).linearizable().await.unwrap();
+            assert!(view.user_by_name(&name).is_some(), "the write of {id} on replica {other}");
+        }
+    }
+    assert!(matches!(replicas.at(2).write(user("user1")).await, Err(WriteError::Refused(Refused::UserExists))));
+    let noise = replicas.at(1).noise_key().unwrap();
+    assert!([2, 3].iter().all(|id| replicas.at(*id).noise_key().unwrap() == noise), "one server to all clients");
+    assert_eq!(replicas.at(1).derive("a", b"b"), replicas.at(3).derive("a", b"b"));
+
+    let status = replicas.status_when(2, |status| status.members.iter().all(|m| m.healthy)).await;
+    assert_eq!((status.members.len(), status.failures_tolerated, status.has_quorum), (3, 1, true), "{status:?}");
+    assert_eq!(status.members.iter().filter(|m| m.role == "leader").count(), 1);
+    assert!(status.members.iter().all(|m| m.healthy) && status.warnings.is_empty(), "{status:?}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn many_writers_through_all_replicas_have_each_write_applied_once() {
+    let replicas = TestReplicas::three().await;
+    let writes = (0..300).map(|n| {
+        let cluster = replicas.at(n % 3 + 1).clone();
+        tokio::spawn(async move { create(&cluster, &format!("user{n}")).await })
+    });
+    for write in futures::future::join_all(writes).await {
+        write.unwrap();
+    }
+    let views = futures::future::join_all([1, 2, 3].map(|id| replicas.at(id).linearizable())).await;
+    for view in views {
+        assert_eq!(view.unwrap().users().count(), 300);
+    }
+    let hash = |id| replicas.at(id).view().hash();
+    eventually("all are equal", || hash(1) == hash(2) && hash(2) == hash(3)).await;
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn when_the_leader_stops_another_takes_over_and_nothing_acknowledged_is_lost() {
+    let mut replicas = TestReplicas::three().await;
+    let leader = replicas.leader_of(&[1, 2, 3]).await;
+    let others: Vec<u64> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
+    let writer = {
+        let cluster = replicas.at(others[0]).clone();
+        tokio::spawn(async move {
+            for n in 0..100 {
+                create(&cluster, &format!("user{n}")).await;
+            }
+        })
+    };
+    replicas.stop(leader).await;
+    writer.await.unwrap();
+    replicas.leader_of(&others).await;
+    for id in &others {
+        let view = replicas.at(*id).linearizable().await.unwrap();
+        assert_eq!(view.users().count(), 100);
+    }
+    let is_noticed = |status: &ClusterStatus| status.warnings.iter().any(|w| w.contains("is not running"));
+    let status = replicas.status_when(others[1], is_noticed).await;
+    assert_eq!((status.failures_tolerated, status.has_quorum), (0, true), "{status:?}");
+    assert!(is_noticed(&status), "{status:?}");
+
+    replicas.start_all(&[leader]).await;
+    assert_eq!(replicas.at(leader).linearizable().await.unwrap().users().count(), 100);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_quorum_a_write_and_a_read_are_refused_in_time_and_stale_views_stay() {
+    let mut replicas = TestReplicas::three().await;
+    create(replicas.at(1), "alice").await;
+    replicas.stop(2).await;
+    replicas.stop(3).await;
+    let mut quorum = replicas.at(1).quorum();
+    tokio::time::timeout(TIMEOUT, quorum.wait_for(|q| !*q)).await.unwrap().unwrap();
+    let begun = Instant::now();
+    let refused = replicas.at(1).write(user("bob")).await;
+    assert!(matches!(refused, Err(WriteError::Unavailable(Unavailable::NoQuorum))), "{refused:?}");
+    assert!(matches!(replicas.at(1).linearizable().await, Err(Unavailable::NoQuorum)));
+    assert!(begun.elapsed() < Duration::from_secs(30), "promised in 6 s, took {:?}", begun.elapsed());
+    assert!(replicas.at(1).view().user_by_name("alice").is_some());
+    let status = replicas.at(1).status().await;
+    assert_eq!((status.leader, status.has_quorum, status.failures_tolerated), (None, false, 0));
+
+    replicas.start_all(&[2]).await;
+    create(replicas.at(1), "bob").await;
+    assert!(replicas.at(2).linearizable().await.unwrap().user_by_name("bob").is_some());
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn everything_is_there_after_all_replicas_stopped_and_started() {
+    let mut replicas = TestReplicas::three().await;
+    for n in 0..120 {
+        create(replicas.at(n % 3 + 1), &format!("user{n}")).await;
+    }
+    let noise = replicas.at(1).noise_key().unwrap();
+    for id in [1, 2, 3] {
+        replicas.stop(id).await;
+    }
+    replicas.start_all(&[1, 2, 3]).await;
+    for id in [1, 2, 3] {
+        assert_eq!(replicas.at(id).linearizable().await.unwrap().users().count(), 120, "on replica {id}");
+        assert_eq!(replicas.at(id).noise_key().unwrap(), noise);
+    }
+    create(replicas.at(2), "afterwards").await;
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_replica_gets_a_snapshot_when_the_log_is_purged_and_replaces_the_leader() {
+    let mut replicas = TestReplicas::new(4, 3);
+    replicas.start_all(&[1, 2, 3]).await;
+    for n in 0..150 {
+        create(replicas.at(1), &format!("user{n}")).await;
+    }
+    let leader = replicas.leader_of(&[1, 2, 3]).await;
+    let purged = |replicas: &TestReplicas| replicas.replica(leader).metrics().purged.map_or(0, |id| id.index);
+    eventually("the log is purged", || purged(&replicas) > 0).await;
+
+    let error = replicas.at(1).add(ReplicaId(4), replicas.address(4)).await.unwrap_err().to_string();
+    assert!(error.contains("replica 4 is not running") && error.contains("start it first"), "{error}");
+    replicas.start_all(&[4]).await;
+    assert!(!*replicas.at(4).quorum().borrow());
+    replicas.at(1).add(ReplicaId(4), replicas.address(4)).await.unwrap();
+    eventually("the learner has all", || replicas.at(4).view().users().count() == 150).await;
+    let status = replicas.at(4).status().await;
+    assert_eq!(status.members.iter().find(|m| m.id == 4).unwrap().role, "learner", "{status:?}");
+
+    replicas.at(2).promote(ReplicaId(4)).await.unwrap();
+    replicas.at(4).remove(ReplicaId(leader)).await.unwrap();
+    let rest: Vec<u64> = [1, 2, 3, 4].into_iter().filter(|id| *id != leader).collect();
+    let new_leader = replicas.leader_of(&rest).await;
+    assert_ne!(new_leader, leader);
+    replicas.stop(leader).await;
+    let old = rest.iter().copied().find(|id| *id != 4 && *id != new_leader).unwrap();
+    replicas.stop(old).await;
+    create(replicas.at(4), "afterwards").await;
+    assert_eq!(replicas.at(4).linearizable().await.unwrap().users().count(), 151);
+
+    let error = replicas.at(4).add(ReplicaId(leader), replicas.address(leader)).await.unwrap_err().to_string();
+    assert!(error.contains("was removed"), "{error}");
+    let gone = if new_leader == 4 { rest.iter().copied().find(|id| *id != 4 && *id != old) } else { Some(new_leader) };
+    let error = replicas.at(4).remove(ReplicaId(gone.unwrap())).await.unwrap_err().to_string();
+    assert!(error.contains("of which 1 answer and 2 must"), "{error}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_replica_loses_touch_though_it_reaches_the_leader() {
+    let replicas = TestReplicas::three().await;
+    let leader = replicas.leader_of(&[1, 2, 3]).await;
+    let removed = leader % 3 + 1;
+    replicas.at(leader).remove(ReplicaId(removed)).await.unwrap();
+    let mut quorum = replicas.at(removed).quorum();
+    tokio::time::timeout(TIMEOUT, quorum.wait_for(|q| !*q)).await.unwrap().unwrap();
+    create(replicas.at(leader), "alice").await;
+    assert_eq!(replicas.at(leader).status().await.members.len(), 2);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_is_in_no_cluster_yet_says_what_it_waits_for() {
+    let mut replicas = TestReplicas::new(3, 3);
+    replicas.start_all(&[1]).await;
+    let outside = replicas.at(1).status().await.outside.unwrap_or_default();
+    let missing = format!("start 2 ({}), 3 ({})", replicas.address(2), replicas.address(3));
+    assert!(outside.contains("waits for other replicas") && outside.ends_with(&missing), "{outside}");
+    replicas.stop_all().await;
+
+    // This is the situation after a snapshot was restored on the first replica: the second one's
+    // configuration still names both as first voters.
+    let mut replicas = TestReplicas::new(2, 1);
+    replicas.start_all(&[1]).await;
+    replicas.voters = 2;
+    replicas.start_all(&[2]).await;
+    let outside = replicas.at(2).status().await.outside.unwrap_or_default();
+    assert!(outside.ends_with(&format!("run \"cluster add 2 {}\" on a member", replicas.address(2))), "{outside}");
+    replicas.at(1).add(ReplicaId(2), replicas.address(2)).await.unwrap();
+    let status = replicas.status_when(2, |status| status.outside.is_none()).await;
+    assert_eq!(status.outside, None);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_same_request_proposed_twice_is_applied_once_with_one_outcome() {
+    let replicas = TestReplicas::three().await;
+    let leader = replicas.leader_of(&[1, 2, 3]).await;
+    let running = replicas.replica(leader);
+    let proposal = quorumscale_state::Proposal {
+        format: quorumscale_state::COMMAND_FORMAT,
+        request: quorumscale_state::RequestId { incarnation: 77, sequence: 1, acknowledged: 0 },
+        deadline: quorumscale_state::Time(0),
+        time: quorumscale_state::Time(0),
+        idempotency_key: None,
+        origin: None,
+        command: user("alice"),
+    };
+    let mut outcomes = Vec::new();
+    for _ in 0..2 {
+        match running.propose_here(proposal.clone(), TIMEOUT).await.unwrap() {
+            propose::WriteAttempt::Answer { outcome, .. } => outcomes.push(outcome),
+            _ => panic!("the leader answers"),
+        }
+    }
+    assert!(outcomes[0].is_ok());
+    assert_eq!(outcomes[0], outcomes[1]);
+    assert_eq!(replicas.at(leader).view().users().count(), 1);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_moved_is_reached_at_its_new_address() {
+    let mut replicas = TestReplicas::new(4, 3);
+    replicas.start_all(&[1, 2, 3]).await;
+    replicas.stop(3).await;
+    // The port of the fourth address is free.
+    replicas.addresses.swap(2, 3);
+    let mut options = replicas.options(3);
+    options.peers.clear();
+    replicas.running[2] = Some(replicas.try_start(options).await.unwrap());
+    let known = |id: u64| replicas.replica(id).address(ReplicaId(3)).unwrap();
+    eventually("its new address is known", || known(1) == replicas.address(3) && known(2) == replicas.address(3)).await;
+    create(replicas.at(3), "alice").await;
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leadership_goes_where_an_administrator_wants_it() {
+    let replicas = TestReplicas::three().await;
+    let leader = replicas.leader_of(&[1, 2, 3]).await;
+    let to = leader % 3 + 1;
+    let asked = to % 3 + 1;
+    eventually("the leader hears the target", || {
+        replicas.at(leader).peer_contact().iter().any(|c| c.id.0 == to && c.last.is_some())
+    })
+    .await;
+    assert_eq!(replicas.at(asked).transfer_leader(Some(ReplicaId(to))).await.unwrap(), ReplicaId(to));
+    eventually("it leads", || replicas.at(to).is_leader()).await;
+    create(replicas.at(asked), "alice").await;
+    let error = replicas.at(asked).transfer_leader(Some(ReplicaId(9))).await.unwrap_err().to_string();
+    assert!(error.contains("replica 9 is no voter"), "{error}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_replicas_port_is_seen_to_refuse() {
+    let mut replicas = TestReplicas::three().await;
+    let leader = replicas.leader_of(&[1, 2, 3]).await;
+    let dead = leader % 3 + 1;
+    // The leader may change, so the replicas are asked until one of them has the answer.
+    let others = [leader, dead % 3 + 1];
+    let contact =
+        |replicas: &TestReplicas| others.iter().flat_map(|id| replicas.at(*id).peer_contact()).find(|c| c.id.0 == dead);
+    eventually("it answers", || contact(&replicas).is_some_and(|c| c.last.is_some() && !c.refused)).await;
+    replicas.stop(dead).await;
+    eventually("its port refuses", || contact(&replicas).is_some_and(|c| c.refused)).await;
+    replicas.start_all(&[dead]).await;
+    eventually("it is back", || contact(&replicas).is_some_and(|c| !c.refused)).await;
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_with_another_secret_is_refused_and_named() {
+    let mut replicas = TestReplicas::three().await;
+    replicas.stop(3).await;
+    std::fs::remove_dir_all(replicas.data_dir(3)).unwrap();
+    let secret_path = replicas.dir.path().join("another-secret");
+    let stranger = replicas.try_start(Options { secret_path, ..replicas.options(3) }).await.unwrap();
+    let warning = format!(
+        "replica 3 at {} refuses our certificate: its secret differs from {}",
+        replicas.address(3),
+        replicas.secret_path().display()
+    );
+    let status = replicas.status_when(1, |status| status.warnings.contains(&warning)).await;
+    assert!(status.warnings.contains(&warning), "{status:?}");
+    assert!(!status.members.iter().find(|m| m.id == 3).unwrap().healthy);
+    assert_eq!(stranger.view().users().count(), 0);
+    create(replicas.at(2), "alice").await;
+    assert!(stranger.view().user_by_name("alice").is_none());
+    stranger.shutdown().await;
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_lost_its_data_does_not_come_back_under_its_number() {
+    let mut replicas = TestReplicas::three().await;
+    let up = replica(3, replicas.at(3).incarnation());
+    replicas.at(3).write(Command::ReplicaUp(up)).await.unwrap();
+    replicas.stop(3).await;
+    std::fs::remove_dir_all(replicas.data_dir(3)).unwrap();
+    eventually("the others know of it", || replicas.at(1).view().replica(ReplicaId(3)).is_some()).await;
+    eventually("the others know of it", || replicas.at(2).view().replica(ReplicaId(3)).is_some()).await;
+    let error = replicas.try_start(replicas.options(3)).await.err().unwrap().to_string();
+    assert!(error.contains("cluster remove 3") && error.contains("lost its data"), "{error}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replicas_that_lost_their_disks_begin_no_cluster_beside_the_one_that_has_everything() {
+    let mut replicas = TestReplicas::three().await;
+    for id in [1, 2] {
+        replicas.at(id).write(Command::ReplicaUp(replica(id, replicas.at(id).incarnation()))).await.unwrap();
+    }
+    create(replicas.at(3), "alice").await;
+    for id in [1, 2, 3] {
+        replicas.stop(id).await;
+    }
+    for id in [1, 2] {
+        std::fs::remove_dir_all(replicas.data_dir(id)).unwrap();
+    }
+    replicas.start_all(&[1, 2]).await;
+    for id in [1, 2] {
+        assert!(replicas.at(id).status().await.members.is_empty(), "replica {id} waits for the third");
+        replicas.stop(id).await;
+    }
+    replicas.start_all(&[3]).await;
+    assert!(replicas.at(3).view().user_by_name("alice").is_some());
+    let error = replicas.try_start(replicas.options(1)).await.err().unwrap().to_string();
+    assert!(error.contains("lost its data") && error.contains("cluster recover"), "{error}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_directory_with_another_clusters_secret_does_not_start() {
+    let mut replicas = TestReplicas::new(1, 1);
+    replicas.start_all(&[1]).await;
+    replicas.stop(1).await;
+    std::fs::remove_file(replicas.secret_path()).unwrap();
+    let error = replicas.try_start(replicas.options(1)).await.err().unwrap().to_string();
+    assert!(error.contains("do not open with the secret") && error.contains("secret"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_no_peer_can_reach_adds_none() {
+    let mut replicas = TestReplicas::new(2, 1);
+    let alone = Options { listen_addr: None, ..replicas.options(1) };
+    replicas.running[0] = Some(replicas.try_start(alone).await.unwrap());
+    replicas.start_all(&[2]).await;
+    let error = replicas.at(1).add(ReplicaId(2), replicas.address(2)).await.unwrap_err().to_string();
+    assert!(error.contains("replica 1 listens to no peers") && error.contains("cluster.listen_addr"), "{error}");
+    assert_eq!(replicas.at(1).status().await.members.len(), 1);
+    replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_address_of_another_replica_is_noticed() {
+    let mut replicas = TestReplicas::new(3, 2);
+    replicas.start_all(&[1, 2]).await;
+    // The same address in a different notation.
+    let error = replicas.at(1).add(ReplicaId(3), replicas.address(2).replacen("127.", "0x7f.", 1)).await.unwrap_err();
+    assert!(error.to_string().contains("is not replica 3: correct the address"), "{error}");
+    replicas.stop_all().await;
+}
+
+#[tokio::test]
+async fn in_memory_a_write_is_in_the_view_and_in_the_batches() {
+    let cluster = Cluster::in_memory(settings());
+    let mut batches = cluster.changes();
+    let before = cluster.view();
+    cluster.write(user("alice")).await.unwrap();
+    assert!(cluster.view().user_by_name("alice").is_some());
+    assert!(before.user_by_name("alice").is_none());
+    let Some(FeedEvent::Batch(batch)) = batches.recv().await else { panic!("expected a batch") };
+    assert!(batch.view.user_by_name("alice").is_some() && !batch.changes.is_empty());
+    assert!(cluster.noise_key().is_some() && *cluster.quorum().borrow() && cluster.is_leader());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replicas_are_compared_at_one_index_while_they_write_and_one_changed_byte_is_found() {
+    let replicas = TestReplicas::three().await;
+    create(replicas.at(1), "alice").await;
+    let idle = replicas.at(2).verify().await.unwrap();
+    assert!(idle.equal && idle.replicas.len() == 3, "{idle:?}");
+
+    let writers: Vec<_> = [1, 2, 3]
+        .map(|id| {
+            let cluster = replicas.at(id).clone();
+            tokio::spawn(async move {
+                for n in 0.. {
+                    let _ = cluster.write(user(&format!("user{id}-{n}"))).await;
+                }
+            })
+        })
+        .into();
+    for id in [1, 2, 3] {
+        let busy = replicas.at(id).verify().await.unwrap();
+        assert!(busy.equal && busy.index > idle.index, "{busy:?}");
+    }
+    writers.iter().for_each(|writer| writer.abort());
+    futures::future::join_all(writers).await;
+
+    replicas.inject_fault(3, feed::InjectedFault::Apply("bobby".into()));
+    create(replicas.at(1), "bob").await;
+    let found = replicas.at(1).verify().await.unwrap();
+    assert!(!found.equal && found.majority, "{found:?}");
+    let differs = |id: usize| found.replicas[id - 1].differs.join(" ");
+    assert_eq!((differs(1), differs(2), differs(3)), (String::new(), String::new(), differs(3)), "{found:?}");
+    assert!(found.replicas[2].differs.contains(&"users".to_owned()), "{found:?}");
+    replicas.stop_all().await;
+}

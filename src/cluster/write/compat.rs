@@ -1,0 +1,77 @@
+//! Decides which commands may be written while the replicas run different releases.
+
+use crate::Unavailable;
+use crate::membership::members;
+use crate::replica::Replica;
+use quorumscale_state::{Command, Proposal, ReplicaId, STRICT_ACCESS_FORMAT};
+use std::sync::Arc;
+
+/// The command format that every release knows.
+const FIRST_FORMAT: u32 = 1;
+
+impl Replica {
+    /// Checks that every member can apply a command, including members that are down now. A replica
+    /// stops when it reaches a log entry that it cannot apply.
+    ///
+    /// Each replica writes the newest format that it knows into its record when it starts. If it is
+    /// later started with an older release, it stops at the first entry that it does not know, and
+    /// reports why. A member without a record has never run in this cluster, and does not block the
+    /// command.
+    pub fn check_known(&self, command: &Command) -> Result<(), Unavailable> {
+        match self.too_old_for(command.format()) {
+            Some(replica) => {
+                let (replica, release) = (replica.id, replica.version.clone());
+                Err(Unavailable::Mixed { replica, release, command: command.name().into() })
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Sets the format of a proposal, and removes its origin while some member cannot store origins. During a rolling
+    /// upgrade, writes without an audit entry are better than no writes.
+    pub fn settle_format(&self, proposal: &mut Proposal) {
+        if proposal.origin.is_some() && self.too_old_for(Proposal::ORIGIN_FORMAT).is_some() {
+            tracing::debug!("{} is not recorded: a replica runs an older release", proposal.command.name());
+            proposal.origin = None;
+        }
+        proposal.format = Proposal::format_of(&proposal.command, proposal.origin.as_ref());
+        // A replica's record decides whether the cluster is upgraded, so writing one must not assume that it is.
+        let is_startup = matches!(proposal.command, Command::Bootstrap { .. } | Command::ReplicaUp(_));
+        if !is_startup && self.supports(STRICT_ACCESS_FORMAT) {
+            proposal.format = proposal.format.max(STRICT_ACCESS_FORMAT);
+        }
+    }
+
+    /// Returns true if every other member has reported that it knows this format. A member that has not reported yet
+    /// counts if the log already has such a command.
+    pub fn supports(&self, format: u32) -> bool {
+        let view = self.feed.view();
+        if view.command_format() >= format {
+            return self.too_old_for(format).is_none();
+        }
+        let knows = |id: &ReplicaId| *id == self.id || view.replica(*id).is_some_and(|it| it.command_format >= format);
+        members(self.metrics().membership_config.membership()).keys().all(knows)
+    }
+
+    /// Returns a member that does not know this format, if there is one.
+    fn too_old_for(&self, needed: u32) -> Option<Arc<quorumscale_state::Replica>> {
+        if needed <= FIRST_FORMAT {
+            return None;
+        }
+        let view = self.feed.view();
+        // The membership is looked at last: this runs several times for each write, and as a rule no replica is old.
+        let mut old = view.replicas().filter(|replica| replica.command_format < needed && replica.id != self.id);
+        old.find(|replica| members(self.metrics().membership_config.membership()).contains_key(&replica.id)).cloned()
+    }
+
+    /// Checks that a replica that is to be added can apply the whole log.
+    pub fn check_release(&self, id: ReplicaId, version: &str, command_format: u32) -> Result<(), String> {
+        let needed = self.feed.view().command_format();
+        if command_format.max(FIRST_FORMAT) >= needed {
+            return Ok(());
+        }
+        Err(format!(
+            "replica {id} runs {version}, which does not know all that this cluster has written: upgrade it first"
+        ))
+    }
+}

@@ -1,0 +1,91 @@
+//! Writes that depend on a state which may have changed before they are applied.
+
+use crate::{Cluster, RequestContext, Unavailable, WriteError};
+use quorumscale_state::{Command, Done, Refused, State};
+use std::sync::Arc;
+
+/// How often a write is decided. If the policy changed during each of these attempts, it probably
+/// keeps changing.
+const MAX_ATTEMPTS: usize = 5;
+
+impl Cluster {
+    /// Writes the command that `decide` returns for a state that has every write acknowledged
+    /// before the call.
+    ///
+    /// A command that depends on the policy names the policy's version, and is refused as stale if
+    /// another version is in force when it is applied. `decide` is then called again with the new
+    /// state. The outer error is that of `decide`, or says that there was no state to read.
+    pub async fn write_optimistic<E: From<Unavailable>>(
+        &self,
+        asked: &RequestContext,
+        mut decide: impl FnMut(&Arc<State>) -> Result<Command, E>,
+    ) -> Result<Result<Done, WriteError>, E> {
+        let mut outcome = Err(Refused::Stale.into());
+        for _ in 0..MAX_ATTEMPTS {
+            let view = self.linearizable().await?;
+            outcome = self.write_once(asked.clone(), decide(&view)?).await;
+            if !matches!(outcome, Err(WriteError::Refused(Refused::Stale))) {
+                break;
+            }
+        }
+        Ok(outcome)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorumscale_state::{Allocation, Settings};
+    use std::time::Duration;
+
+    fn cluster() -> Cluster {
+        Cluster::in_memory(Settings {
+            prefix_v4: Some("100.64.0.0/10".parse().expect("a prefix")),
+            prefix_v6: None,
+            allocation: Allocation::Sequential,
+            base_domain: String::new(),
+            node_expiry: Duration::ZERO,
+            ephemeral_timeout: Duration::ZERO,
+        })
+    }
+
+    fn policy(text: &str, expected_version: Option<u64>) -> Command {
+        Command::SetPolicy { text: text.into(), author: String::new(), expected_version }
+    }
+
+    /// Writes a policy that has to replace the version that was read, while other writes replace
+    /// that version `others` times. Returns the outcome, and how often the write was decided.
+    async fn write_among(others: usize) -> (Result<Done, WriteError>, usize) {
+        let (cluster, mut decided) = (cluster(), 0);
+        let decide = |view: &Arc<State>| -> Result<Command, Unavailable> {
+            decided += 1;
+            if decided <= others {
+                let other = policy(&format!("{{}} // {decided}"), None);
+                cluster.write_now(other).expect("a policy");
+            }
+            Ok(policy("{}", Some(view.policy_version())))
+        };
+        let outcome = cluster.write_optimistic(&RequestContext::default(), decide).await;
+        (outcome.expect("there is a state"), decided)
+    }
+
+    #[tokio::test]
+    async fn a_write_is_decided_anew_when_the_policy_has_changed() {
+        for others in [0, 1, MAX_ATTEMPTS - 1] {
+            let (outcome, decided) = write_among(others).await;
+            assert!(matches!(outcome, Ok(Done::PolicyVersion(_))), "{outcome:?}");
+            assert_eq!(decided, others + 1);
+        }
+        let (outcome, decided) = write_among(usize::MAX).await;
+        assert!(matches!(outcome, Err(WriteError::Refused(Refused::Stale))), "{outcome:?}");
+        assert_eq!(decided, MAX_ATTEMPTS);
+    }
+
+    #[tokio::test]
+    async fn nothing_is_written_when_the_decision_is_not_to() {
+        let cluster = cluster();
+        let decided = cluster.write_optimistic(&RequestContext::default(), |_| Err(Unavailable::NoQuorum)).await;
+        assert!(matches!(decided, Err(Unavailable::NoQuorum)), "{decided:?}");
+        assert_eq!(cluster.view().policy_version(), 0);
+    }
+}
