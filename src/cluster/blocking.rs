@@ -7,8 +7,8 @@ pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     // A simulation runs on a single thread.
-    #[cfg(test)]
-    if super::sim::host::is_simulated() {
+    #[cfg(any(test, feature = "testing"))]
+    if crate::testing::hooks::is_simulated() {
         return work();
     }
     tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?

@@ -61,6 +61,13 @@ pub enum MembershipError {
     Refused(String),
 }
 
+impl MembershipError {
+    /// Converts an internal error, of which only the text is public.
+    pub(crate) fn refused(error: impl std::error::Error) -> Self {
+        Self::Refused(error.to_string())
+    }
+}
+
 /// Why this replica did not start. Each text names the file or value, and the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {

@@ -1,12 +1,26 @@
-//! Replicates the state. All changes go through [`Cluster`], which also provides the views for
-//! reading.
+//! Replicates the state with Raft. Other crates read and write it through [`Cluster`]. openraft's types are not used
+//! outside this crate, on disk, or in messages.
 //!
-//! Other modules only use [`Cluster`]. openraft's types are not used outside this module, on disk,
-//! or in messages.
+//! | Module | Responsibility |
+//! |---|---|
+//! | `replica` | Starts a replica, connects the components below, and stops it |
+//! | `raft` | The handle to openraft, timeouts, elections and leadership transfers |
+//! | `write`, `read` | Writes through the leader, and linearizable reads |
+//! | `feed` | The current view, and subscriptions to changes |
+//! | `store` | The log and the state in RocksDB. `store/install.rs` shows how a snapshot is installed |
+//! | `peer`, `wire` | gRPC over mutual TLS between replicas, and its messages |
+//! | `peer_monitor` | Whether this replica reaches the others and has a quorum |
+//! | `membership`, [`invite`] | Adds, promotes and removes replicas |
+//! | `keys` | The cluster secret, and the server keys that it encrypts |
+//! | `health`, `integrity` | Disk and clock problems, and checks that all replicas have the same records |
+//! | `status` | `cluster status` |
+//! | [`backup`], [`recover`] | Backups, and recovery after the loss of the majority |
+//! | `testing` | Test clusters and the simulation's API, with the `testing` feature |
 
 pub mod backup;
 mod blocking;
 mod errors;
+mod fatal;
 mod feed;
 pub mod first_use;
 mod health;
@@ -28,7 +42,7 @@ mod sim;
 mod status;
 mod store;
 #[cfg(any(test, feature = "testing"))]
-mod testing;
+pub mod testing;
 #[cfg(test)]
 mod tests;
 mod wire;
@@ -54,8 +68,7 @@ use membership::MembershipChange;
 use quorumscale_state::{Batch, Command, Done, ReplicaId, State};
 use quorumscale_util::sensitive::Sensitive;
 use replica::Replica;
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, OnceLock};
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -68,6 +81,8 @@ pub struct Cluster {
 /// Stops the replica when the last handle is dropped, if it was not shut down before.
 struct RunningReplica {
     replica: Arc<Replica>,
+    /// Set if this replica takes no clients before the state has its record.
+    requires_record: OnceLock<()>,
     /// Deleted after the replica has stopped.
     #[cfg(any(test, feature = "testing"))]
     _data_dir: Option<tempfile::TempDir>,
@@ -77,6 +92,7 @@ impl RunningReplica {
     fn new(replica: Arc<Replica>) -> Self {
         Self {
             replica,
+            requires_record: OnceLock::new(),
             #[cfg(any(test, feature = "testing"))]
             _data_dir: None,
         }
@@ -113,23 +129,23 @@ impl Cluster {
 
     /// Returns this replica's number.
     pub fn id(&self) -> ReplicaId {
-        self.replica.id
+        self.replica.node.id()
     }
 
     /// Returns a random number that identifies this run of the replica's process.
     pub fn incarnation(&self) -> u64 {
-        self.replica.incarnation
+        self.replica.node.incarnation()
     }
 
     /// Returns the state that this replica has applied. The call is cheap, and never returns an
     /// older state than before.
     pub fn view(&self) -> Arc<State> {
-        self.replica.feed.view()
+        self.replica.node.feed().view()
     }
 
     /// Returns a view that contains every write that any replica acknowledged before the call.
     pub async fn linearizable(&self) -> Result<Arc<State>, Unavailable> {
-        self.replica.linearizable().await
+        self.replica.reader.linearizable().await
     }
 
     /// Returns this replica's view if it passes `check`, and otherwise a linearizable one. This saves a round trip
@@ -141,7 +157,7 @@ impl Cluster {
 
     /// Returns true if [`Cluster::view`] is known to contain every write that was acknowledged more than `max_age` ago.
     pub fn is_fresh(&self, max_age: std::time::Duration) -> bool {
-        self.replica.freshness.is_within(max_age)
+        self.replica.reader.is_fresh(max_age)
     }
 
     /// Applies a command. When this returns, [`Cluster::view`] on this replica contains the change.
@@ -154,47 +170,47 @@ impl Cluster {
     /// an `Idempotency-Key`, and the command is written to the audit record if the context names
     /// its origin.
     pub async fn write_once(&self, asked: RequestContext, command: Command) -> Result<Done, WriteError> {
-        self.replica.write(asked, command).await
+        self.replica.writer.write(asked, command).await
     }
 
     /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,
     /// callers leave newer fields out until it does.
     pub fn supports(&self, format: u32) -> bool {
-        self.replica.supports(format)
+        self.replica.gate.supports(format)
     }
 
     /// Waits until every replica has applied everything that this one has, for at most
     /// `time_limit`: a replica that does not answer may be down for good.
     pub async fn applied_everywhere(&self, time_limit: std::time::Duration) {
-        self.replica.applied_everywhere(self.view().index(), time_limit).await;
+        self.replica.prober.applied_everywhere(self.view().index(), time_limit).await;
     }
 
     /// Subscribes to the changes that this replica applies from now on.
     pub fn changes(&self) -> Subscription {
-        self.replica.feed.subscribers().subscribe()
+        self.replica.node.feed().subscribers().subscribe()
     }
 
     /// Subscribes to the batches that this replica applies from now on. A receiver that lags has to reread the view.
     #[deprecated(since = "0.3.0", note = "use `Cluster::changes`, which reports a resync explicitly")]
     pub fn subscribe(&self) -> broadcast::Receiver<Arc<Batch>> {
-        self.replica.feed.subscribers().subscribe_legacy()
+        self.replica.node.feed().subscribers().subscribe_legacy()
     }
 
     /// Returns a receiver that has `true` while this replica is connected to a quorum. The value
     /// changes about 5 s after the connection is lost.
     pub fn quorum(&self) -> watch::Receiver<bool> {
-        self.replica.peers.quorum.subscribe()
+        self.replica.quorum.subscribe()
     }
 
     /// Returns whether this replica leads the cluster, as far as it knows.
     pub fn is_leader(&self) -> bool {
-        self.replica.is_leader()
+        self.replica.node.is_leader()
     }
 
     /// Returns a receiver for changes of [`Cluster::is_leader`]. It is updated slightly later than
     /// that method.
     pub fn leadership(&self) -> watch::Receiver<bool> {
-        self.replica.leads.subscribe()
+        self.replica.node.leadership()
     }
 
     /// Returns this machine's time, limited to near the other replicas' clocks. A command that is
@@ -206,7 +222,7 @@ impl Cluster {
     /// Returns when each other member last answered, if this replica leads. Otherwise the list is
     /// empty.
     pub fn peer_contact(&self) -> Vec<PeerContact> {
-        self.replica.peer_contact()
+        self.replica.node.peer_contact()
     }
 
     /// Returns `false` while the state still has an earlier run of this replica on record. Sessions
@@ -225,7 +241,7 @@ impl Cluster {
 
     /// Returns the server's Noise key, or `None` before bootstrap.
     pub fn noise_key(&self) -> Option<Arc<quorumscale_tailcfg::PrivateKey>> {
-        self.replica.noise_key()
+        self.replica.keys.noise_key()
     }
 
     /// Encrypts the server's private keys, with `noise` as the Noise key, in the form that the
@@ -233,7 +249,7 @@ impl Cluster {
     pub fn seal_noise_key(&self, noise: &quorumscale_tailcfg::PrivateKey) -> Option<String> {
         let view = self.view();
         let keys = view.server_keys()?;
-        let sealed = self.replica.keyring()?.seal_noise(noise, keys);
+        let sealed = self.replica.keys.keyring()?.seal_noise(noise, keys);
         sealed.inspect_err(|error| tracing::error!("{error}")).ok()
     }
 
@@ -241,46 +257,46 @@ impl Cluster {
     /// secret can read it. Returns `None` before bootstrap, or if the cluster's keys cannot be
     /// decrypted.
     pub fn seal(&self, purpose: &str, plain: &[u8]) -> Option<String> {
-        Some(self.replica.keyring()?.seal(purpose, plain))
+        Some(self.replica.keys.keyring()?.seal(purpose, plain))
     }
 
     /// Decrypts the result of [`Cluster::seal`]. Returns `None` if it was encrypted by another
     /// cluster or for another purpose.
     pub fn unseal(&self, purpose: &'static str, sealed: &str) -> Option<Sensitive<Vec<u8>>> {
-        let plain = self.replica.keyring()?.unseal(purpose, sealed);
+        let plain = self.replica.keys.keyring()?.unseal(purpose, sealed);
         plain.inspect_err(|error| tracing::error!("{error}")).ok()
     }
 
     /// Derives 32 bytes that only holders of the cluster's secret can compute. They are the same on
     /// every replica for the same label and input.
     pub fn derive(&self, label: &str, input: &[u8]) -> [u8; 32] {
-        self.replica.derive(label, input)
+        self.replica.keys.derive(label, input)
     }
 
     /// Asks every replica for its status, and returns the answers that arrive within a second and three round trips.
     pub async fn status(&self) -> ClusterStatus {
-        self.replica.status().await
+        self.replica.reporter.status().await
     }
 
     /// Compares the records of all replicas at one log index, and on each replica the disk with the
     /// memory. Takes as long as reading all records.
     pub async fn verify(&self) -> Result<Verification, Unavailable> {
-        self.replica.verify().await
+        self.replica.verifier.verify().await
     }
 
     /// Adds a replica as a learner, and returns when it has caught up.
     pub async fn add(&self, id: ReplicaId, address: String) -> Result<(), MembershipError> {
-        self.replica.change(MembershipChange::Add(id, address)).await.map(drop)
+        self.replica.membership.change(MembershipChange::Add(id, address)).await.map(drop)
     }
 
     /// Makes a learner a voter.
     pub async fn promote(&self, id: ReplicaId) -> Result<(), MembershipError> {
-        self.replica.change(MembershipChange::Promote(id)).await.map(drop)
+        self.replica.membership.change(MembershipChange::Promote(id)).await.map(drop)
     }
 
     /// Removes a replica, voter or learner. Its number is never used again.
     pub async fn remove(&self, id: ReplicaId) -> Result<(), MembershipError> {
-        self.replica.change(MembershipChange::Remove(id)).await.map(drop)
+        self.replica.membership.change(MembershipChange::Remove(id)).await.map(drop)
     }
 
     /// Creates an invitation for one more machine: see [`invite`].
@@ -289,60 +305,61 @@ impl Cluster {
         asked: RequestContext,
         request: invite::InvitationRequest,
     ) -> Result<invite::IssuedInvitation, MembershipError> {
-        self.replica.invite(asked, request).await
+        self.replica.issuer.invite(asked, request).await
     }
 
     /// Sets, once, the part of this replica's configuration that invited replicas copy, as YAML.
     pub fn share_configuration(&self, shared: impl Into<quorumscale_util::live::Live<Sensitive<String>>>) {
-        let _ = self.replica.shared_configuration.set(shared.into());
+        self.replica.reception.share_configuration(shared.into());
     }
 
     /// Transfers leadership to another voter. With `None`, the most up-to-date one takes over.
     pub async fn transfer_leader(&self, to: Option<ReplicaId>) -> Result<ReplicaId, MembershipError> {
-        self.replica.change(MembershipChange::Transfer(to)).await
+        self.replica.membership.change(MembershipChange::Transfer(to)).await
     }
 
     /// Sets the replica that should lead whenever it is healthy.
     pub fn set_preferred_leader(&self, id: Option<ReplicaId>) {
-        *self.replica.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner) = id;
+        self.replica.local_status.set_preferred_leader(id);
     }
 
     /// Switches to the secret in `cluster.secret_path`, if all replicas accept it in addition to
     /// the one in `cluster.previous_secret_path`.
     pub async fn rotate_secret(&self) -> Result<Rotation, MembershipError> {
-        self.replica.rotate_secret().await
+        self.replica.rotation.rotate_secret().await
     }
 
     /// Returns a backup of `view` as an archive in parts, or `None` before the cluster has its
     /// keys. The archive contains the server's keys unencrypted, so the caller has to encrypt it.
     pub fn backup(&self, view: Arc<State>) -> Option<tokio::sync::mpsc::Receiver<std::io::Result<bytes::Bytes>>> {
-        self.replica.backup(view)
+        self.replica.backup_source.stream(view)
+    }
+
+    /// Replaces the schedule of this replica's backups. `None` turns them off.
+    pub fn set_backup_schedule(&self, schedule: Option<backup::BackupSchedule>) {
+        self.replica.backups.set_schedule(schedule);
     }
 
     /// Sets how many streams this replica serves, for the cluster's status.
     pub fn set_clients(&self, count: u64) {
-        self.replica.clients.store(count, Ordering::Relaxed);
+        self.replica.local_status.set_clients(count);
     }
 
     /// Sets a note that `cluster status` shows for this replica, or removes it with `None`. Each
     /// topic (`about`) has one note.
     pub fn set_note(&self, about: &'static str, note: Option<String>) {
-        let mut notes = self.replica.notes.lock().unwrap_or_else(PoisonError::into_inner);
-        match note {
-            Some(note) => notes.insert(about, note),
-            None => notes.remove(about),
-        };
+        self.replica.notes.set(about, note);
     }
 
     /// Returns whether this replica was removed from its cluster. It then never has a quorum again.
     pub fn is_removed(&self) -> bool {
-        self.replica.peers.quorum.is_removed()
+        self.replica.quorum.is_removed()
     }
 
     /// Returns a token that is cancelled when this replica begins to stop, and should get no more
     /// clients.
     pub fn leaving(&self) -> CancellationToken {
-        self.replica.leaving.clone()
+        self.replica.leaving().clone()
     }
 
     /// Begins to stop: cancels [`Cluster::leaving`], informs the other replicas, so that clients

@@ -102,7 +102,7 @@ struct FileKey {
 }
 
 impl FileKey {
-    fn new(lock: &EncryptionKey, head: &HeaderKey, salt: &[u8]) -> Result<Self, String> {
+    fn new(lock: &EncryptionKey, head: &HeaderKey, salt: &[u8]) -> Result<Self, argon2::Error> {
         let base = match (lock, head) {
             (EncryptionKey::Key(key), _) => key.clone(),
             (EncryptionKey::Passphrase(passphrase), HeaderKey::Passphrase(cost)) => {
@@ -122,12 +122,14 @@ impl FileKey {
     }
 }
 
-fn derive_from_passphrase(passphrase: &str, salt: &[u8], cost: &Cost) -> Result<Sensitive<[u8; 32]>, String> {
-    let params = Params::new(cost.memory_kib, cost.passes, cost.lanes, Some(32)).map_err(|e| e.to_string())?;
+fn derive_from_passphrase(passphrase: &str, salt: &[u8], cost: &Cost) -> Result<Sensitive<[u8; 32]>, argon2::Error> {
+    let params = Params::new(cost.memory_kib, cost.passes, cost.lanes, Some(32))?;
     let mut key = Sensitive::new([0; 32]);
-    Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
-        .hash_password_into(passphrase.as_bytes(), salt, &mut *key)
-        .map_err(|e| e.to_string())?;
+    Argon2::new(Algorithm::Argon2id, Version::V0x13, params).hash_password_into(
+        passphrase.as_bytes(),
+        salt,
+        &mut *key,
+    )?;
     Ok(key)
 }
 
@@ -223,7 +225,7 @@ impl<R: Read> DecryptingReader<R> {
         }
         let damaged = |reason: String| BackupError::Damaged { path: path.to_owned(), reason };
         let opened_by = |lock: &EncryptionKey| -> Result<Option<FileKey>, BackupError> {
-            let file_key = FileKey::new(lock, &parsed.lock, &salt).map_err(damaged)?;
+            let file_key = FileKey::new(lock, &parsed.lock, &salt).map_err(|error| damaged(error.to_string()))?;
             Ok(Some(file_key).filter(|key| key.check == parsed.check))
         };
         let file_key = match (opened_by(lock)?, lock) {

@@ -3,10 +3,10 @@
 use super::bucket::BackupBucket;
 use super::directory::{BackupDirectory, SavedBackup};
 use super::names::BackupNames;
-use super::{BackupError, BackupSchedule, BackupWriter, EncryptionKey, archive, serve};
+use super::serve::BackupSource;
+use super::{BackupError, BackupSchedule, BackupWriter, EncryptionKey, archive};
 use crate::blocking::blocking;
 use crate::health::disk_space::{free, size};
-use crate::replica::Replica;
 use quorumscale_state::Time;
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -24,7 +24,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 
 /// This replica's backups under one schedule.
 pub struct Keeper {
-    replica: Arc<Replica>,
+    source: Arc<BackupSource>,
     schedule: BackupSchedule,
     names: BackupNames,
     /// Caches which files are valid. It is moved to a blocking thread for each scan.
@@ -46,9 +46,9 @@ struct Destination {
 }
 
 impl Keeper {
-    pub fn new(replica: Arc<Replica>, schedule: BackupSchedule, cluster_id: &str) -> Self {
+    pub fn new(source: Arc<BackupSource>, schedule: BackupSchedule, cluster_id: &str) -> Self {
         Self {
-            replica,
+            source,
             schedule,
             names: BackupNames::new(cluster_id),
             directory: None,
@@ -74,19 +74,19 @@ impl Keeper {
 
     /// Saves a backup to each destination. A failure of one does not affect the other.
     pub async fn save(&mut self) {
-        let now = self.replica.clocks.now();
+        let now = self.source.now();
         // Retries during an outage of the bucket must not rotate the older files out of the directory.
         let is_recent = |newest: &SavedBackup| now < newest.time + self.schedule.interval / 10 * 9;
         let skips_directory = self.schedule.s3.is_some() && self.local.newest.as_ref().is_some_and(is_recent);
         if let Some(directory) = self.schedule.directory.clone().filter(|_| !skips_directory) {
             let saved = self.save_to_directory(directory, now).await;
-            self.local.attempted(saved, self.replica.clocks.now());
+            self.local.attempted(saved, self.source.now());
         }
         if self.schedule.s3.is_some() {
             let saved = self.save_to_bucket(now).await;
-            self.remote.attempted(saved, self.replica.clocks.now());
+            self.remote.attempted(saved, self.source.now());
             self.next_listing = Instant::now();
-            remove_outgoing(&self.replica.options.data_dir).await;
+            remove_outgoing(&self.source.options().data_dir).await;
         }
     }
 
@@ -138,7 +138,7 @@ impl Keeper {
 
     async fn save_to_bucket(&mut self, now: Time) -> Result<(), BackupError> {
         let (name, key, keep) = (self.names.at(now), self.schedule.key.load()?, self.schedule.keep);
-        let file = self.write(&self.replica.options.data_dir.join(OUTGOING), &name, key.clone()).await?;
+        let file = self.write(&self.source.options().data_dir.join(OUTGOING), &name, key.clone()).await?;
         let Some(bucket) = self.bucket()? else { return Ok(()) };
         log(&bucket.store(&name, &file.path, &key).await?);
         bucket.rotate(keep, &name).await
@@ -153,13 +153,9 @@ impl Keeper {
 
     /// Writes and verifies a file with every write that was acknowledged before the call.
     async fn write(&self, directory: &Path, name: &str, key: EncryptionKey) -> Result<SavedBackup, BackupError> {
-        let replica = &self.replica;
-        let view = replica.linearizable().await?;
-        let keyring = replica.keyring().ok_or(BackupError::NotReady)?;
-        let manifest = serve::manifest(&view, &keyring, replica.id, replica.metrics().current_term);
-        let manifest = manifest.ok_or(BackupError::NotReady)?;
+        let (view, manifest) = self.source.current().await?;
         // The data may be on the same disk, and a backup must leave the space that writes need.
-        let needed = 2 * self.newest().map_or(0, |last| last.size) + replica.options.disk_reserve;
+        let needed = 2 * self.newest().map_or(0, |last| last.size) + self.source.options().disk_reserve;
         let file = directory.join(name);
         on_disk(directory, move |directory| {
             let io = |source| BackupError::Io { path: directory.to_owned(), source };

@@ -34,8 +34,9 @@ pub use report::{BackupFailure, BackupStatus, LastBackup};
 pub use restore::{Backup, Restore, RestoreTarget};
 pub use s3::{InvalidS3Location, S3Credentials, S3Endpoint, S3Error, S3Location, S3Region, S3Url};
 pub(super) use save::ScheduledBackups;
-pub(super) use schedule::status;
 pub use schedule::{BackupSchedule, KeySource};
+pub(super) use schedule::{BackupScheduler, status};
+pub(super) use serve::BackupSource;
 
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;

@@ -4,10 +4,11 @@
 use super::directory::SavedBackup;
 use super::keeper::{Keeper, remove_outgoing};
 use super::schedule::BackupSchedule;
-use crate::replica::Replica;
-use crate::{Cluster, wire};
+use crate::backup::BackupSource;
+use crate::status::notes::Notes;
+use crate::wire;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
@@ -17,10 +18,10 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(5);
 const NOTE: &str = "backup";
 
 /// What this replica knows about its own scheduled backups.
-#[derive(Default)]
 pub struct ScheduledBackups {
-    /// Starts as `Options::backup`.
-    schedule: OnceLock<watch::Sender<Option<BackupSchedule>>>,
+    source: Arc<BackupSource>,
+    notes: Arc<Notes>,
+    schedule: watch::Sender<Option<BackupSchedule>>,
     asked: AtomicBool,
     wake: Notify,
     /// `None` until the first scan under the current schedule.
@@ -34,6 +35,17 @@ struct Findings {
 }
 
 impl ScheduledBackups {
+    pub fn new(source: &Arc<BackupSource>, notes: &Arc<Notes>) -> Self {
+        Self {
+            source: source.clone(),
+            notes: notes.clone(),
+            schedule: watch::Sender::new(source.options().backup.clone()),
+            asked: AtomicBool::new(false),
+            wake: Notify::new(),
+            findings: Mutex::default(),
+        }
+    }
+
     /// Requests a backup, and returns at once.
     pub fn ask(&self) {
         self.asked.store(true, Ordering::Relaxed);
@@ -43,30 +55,26 @@ impl ScheduledBackups {
     fn findings(&self) -> MutexGuard<'_, Option<Findings>> {
         self.findings.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
 
-impl Cluster {
-    /// Replaces the schedule of this replica's backups. `None` turns them off.
-    pub fn set_backup_schedule(&self, schedule: Option<BackupSchedule>) {
-        self.replica.backup_schedule().send_if_modified(|current| {
+    /// Replaces the schedule. `None` turns scheduled backups off.
+    pub fn set_schedule(&self, schedule: Option<BackupSchedule>) {
+        self.schedule.send_if_modified(|current| {
             let differs = *current != schedule;
             *current = schedule;
             differs
         });
     }
-}
 
-impl Replica {
-    pub(super) fn backup_schedule(&self) -> &watch::Sender<Option<BackupSchedule>> {
-        self.backups.schedule.get_or_init(|| watch::Sender::new(self.options.backup.clone()))
+    pub(super) fn watch_schedule(&self) -> watch::Receiver<Option<BackupSchedule>> {
+        self.schedule.subscribe()
     }
 
     /// Returns this replica's report for the others, if it saves scheduled backups.
-    pub fn backup_report(&self) -> Option<wire::Backups> {
-        let interval = self.backup_schedule().borrow().as_ref()?.interval;
+    pub fn report(&self) -> Option<wire::Backups> {
+        let interval = self.schedule.borrow().as_ref()?.interval;
         // Read first: once the request is cleared, the findings include its result.
-        let asked = self.backups.asked.load(Ordering::Acquire);
-        let findings = self.backups.findings().clone();
+        let asked = self.asked.load(Ordering::Acquire);
+        let findings = self.findings().clone();
         let busy = asked || findings.is_none();
         let Findings { last, problem } = findings.unwrap_or_default();
         Some(wire::Backups {
@@ -79,8 +87,8 @@ impl Replica {
 
     /// Saves scheduled backups until this replica stops. A change of the schedule cancels the work
     /// in progress, so a corrected endpoint takes effect without waiting for a timeout.
-    pub async fn keep_backups(self: Arc<Self>) {
-        let mut schedules = self.backup_schedule().subscribe();
+    pub async fn run(self: Arc<Self>) {
+        let mut schedules = self.schedule.subscribe();
         loop {
             let schedule = schedules.borrow_and_update().clone();
             tokio::select! {
@@ -88,35 +96,35 @@ impl Replica {
                 () = self.follow_schedule(schedule) => {}
             }
             // If a backup is still due, the leader asks again.
-            self.backups.asked.store(false, Ordering::Relaxed);
+            self.asked.store(false, Ordering::Relaxed);
             self.publish_findings(None);
         }
     }
 
     /// Never returns.
-    async fn follow_schedule(self: &Arc<Self>, schedule: Option<BackupSchedule>) {
-        remove_outgoing(&self.options.data_dir).await;
+    async fn follow_schedule(&self, schedule: Option<BackupSchedule>) {
+        remove_outgoing(&self.source.options().data_dir).await;
         let Some(schedule) = schedule else { return std::future::pending().await };
         let mut keeper = loop {
             // A cluster has an ID once it has started.
-            match self.feed.cluster_id() {
-                Some(cluster) => break Keeper::new(self.clone(), schedule, &cluster),
+            match self.source.cluster_id() {
+                Some(cluster) => break Keeper::new(self.source.clone(), schedule, &cluster),
                 None => tokio::time::sleep(Duration::from_secs(1)).await,
             }
         };
         loop {
-            let asked = self.backups.asked.load(Ordering::Relaxed);
+            let asked = self.asked.load(Ordering::Relaxed);
             if asked {
                 keeper.save().await;
             }
             keeper.scan().await;
             self.publish_findings(Some(Findings { last: keeper.newest().cloned(), problem: keeper.problem() }));
             if asked {
-                self.backups.asked.store(false, Ordering::Release);
+                self.asked.store(false, Ordering::Release);
             }
             tokio::select! {
                 () = tokio::time::sleep(SCAN_INTERVAL) => {}
-                () = self.backups.wake.notified() => {}
+                () = self.wake.notified() => {}
             }
         }
     }
@@ -124,14 +132,10 @@ impl Replica {
     fn publish_findings(&self, findings: Option<Findings>) {
         let problem = findings.as_ref().and_then(|findings| findings.problem.as_ref());
         let note = problem.map(|problem| format!("scheduled backups: {problem}"));
-        *self.backups.findings() = findings;
-        let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = match &note {
-            Some(note) => notes.insert(NOTE, note.clone()),
-            None => notes.remove(NOTE),
-        };
-        drop(notes);
-        if let Some(note) = note.filter(|note| before.as_ref() != Some(note)) {
+        *self.findings() = findings;
+        if self.notes.set(NOTE, note.clone())
+            && let Some(note) = note
+        {
             tracing::error!("{note}");
         }
     }

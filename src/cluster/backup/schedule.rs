@@ -6,9 +6,11 @@
 
 use super::directory::SavedBackup;
 use super::{BackupError, EncryptionKey, S3Location};
+use crate::backup::ScheduledBackups;
+use crate::health::clock_skew::PeerClocks;
 use crate::peer::ConnectionPurpose;
-use crate::peer_monitor::PeerAnswers;
-use crate::replica::Replica;
+use crate::peer_monitor::{PeerAnswers, Prober, Quorum};
+use crate::raft::node::RaftNode;
 use crate::{BackupStatus, LastBackup, wire};
 use quorumscale_state::{ReplicaId, Time};
 use std::collections::BTreeMap;
@@ -53,19 +55,55 @@ impl KeySource {
     }
 }
 
-impl Replica {
+/// Why a replica could not be asked to save a backup.
+#[derive(Debug, thiserror::Error)]
+enum SaveRequestError {
+    #[error("it is no longer a member")]
+    NotMember,
+    #[error("{}", .0.message())]
+    Call(tonic::Status),
+    #[error("no answer in time")]
+    Timeout,
+}
+
+/// The task that chooses the replica for the next backup.
+pub struct BackupScheduler {
+    node: Arc<RaftNode>,
+    quorum: Arc<Quorum>,
+    clocks: Arc<PeerClocks>,
+    prober: Arc<Prober>,
+    backups: Arc<ScheduledBackups>,
+}
+
+impl BackupScheduler {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        quorum: &Arc<Quorum>,
+        clocks: &Arc<PeerClocks>,
+        prober: &Arc<Prober>,
+        backups: &Arc<ScheduledBackups>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            quorum: quorum.clone(),
+            clocks: clocks.clone(),
+            prober: prober.clone(),
+            backups: backups.clone(),
+        }
+    }
+
     /// Requests a backup whenever one is due and this replica leads.
-    pub async fn schedule_backups(self: Arc<Self>) {
+    pub async fn run(self) {
         let mut planner = None;
-        let mut schedule = self.backup_schedule().subscribe();
+        let mut schedule = self.backups.watch_schedule();
         loop {
             tokio::time::sleep(ROUND).await;
-            if !self.is_leader() || !self.peers.quorum.is_there() {
+            if !self.node.is_leader() || !self.quorum.is_there() {
                 planner = None;
                 continue;
             }
-            let answers = self.ask_all().await;
-            let planner = planner.get_or_insert_with(|| Planner::new(self.id));
+            let answers = self.prober.ask_all().await;
+            let planner = planner.get_or_insert_with(|| Planner::new(self.node.id()));
             if schedule.borrow_and_update().has_changed() {
                 planner.forget_attempts();
             }
@@ -78,16 +116,16 @@ impl Replica {
         }
     }
 
-    async fn ask_to_save(&self, id: ReplicaId) -> Result<(), String> {
-        if id == self.id {
+    async fn ask_to_save(&self, id: ReplicaId) -> Result<(), SaveRequestError> {
+        if id == self.node.id() {
             self.backups.ask();
             return Ok(());
         }
-        let address = self.address(id).ok_or("it is no member any more")?;
-        let mut client = self.links.client(id, &address, ConnectionPurpose::Calls);
+        let address = self.node.address(id).ok_or(SaveRequestError::NotMember)?;
+        let mut client = self.node.links().client(id, &address, ConnectionPurpose::Calls);
         match tokio::time::timeout(ASK_TIMEOUT, client.save_backup(wire::SaveBackupRequest {})).await {
-            Ok(answer) => answer.map(drop).map_err(|status| status.message().to_owned()),
-            Err(_) => Err("no answer in time".into()),
+            Ok(answer) => answer.map(drop).map_err(SaveRequestError::Call),
+            Err(_) => Err(SaveRequestError::Timeout),
         }
     }
 }

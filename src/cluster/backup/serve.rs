@@ -1,8 +1,13 @@
 //! Streams a backup from a replica: an archive of a view as a stream of bytes.
 
+use super::BackupError;
 use super::archive::{self, DataKey, Manifest};
+use crate::Options;
+use crate::health::clock_skew::PeerClocks;
 use crate::keys::Keyring;
-use crate::replica::Replica;
+use crate::keys::store::KeyStore;
+use crate::raft::node::RaftNode;
+use crate::read::Reader;
 use bytes::Bytes;
 use quorumscale_state::{ReplicaId, State, Time};
 use quorumscale_util::sensitive::Sensitive;
@@ -49,10 +54,43 @@ pub fn manifest(view: &State, keyring: &Keyring, replica: ReplicaId, term: u64) 
     })
 }
 
-impl Replica {
+/// Provides this replica's data for backups.
+pub struct BackupSource {
+    node: Arc<RaftNode>,
+    clocks: Arc<PeerClocks>,
+    keys: Arc<KeyStore>,
+    reader: Arc<Reader>,
+}
+
+impl BackupSource {
+    pub fn new(node: &Arc<RaftNode>, clocks: &Arc<PeerClocks>, keys: &Arc<KeyStore>, reader: &Arc<Reader>) -> Self {
+        Self { node: node.clone(), clocks: clocks.clone(), keys: keys.clone(), reader: reader.clone() }
+    }
+
     /// Returns a backup: see [`crate::Cluster::backup`].
-    pub fn backup(&self, view: Arc<State>) -> Option<mpsc::Receiver<io::Result<Bytes>>> {
-        stream(view, &*self.keyring()?, self.id, self.metrics().current_term)
+    pub fn stream(&self, view: Arc<State>) -> Option<mpsc::Receiver<io::Result<Bytes>>> {
+        stream(view, &*self.keys.keyring()?, self.node.id(), self.node.metrics().current_term)
+    }
+
+    /// Returns a view with every write that was acknowledged before the call, and its manifest.
+    pub(super) async fn current(&self) -> Result<(Arc<State>, Manifest), BackupError> {
+        let view = self.reader.linearizable().await?;
+        let keyring = self.keys.keyring().ok_or(BackupError::NotReady)?;
+        let manifest =
+            manifest(&view, &keyring, self.node.id(), self.node.metrics().current_term).ok_or(BackupError::NotReady)?;
+        Ok((view, manifest))
+    }
+
+    pub(super) fn cluster_id(&self) -> Option<String> {
+        self.node.feed().cluster_id()
+    }
+
+    pub(super) fn now(&self) -> Time {
+        self.clocks.now()
+    }
+
+    pub(super) fn options(&self) -> &Options {
+        self.node.options()
     }
 }
 

@@ -40,7 +40,7 @@ impl PeerClocks {
         }
     }
 
-    #[cfg(any(test, feature = "testing"))]
+    #[cfg(test)]
     pub fn knows(&self, peer: ReplicaId) -> bool {
         self.peers().contains_key(&peer)
     }
@@ -51,6 +51,11 @@ impl PeerClocks {
         return Time(Time::now().0 + self.off.load(std::sync::atomic::Ordering::Relaxed));
         #[cfg(not(any(test, feature = "testing")))]
         Time::now()
+    }
+
+    /// Returns the time of this machine's clock as it is sent to other replicas.
+    pub fn own_ms(&self) -> u64 {
+        u64::try_from(self.own().0).unwrap_or(0)
     }
 
     /// Returns this machine's time, limited to `TOLERATED` around the median of the replicas'

@@ -3,7 +3,8 @@
 //! write. When the directory is deleted or unmounted, RocksDB continues with its open files, and
 //! the next start would find no data.
 
-use crate::replica::Replica;
+use crate::fatal::FatalExit;
+use crate::raft::node::RaftNode;
 use crate::store::REPLACE;
 use metrics::gauge;
 use quorumscale_state::ReplicaId;
@@ -66,6 +67,36 @@ impl DiskSpace {
         Some(format!("nothing can be written: replica {id} leads, and {problem}; reads go on"))
     }
 
+    /// Checks how much space is free.
+    pub fn check(&self, node: &RaftNode, fatal: &FatalExit) {
+        #[cfg(test)]
+        if self.pretended.load(Ordering::Relaxed) != u64::MAX {
+            return self.update(self.pretended.load(Ordering::Relaxed));
+        }
+        if self.reserve == 0 {
+            return;
+        }
+        let store = node.options().data_dir.join("store");
+        match free(&store) {
+            Ok(free) => self.update(free),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => self.lose_data(node, fatal, &store),
+            Err(error) => tracing::warn!("how much is free in {}: {error}", store.display()),
+        }
+    }
+
+    /// Ends the process, as after a failed write. The only voter keeps running and refuses writes,
+    /// because the data that it has in memory would be lost with the process.
+    fn lose_data(&self, node: &RaftNode, fatal: &FatalExit, store: &Path) {
+        if !node.metrics().membership_config.membership().voter_ids().eq([node.id().0]) {
+            let remedy = format!("put it back (is its disk mounted?); if it is lost, {REPLACE}");
+            return fatal.exit("the data directory is gone", &store.display().to_string(), &remedy);
+        }
+        if !self.gone.swap(true, Ordering::Relaxed) {
+            gauge!("quorumscale_disk_low").set(1.0);
+            tracing::error!("{} is gone: {}", store.display(), self.problem().unwrap_or_default());
+        }
+    }
+
     /// Stores the free space. Once the space is low, it stays low until it exceeds the reserve by a
     /// tenth, so that the state does not change with every file that is created or deleted.
     fn update(&self, free: u64) {
@@ -85,38 +116,6 @@ impl DiskSpace {
             ),
             (true, false) => tracing::info!("{} are left on the disk: this replica takes writes again", size(free)),
             _ => {}
-        }
-    }
-}
-
-impl Replica {
-    /// Checks how much space is free.
-    pub fn check_free_space(&self) {
-        #[cfg(test)]
-        if self.space.pretended.load(Ordering::Relaxed) != u64::MAX {
-            return self.space.update(self.space.pretended.load(Ordering::Relaxed));
-        }
-        if self.space.reserve == 0 {
-            return;
-        }
-        let store = self.options.data_dir.join("store");
-        match free(&store) {
-            Ok(free) => self.space.update(free),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => self.lose_data(&store),
-            Err(error) => tracing::warn!("how much is free in {}: {error}", store.display()),
-        }
-    }
-
-    /// Ends the process, as after a failed write. The only voter keeps running and refuses writes,
-    /// because the data that it has in memory would be lost with the process.
-    fn lose_data(&self, store: &Path) {
-        if !self.metrics().membership_config.membership().voter_ids().eq([self.id.0]) {
-            let remedy = format!("put it back (is its disk mounted?); if it is lost, {REPLACE}");
-            return self.exit_fatally("the data directory is gone", &store.display().to_string(), &remedy);
-        }
-        if !self.space.gone.swap(true, Ordering::Relaxed) {
-            gauge!("quorumscale_disk_low").set(1.0);
-            tracing::error!("{} is gone: {}", store.display(), self.space.problem().unwrap_or_default());
         }
     }
 }

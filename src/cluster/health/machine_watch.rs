@@ -2,12 +2,13 @@
 //! machine has a problem, or that the other replicas cannot reach, hands leadership to a replica
 //! without one.
 
-use crate::membership::members;
-use crate::replica::Replica;
+use crate::health::LocalHealth;
+use crate::peer_monitor::Prober;
+use crate::raft::leader_transfer::Handover;
+use crate::raft::node::RaftNode;
 use crate::status::{Problem, ProblemKind};
 use crate::wire;
 use std::sync::Arc;
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 /// How often the machine is checked.
@@ -17,24 +18,31 @@ const ROUND: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_secs(30);
 const PAUSE_WHEN_LOW: Duration = Duration::from_secs(3);
 
-impl Replica {
+/// The task that checks this machine, and transfers leadership away from it if it is unhealthy.
+pub struct MachineWatch {
+    node: Arc<RaftNode>,
+    health: Arc<LocalHealth>,
+    prober: Arc<Prober>,
+    handover: Arc<Handover>,
+}
+
+impl MachineWatch {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        health: &Arc<LocalHealth>,
+        prober: &Arc<Prober>,
+        handover: &Arc<Handover>,
+    ) -> Self {
+        Self { node: node.clone(), health: health.clone(), prober: prober.clone(), handover: handover.clone() }
+    }
+
     /// Checks the machine until this replica stops.
-    pub async fn watch_machine(self: Arc<Self>) {
+    pub async fn run(self) {
         let mut not_before = Instant::now();
         loop {
-            self.check_free_space();
-            let off = self.clocks.problem();
-            self.log_change(ProblemKind::ClockOff, off);
-            self.log_change(ProblemKind::DiskSlow, self.syncs.problem());
-            let low = self.space.is_low();
-            let why = match low || self.syncs.slow().is_some() {
-                true => Some("this replica's disk is not well"),
-                false => self
-                    .peers
-                    .is_missed()
-                    .then_some("most of the others do not reach this replica: open its port for peers"),
-            };
-            if let Some(why) = why.filter(|_| *self.leads.borrow() && Instant::now() >= not_before) {
+            self.health.check();
+            let (low, why) = (self.health.is_disk_low(), self.health.reason_not_to_lead());
+            if let Some(why) = why.filter(|_| *self.node.leadership().borrow() && Instant::now() >= not_before) {
                 self.transfer_from_unhealthy(why).await;
                 not_before = Instant::now() + if low { PAUSE_WHEN_LOW } else { PAUSE };
             }
@@ -42,43 +50,22 @@ impl Replica {
         }
     }
 
-    /// Returns the problems of this replica's machine, and those of the cluster that this replica
-    /// knows.
-    pub fn problems(&self) -> Vec<Problem> {
-        let differ = self.integrity.halted().map(|text| Problem { kind: ProblemKind::NoMajority, text });
-        let low = self.space.problem().map(|text| Problem { kind: ProblemKind::DiskLow, text });
-        let slow = self.syncs.problem().map(|text| Problem { kind: ProblemKind::DiskSlow, text });
-        let clock = self.clocks.problem().map(|text| Problem { kind: ProblemKind::ClockOff, text });
-        [differ, low, slow, clock, self.peers.cut_off()].into_iter().flatten().collect()
-    }
-
     /// Hands leadership to the most up-to-date voter that has no problem.
     async fn transfer_from_unhealthy(&self, why: &str) {
-        let answers = self.ask_all().await;
-        let membership = self.metrics();
-        let voters = members(membership.membership_config.membership());
+        let answers = self.prober.ask_all().await;
+        let voters = self.node.members();
         let well = |answer: &wire::StatusResponse| {
             !answer.problems.iter().any(|problem| ProblemKind::named(&problem.kind).forbids_leading())
         };
         let able = answers.iter().filter_map(|(id, answer)| {
             let answer = answer.as_ref().ok()?;
             let votes = voters.get(id).is_some_and(|(_, votes)| *votes);
-            (*id != self.id && votes && well(answer)).then_some((answer.applied, *id))
+            (*id != self.node.id() && votes && well(answer)).then_some((answer.applied, *id))
         });
         let Some((_, to)) = able.max() else { return };
         tracing::warn!("{why}; replica {to} is to lead");
-        if let Err(reason) = self.transfer(Some(to)).await {
+        if let Err(reason) = self.handover.transfer(Some(to)).await {
             tracing::warn!("the lead was not handed over: {reason}");
-        }
-    }
-
-    /// Logs when a problem appears and when it disappears.
-    fn log_change(&self, kind: ProblemKind, problem: Option<String>) {
-        let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
-        match problem {
-            Some(text) if said.insert(kind) => tracing::warn!("{}", text.replacen("its", "this machine's", 1)),
-            None if said.remove(&kind) => tracing::info!("{}: well again", kind.name()),
-            _ => {}
         }
     }
 }

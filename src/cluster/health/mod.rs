@@ -4,3 +4,111 @@ pub mod clock_skew;
 pub mod disk_latency;
 pub mod disk_space;
 pub mod machine_watch;
+
+use crate::fatal::FatalExit;
+use crate::health::clock_skew::PeerClocks;
+use crate::health::disk_latency::SyncLatency;
+use crate::health::disk_space::DiskSpace;
+use crate::integrity::Integrity;
+use crate::peer_monitor::Reachability;
+use crate::raft::node::RaftNode;
+use crate::{Problem, ProblemKind};
+use quorumscale_state::Command;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The problems that this replica knows about itself.
+pub struct LocalHealth {
+    node: Arc<RaftNode>,
+    clocks: Arc<PeerClocks>,
+    reach: Arc<Reachability>,
+    integrity: Arc<Integrity>,
+    fatal: Arc<FatalExit>,
+    syncs: Arc<SyncLatency>,
+    space: DiskSpace,
+    /// The problems that were logged and still exist.
+    logged: Mutex<BTreeSet<ProblemKind>>,
+}
+
+impl LocalHealth {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        clocks: &Arc<PeerClocks>,
+        reach: &Arc<Reachability>,
+        integrity: &Arc<Integrity>,
+        fatal: &Arc<FatalExit>,
+        syncs: &Arc<SyncLatency>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            clocks: clocks.clone(),
+            reach: reach.clone(),
+            integrity: integrity.clone(),
+            fatal: fatal.clone(),
+            syncs: syncs.clone(),
+            space: DiskSpace::new(node.options().disk_reserve),
+            logged: Mutex::default(),
+        }
+    }
+
+    /// Measures the free space, and logs the problems that have appeared or disappeared.
+    pub fn check(&self) {
+        self.space.check(&self.node, &self.fatal);
+        self.log_change(ProblemKind::ClockOff, self.clocks.problem());
+        self.log_change(ProblemKind::DiskSlow, self.syncs.problem());
+    }
+
+    pub fn is_disk_low(&self) -> bool {
+        self.space.is_low()
+    }
+
+    /// Returns why another replica should lead instead of this one, if it should.
+    pub fn reason_not_to_lead(&self) -> Option<&'static str> {
+        if self.space.is_low() || self.syncs.slow().is_some() {
+            return Some("this replica's disk is not well");
+        }
+        self.reach.is_missed().then_some("most of the others do not reach this replica: open its port for peers")
+    }
+
+    /// Returns why a command must not be proposed now, if so. The commands that an administrator
+    /// needs for removing the wrong replicas stay allowed.
+    pub fn refusal(&self, command: &Command) -> Option<String> {
+        let halted = self.integrity.halted().filter(|_| !matches!(command, Command::ReplicaRemoved(_)));
+        halted.or_else(|| self.space.refusal(self.node.id()))
+    }
+
+    /// Returns the problems of this replica's machine, and those of the cluster that this replica
+    /// knows.
+    pub fn problems(&self) -> Vec<Problem> {
+        let differ = self.integrity.halted().map(|text| Problem { kind: ProblemKind::NoMajority, text });
+        let low = self.space.problem().map(|text| Problem { kind: ProblemKind::DiskLow, text });
+        let slow = self.syncs.problem().map(|text| Problem { kind: ProblemKind::DiskSlow, text });
+        let clock = self.clocks.problem().map(|text| Problem { kind: ProblemKind::ClockOff, text });
+        [differ, low, slow, clock, self.reach.cut_off()].into_iter().flatten().collect()
+    }
+
+    /// Logs when a problem appears and when it disappears.
+    fn log_change(&self, kind: ProblemKind, problem: Option<String>) {
+        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        match problem {
+            Some(text) if logged.insert(kind) => tracing::warn!("{}", text.replacen("its", "this machine's", 1)),
+            None if logged.remove(&kind) => tracing::info!("{}: well again", kind.name()),
+            _ => {}
+        }
+    }
+
+    #[cfg(test)]
+    pub fn space(&self) -> &DiskSpace {
+        &self.space
+    }
+
+    #[cfg(test)]
+    pub fn syncs(&self) -> &Arc<SyncLatency> {
+        &self.syncs
+    }
+
+    #[cfg(test)]
+    pub fn fatal_error(&self) -> Option<&str> {
+        self.fatal.reason()
+    }
+}

@@ -2,9 +2,9 @@
 //! records, and the leader compares these hashes. This costs one message per replica, and no record
 //! is read.
 
-use crate::membership::members;
+use crate::integrity::Integrity;
 use crate::peer::ConnectionPurpose;
-use crate::replica::Replica;
+use crate::raft::node::RaftNode;
 use crate::wire::{self, state_hash_response};
 use futures::future::join_all;
 use metrics::counter;
@@ -39,14 +39,24 @@ struct ReplicaHash {
     halted: bool,
 }
 
-impl Replica {
+/// Compares the replicas' hashes on the leader, and reports this replica's hash.
+pub struct Comparison {
+    node: Arc<RaftNode>,
+    integrity: Arc<Integrity>,
+}
+
+impl Comparison {
+    pub fn new(node: &Arc<RaftNode>, integrity: &Arc<Integrity>) -> Self {
+        Self { node: node.clone(), integrity: integrity.clone() }
+    }
+
     /// Compares the replicas while this replica leads.
     pub async fn compare_continuously(self: Arc<Self>) {
         let mut suspicion: Option<BTreeMap<u64, Vec<String>>> = None;
         loop {
-            let pause = self.options.compare_every;
+            let pause = self.node.options().compare_every;
             tokio::time::sleep(if suspicion.is_some() { pause.min(AGAIN) } else { pause }).await;
-            if !*self.leads.borrow() {
+            if !*self.node.leadership().borrow() {
                 suspicion = None;
                 continue;
             }
@@ -68,11 +78,11 @@ impl Replica {
 
     /// Compares the replicas once. Returns the result, and whether a replica refuses writes; or
     /// `None` if this replica no longer remembers its own hash for the index.
-    async fn compare_once(self: &Arc<Self>) -> Option<(wire::ComparisonResult, bool)> {
-        let index = *self.feed.applied().borrow();
-        let members = members(self.metrics().membership_config.membership());
+    async fn compare_once(&self) -> Option<(wire::ComparisonResult, bool)> {
+        let index = *self.node.feed().applied().borrow();
+        let members = self.node.members();
         let asked = members.iter().map(async |(id, (address, votes))| {
-            let answer = match *id == self.id {
+            let answer = match *id == self.node.id() {
                 true => self.state_hash(index).await,
                 false => self.ask_state_hash(*id, address, index).await?,
             };
@@ -84,22 +94,22 @@ impl Replica {
         let mut comparison = judge(voters, &found);
         comparison.index = index;
         comparison.members = members.keys().map(|id| id.0).collect();
-        found.contains_key(&self.id).then_some((comparison, halted))
+        found.contains_key(&self.node.id()).then_some((comparison, halted))
     }
 
     async fn ask_state_hash(&self, id: ReplicaId, address: &str, index: u64) -> Option<wire::StateHashResponse> {
-        let mut client = self.links.client(id, address, ConnectionPurpose::Calls);
+        let mut client = self.node.links().client(id, address, ConnectionPurpose::Calls);
         let call = client.tally(wire::StateHashRequest { index });
         Some(tokio::time::timeout(ASK_TIMEOUT, call).await.ok()?.ok()?.into_inner())
     }
 
     /// Returns this replica's hash at an index that it has applied recently, or will apply soon.
     pub async fn state_hash(&self, index: u64) -> wire::StateHashResponse {
-        let mut applied = self.feed.applied();
+        let mut applied = self.node.feed().applied();
         let reached = tokio::time::timeout(REACH_TIMEOUT, applied.wait_for(|applied| *applied >= index)).await;
-        let state_hash = reached.ok().and_then(Result::ok).and_then(|_| self.feed.state_hash_at(index));
+        let state_hash = reached.ok().and_then(Result::ok).and_then(|_| self.node.feed().state_hash_at(index));
         let result = match state_hash {
-            None => state_hash_response::Result::MissedAt(*self.feed.applied().borrow()),
+            None => state_hash_response::Result::MissedAt(*self.node.feed().applied().borrow()),
             Some(state_hash) => state_hash_response::Result::StateHash(state_hash_response::Hashes {
                 form: FORM.into(),
                 kinds: state_hash.kinds().map(Into::into).collect(),
@@ -110,19 +120,19 @@ impl Replica {
     }
 
     /// Informs the peers first: this replica may end its own process.
-    async fn announce_comparison(self: &Arc<Self>, comparison: wire::ComparisonResult) {
-        let members = members(self.metrics().membership_config.membership());
-        let others = members.into_iter().filter(|(id, _)| *id != self.id);
+    async fn announce_comparison(&self, comparison: wire::ComparisonResult) {
+        let members = self.node.members();
+        let others = members.into_iter().filter(|(id, _)| *id != self.node.id());
         let told = others.map(|(id, (address, _))| {
             let (mut client, comparison) =
-                (self.links.client(id, &address, ConnectionPurpose::Calls), comparison.clone());
+                (self.node.links().client(id, &address, ConnectionPurpose::Calls), comparison.clone());
             async move {
                 // A replica that misses this message receives the next one.
                 let _ = tokio::time::timeout(ASK_TIMEOUT, client.judge(comparison)).await;
             }
         });
         join_all(told).await;
-        self.apply_comparison(comparison).await;
+        self.integrity.apply_comparison(comparison).await;
     }
 }
 

@@ -5,30 +5,31 @@ pub mod comparison;
 pub mod scrub;
 pub mod verify;
 
-use crate::replica::Replica;
-use crate::store::REPLACE;
+use crate::fatal::FatalExit;
+use crate::store::{REPLACE, RecordChecker};
 use crate::wire;
 use metrics::gauge;
-use quorumscale_state::{Command, ReplicaId};
+use quorumscale_state::ReplicaId;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::io;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The results that this replica knows.
-#[derive(Default)]
 pub struct Integrity {
+    id: ReplicaId,
+    record_checker: RecordChecker,
+    fatal: Arc<FatalExit>,
     /// The replicas that differ from the majority, with the kinds of the records that differ.
     wrong: Mutex<BTreeMap<ReplicaId, Vec<String>>>,
     /// Why writes are refused, if they are.
     halted: Mutex<Option<String>>,
-    /// Why this replica ended its process, or would have in a test.
-    fatal_error: OnceLock<String>,
 }
 
 impl Integrity {
-    /// Starts with the reason for refusing writes that was stored when this replica last ran, if
-    /// there was one.
-    pub fn new(halted: Option<String>) -> Self {
-        Self { halted: Mutex::new(halted), ..Self::default() }
+    /// Starts with the reason for refusing writes that was stored when this replica last ran, if there was one.
+    pub fn load(id: ReplicaId, record_checker: &RecordChecker, fatal: &Arc<FatalExit>) -> io::Result<Self> {
+        let halted = Mutex::new(record_checker.halted()?);
+        Ok(Self { id, record_checker: record_checker.clone(), fatal: fatal.clone(), wrong: Mutex::default(), halted })
     }
 
     /// Returns why writes are refused, if they are: the replicas differ, and no version has a
@@ -41,12 +42,6 @@ impl Integrity {
     /// the records.
     pub fn wrong(&self) -> BTreeMap<ReplicaId, Vec<String>> {
         self.wrong.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Returns why this replica must not continue, if it must not.
-    #[cfg(test)]
-    pub fn fatal_error(&self) -> Option<&str> {
-        self.fatal_error.get().map(String::as_str)
     }
 
     fn set_wrong(&self, comparison: &wire::ComparisonResult) {
@@ -64,12 +59,10 @@ impl Integrity {
                 .set(if differs { 1.0 } else { 0.0 });
         }
     }
-}
 
-impl Replica {
     /// Applies the result of a comparison that a leader made.
-    pub async fn apply_comparison(self: &Arc<Self>, comparison: wire::ComparisonResult) {
-        self.integrity.set_wrong(&comparison);
+    pub async fn apply_comparison(&self, comparison: wire::ComparisonResult) {
+        self.set_wrong(&comparison);
         for wrong in &comparison.wrong {
             tracing::error!(
                 "replica {} differs from the others at log entry {} in records of kind {}",
@@ -87,14 +80,7 @@ impl Replica {
         }
     }
 
-    /// Returns why a command must not be proposed now, if so. The commands that an administrator
-    /// needs for removing the wrong replicas stay allowed.
-    pub fn refusal(&self, command: &Command) -> Option<String> {
-        let halted = self.integrity.halted().filter(|_| !matches!(command, Command::ReplicaRemoved(_)));
-        halted.or_else(|| self.space.refusal(self.id))
-    }
-
-    async fn mark_corrupt(self: &Arc<Self>, kinds: &[String], index: u64) {
+    async fn mark_corrupt(&self, kinds: &[String], index: u64) {
         let reason = format!(
             "at log entry {index} its records of kind {} were not those of the majority of the replicas",
             kinds.join(", ")
@@ -104,11 +90,11 @@ impl Replica {
         if let Ok(Err(error)) = noted {
             tracing::error!("that this data must not be used is not noted on disk: {error}");
         }
-        self.exit_fatally("this replica is not what the others are", &reason, REPLACE);
+        self.fatal.exit("this replica is not what the others are", &reason, REPLACE);
     }
 
-    async fn set_halted(self: &Arc<Self>, reason: Option<String>) {
-        let before = self.integrity.halted();
+    async fn set_halted(&self, reason: Option<String>) {
+        let before = self.halted();
         if before == reason {
             return;
         }
@@ -118,24 +104,11 @@ impl Replica {
             None => tracing::info!("a majority of the replicas is equal again: writes are taken"),
         }
         gauge!("quorumscale_writes_halted").set(if reason.is_some() { 1.0 } else { 0.0 });
-        *self.integrity.halted.lock().unwrap_or_else(PoisonError::into_inner) = reason.clone();
+        *self.halted.lock().unwrap_or_else(PoisonError::into_inner) = reason.clone();
         let record_checker = self.record_checker.clone();
         let noted = tokio::task::spawn_blocking(move || record_checker.halt(reason.as_deref())).await;
         if let Ok(Err(error)) = noted {
             tracing::error!("whether anything may be written is not noted on disk: {error}");
-        }
-    }
-
-    /// Ends the process, because this replica must not continue. In a test, the process continues
-    /// and the reason is stored.
-    pub fn exit_fatally(&self, what: &str, reason: &str, remedy: &str) {
-        let said = self.integrity.fatal_error.set(format!("{what}: {reason}"));
-        #[cfg(test)]
-        crate::sim::host::stop_replica(&format!("{what}: {reason}"));
-        if cfg!(not(test)) {
-            quorumscale_util::process::die(what, reason, remedy);
-        } else if said.is_ok() {
-            tracing::error!("{what}: {reason}; {remedy}");
         }
     }
 }

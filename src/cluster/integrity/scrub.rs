@@ -1,8 +1,9 @@
 //! Reads all data regularly: the records on disk and in memory, and the snapshot. Otherwise damage
 //! to data that is rarely read would only be noticed when the data is needed.
 
-use crate::replica::Replica;
-use crate::store::{REPLACE, RecordCheck, RecordChecker};
+use crate::fatal::FatalExit;
+use crate::raft::node::RaftNode;
+use crate::store::{REPLACE, RecordCheck, RecordChecker, Snapshots};
 use metrics::{counter, histogram};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,10 +17,32 @@ const RATE_CHECK_BYTES: u64 = 256 << 10;
 /// reports that it does not.
 const MEMORY_REMEDY: &str = "look at this machine's memory (its kernel log, a memory test)";
 
-impl Replica {
+/// Checks this replica's data in the background.
+pub struct Scrubber {
+    node: Arc<RaftNode>,
+    fatal: Arc<FatalExit>,
+    record_checker: RecordChecker,
+    snapshots: Snapshots,
+}
+
+impl Scrubber {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        fatal: &Arc<FatalExit>,
+        record_checker: &RecordChecker,
+        snapshots: &Snapshots,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            fatal: fatal.clone(),
+            record_checker: record_checker.clone(),
+            snapshots: snapshots.clone(),
+        }
+    }
+
     /// Checks all data every `cluster.scrub_interval`, or never if that is 0.
     pub async fn scrub_continuously(self: Arc<Self>) {
-        let pause = self.options.scrub_interval;
+        let pause = self.node.options().scrub_interval;
         if pause.is_zero() {
             return;
         }
@@ -32,10 +55,10 @@ impl Replica {
 
     /// Reads all records once. Ends this replica if they differ.
     pub async fn scrub(&self) {
-        let (record_checker, stopping) = (self.record_checker.clone(), self.stopping.clone());
+        let (record_checker, stopping) = (self.record_checker.clone(), self.node.stopping().clone());
         let begun = Instant::now();
         let result = tokio::task::spawn_blocking(move || read(&record_checker, &stopping)).await;
-        if self.stopping.is_cancelled() {
+        if self.node.stopping().is_cancelled() {
             return;
         }
         let (result, problem) = match result {
@@ -50,8 +73,13 @@ impl Replica {
         counter!("quorumscale_scrubs_total", "result" => result).increment(1);
         histogram!("quorumscale_scrub_seconds").record(begun.elapsed());
         if let Some((what, reason, remedy)) = problem {
-            self.exit_fatally(what, &reason, remedy);
+            self.fatal.exit(what, &reason, remedy);
         }
+    }
+
+    #[cfg(test)]
+    pub fn record_checker(&self) -> &RecordChecker {
+        &self.record_checker
     }
 
     /// Checks the snapshot. A damaged one is useless, so a new one is made.
@@ -64,7 +92,7 @@ impl Replica {
         tracing::error!("snapshot {} is damaged ({error}): it is made anew", path.display());
         counter!("quorumscale_damaged_snapshots_total").increment(1);
         // If Raft has failed, this replica ends anyway.
-        let _ = self.raft.trigger().snapshot().await;
+        let _ = self.node.raft().trigger().snapshot().await;
     }
 }
 

@@ -1,13 +1,13 @@
 //! Checks that all replicas have the same records. Each replica hashes its records at one log
 //! index, and compares its disk with its memory.
 
-use crate::RequestContext;
-use crate::membership::members;
-use crate::peer::ConnectionPurpose;
-use crate::replica::Replica;
-use crate::store::RecordCheck;
+use crate::peer::{ConnectError, ConnectionPurpose};
+use crate::raft::node::RaftNode;
+use crate::read::Reader;
+use crate::store::{RecordCheck, RecordChecker};
 use crate::wire::{self, digest_response};
-use crate::{Unavailable, Verification, VerifiedReplica};
+use crate::write::Writer;
+use crate::{RequestContext, Unavailable, Verification, VerifiedReplica};
 use futures::future::join_all;
 use quorumscale_state::{Command, ReplicaId, Row, State};
 use std::collections::BTreeMap;
@@ -25,27 +25,60 @@ const AHEAD: [u64; 4] = [8, 64, 512, 4096];
 const PUSHES: u64 = 64;
 
 /// A replica's hashes, or why there are none.
-type DigestAnswer = Result<wire::DigestResponse, String>;
+type DigestAnswer = Result<wire::DigestResponse, DigestError>;
 
-impl Replica {
-    /// Compares all members.
-    pub async fn verify(self: &Arc<Self>) -> Result<Verification, Unavailable> {
-        let replica = self.clone();
-        self.handle.spawn(async move { replica.compare_all().await }).await.unwrap_or(Err(Unavailable::Stopping))
+/// Why a replica did not send its hashes.
+#[derive(Debug, thiserror::Error)]
+enum DigestError {
+    #[error(transparent)]
+    Unreachable(ConnectError),
+    #[error("{}", .0.message())]
+    Call(tonic::Status),
+    #[error("replica {id} at {address} does not answer")]
+    Timeout { id: ReplicaId, address: String },
+}
+
+/// Runs `cluster verify`, and computes the digest of this replica for it.
+pub struct Verifier {
+    node: Arc<RaftNode>,
+    writer: Arc<Writer>,
+    reader: Arc<Reader>,
+    record_checker: RecordChecker,
+}
+
+impl Verifier {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        writer: &Arc<Writer>,
+        reader: &Arc<Reader>,
+        record_checker: &RecordChecker,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            writer: writer.clone(),
+            reader: reader.clone(),
+            record_checker: record_checker.clone(),
+        }
     }
 
-    async fn compare_all(self: &Arc<Self>) -> Result<Verification, Unavailable> {
+    /// Compares all members.
+    pub async fn verify(self: &Arc<Self>) -> Result<Verification, Unavailable> {
+        let this = self.clone();
+        self.node.runtime().spawn(async move { this.compare_all().await }).await.unwrap_or(Err(Unavailable::Stopping))
+    }
+
+    async fn compare_all(&self) -> Result<Verification, Unavailable> {
         let mut last = None;
         for ahead in AHEAD {
-            self.linearizable().await?;
-            let index = *self.feed.applied().borrow() + ahead;
-            let members = members(self.metrics().membership_config.membership());
-            if members.keys().eq([&self.id]) {
+            self.reader.linearizable().await?;
+            let index = *self.node.feed().applied().borrow() + ahead;
+            let members = self.node.members();
+            if members.keys().eq([&self.node.id()]) {
                 // Without other members, the current index can be compared, and nothing has to be
                 // written.
-                let (index, state) = (*self.feed.applied().borrow(), self.feed.view());
+                let (index, state) = (*self.node.feed().applied().borrow(), self.node.feed().view());
                 let own = Ok(self.digest_state(State::clone(&state)).await);
-                return Ok(summarize(index, BTreeMap::from([(self.id, own)])));
+                return Ok(summarize(index, BTreeMap::from([(self.node.id(), own)])));
             }
             let asked =
                 members.into_iter().map(async |(id, (address, _))| (id, self.digest_of(id, &address, index).await));
@@ -63,13 +96,13 @@ impl Replica {
 
     /// Advances the log to the index by writing commands without an effect, in case there are no
     /// other writes.
-    async fn push_to(self: &Arc<Self>, index: u64) {
+    async fn push_to(&self, index: u64) {
         loop {
-            let missing = index.saturating_sub(*self.feed.applied().borrow());
+            let missing = index.saturating_sub(*self.node.feed().applied().borrow());
             if missing == 0 {
                 return;
             }
-            let ticks = (0..missing.min(PUSHES)).map(|_| self.write(RequestContext::default(), Command::Tick));
+            let ticks = (0..missing.min(PUSHES)).map(|_| self.writer.write(RequestContext::default(), Command::Tick));
             if join_all(ticks).await.into_iter().all(|tick| tick.is_err()) {
                 return;
             }
@@ -77,23 +110,27 @@ impl Replica {
     }
 
     async fn digest_of(&self, id: ReplicaId, address: &str, index: u64) -> DigestAnswer {
-        if id == self.id {
+        if id == self.node.id() {
             return Ok(self.digest(index).await);
         }
-        let mut client = self.links.client(id, address, ConnectionPurpose::Calls);
+        let mut client = self.node.links().client(id, address, ConnectionPurpose::Calls);
         let call = client.digest(wire::DigestRequest { index });
         match tokio::time::timeout(DIGEST_TIMEOUT, call).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
-            Ok(Err(status)) => Err(self.links.explain(id, address).unwrap_or_else(|| status.message().to_owned())),
-            Err(_) => Err(format!("replica {id} at {address} does not answer")),
+            Ok(Err(status)) => Err(self
+                .node
+                .links()
+                .connect_error(id, address)
+                .map_or(DigestError::Call(status), DigestError::Unreachable)),
+            Err(_) => Err(DigestError::Timeout { id, address: address.to_owned() }),
         }
     }
 
     /// Returns the hashes of this replica's records at an index that is not applied yet.
     pub async fn digest(&self, index: u64) -> wire::DigestResponse {
-        let state = tokio::time::timeout(REACH_TIMEOUT, self.feed.at(index)).await;
+        let state = tokio::time::timeout(REACH_TIMEOUT, self.node.feed().at(index)).await;
         let Ok(Some(state)) = state else {
-            let applied = *self.feed.applied().borrow();
+            let applied = *self.node.feed().applied().borrow();
             return wire::DigestResponse { result: Some(digest_response::Result::MissedAt(applied)) };
         };
         self.digest_state(state).await
@@ -102,14 +139,13 @@ impl Replica {
     async fn digest_state(&self, state: State) -> wire::DigestResponse {
         let record_checker = self.record_checker.clone();
         let work = move || (kinds(&state), record_checker.audit(|_| true));
-        let (kinds, disk) = match tokio::task::spawn_blocking(work).await {
-            Ok((kinds, Ok(RecordCheck { applied: Some(problem), .. }))) => (kinds, Err(problem)),
-            Ok((kinds, Ok(different))) => (kinds, Ok(different.disk.into_iter().map(str::to_owned).collect())),
-            Ok((kinds, Err(error))) => (kinds, Err(error.to_string())),
-            Err(error) => (Vec::new(), Err(error.to_string())),
+        let (kinds, differs_on_disk, disk_problem) = match tokio::task::spawn_blocking(work).await {
+            Ok((kinds, Ok(RecordCheck { applied: Some(problem), .. }))) => (kinds, Vec::new(), problem),
+            Ok((kinds, Ok(check))) => (kinds, check.disk.into_iter().map(str::to_owned).collect(), String::new()),
+            Ok((kinds, Err(error))) => (kinds, Vec::new(), error.to_string()),
+            Err(error) => (Vec::new(), Vec::new(), error.to_string()),
         };
-        let disk_problem = disk.as_ref().err().cloned().unwrap_or_default();
-        let digest = digest_response::Digest { kinds, differs_on_disk: disk.unwrap_or_default(), disk_problem };
+        let digest = digest_response::Digest { kinds, differs_on_disk, disk_problem };
         wire::DigestResponse { result: Some(digest_response::Result::Digest(digest)) }
     }
 }
@@ -148,7 +184,7 @@ fn kinds(state: &State) -> Vec<digest_response::Kind> {
 }
 
 /// Evaluates the answers. The version that the majority of the answers has is right.
-pub fn summarize(index: u64, answers: BTreeMap<ReplicaId, DigestAnswer>) -> Verification {
+fn summarize(index: u64, answers: BTreeMap<ReplicaId, DigestAnswer>) -> Verification {
     let mut replicas: Vec<VerifiedReplica> = Vec::new();
     let mut hashes: BTreeMap<ReplicaId, BTreeMap<String, Vec<u8>>> = BTreeMap::new();
     for (id, answer) in answers {
@@ -166,7 +202,7 @@ pub fn summarize(index: u64, answers: BTreeMap<ReplicaId, DigestAnswer>) -> Veri
                 replica.problem = Some(format!("it was not at log entry {index} in time, but at {applied}"));
             }
             Ok(None) => replica.problem = Some("its answer is empty".into()),
-            Err(reason) => replica.problem = Some(reason),
+            Err(reason) => replica.problem = Some(reason.to_string()),
         }
         replicas.push(replica);
     }
@@ -230,7 +266,8 @@ mod tests {
         let split = summary(vec![answer(5, &[]), answer(6, &[])]);
         assert!(!split.equal && !split.majority, "{split:?}");
         assert!(split.replicas.iter().all(|replica| replica.differs == ["users"]));
-        let alone = summary(vec![answer(5, &[]), answer(5, &[]), Err("it is not running".into())]);
+        let down = DigestError::Call(tonic::Status::unavailable("it is not running"));
+        let alone = summary(vec![answer(5, &[]), answer(5, &[]), Err(down)]);
         assert!(!alone.equal && alone.majority);
         assert_eq!(alone.replicas[2].problem.as_deref(), Some("it is not running"));
     }

@@ -1,10 +1,14 @@
 //! The leader adds the machines that accepted an invitation to the cluster.
 
 use crate::RequestContext;
-use crate::membership::{MembershipChange, members};
-use crate::replica::Replica;
+use crate::membership::refusal::Refusal;
+use crate::membership::{MembershipChange, MembershipChanges};
+use crate::peer_monitor::Prober;
+use crate::raft::node::RaftNode;
+use crate::status::notes::Notes;
+use crate::write::Writer;
 use quorumscale_state::{Admission, Command, Invitation, InvitationStep, ReplicaId};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How often the leader checks for such machines.
@@ -14,26 +18,62 @@ const ROUND: Duration = Duration::from_millis(500);
 const NOTE: &str = "invitation";
 
 /// The result of one check.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 enum Progress {
     /// Nothing remains to be done.
     Settled,
-    /// The leader has to check again. The text says why, unless it is only a question of time.
-    Waits(Option<String>),
+    /// The leader has to check again. There is no obstacle if it is only a question of time.
+    Waits(Option<Obstacle>),
 }
 
-impl Replica {
+/// Why an invited machine is not a full member yet.
+#[derive(Debug, thiserror::Error)]
+enum Obstacle {
+    #[error("replica {id} at {address} is not added yet: {cause}")]
+    NotAdded { id: ReplicaId, address: String, cause: Refusal },
+    #[error("replica {id}, which was replaced, is not removed yet: {cause}")]
+    NotRemoved { id: ReplicaId, cause: Refusal },
+    #[error("replica {0} is not removed yet: another replica leads now")]
+    NoLongerLeader(ReplicaId),
+}
+
+/// The task that turns invited machines into voters.
+pub struct Admitter {
+    node: Arc<RaftNode>,
+    writer: Arc<Writer>,
+    prober: Arc<Prober>,
+    membership: Arc<MembershipChanges>,
+    notes: Arc<Notes>,
+}
+
+impl Admitter {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        writer: &Arc<Writer>,
+        prober: &Arc<Prober>,
+        membership: &Arc<MembershipChanges>,
+        notes: &Arc<Notes>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            writer: writer.clone(),
+            prober: prober.clone(),
+            membership: membership.clone(),
+            notes: notes.clone(),
+        }
+    }
+
     /// Adds the machines that accepted an invitation, and makes them voters, while this replica
     /// leads.
-    pub async fn admit_invited(self: Arc<Self>) {
+    pub async fn run(self) {
         loop {
             tokio::time::sleep(ROUND).await;
-            let view = self.feed.view();
+            let view = self.node.feed().view();
             let is_pending = |invitation: &&Arc<Invitation>| {
                 invitation.admission.as_ref().is_some_and(|admission| !admission.settled)
             };
-            let mut trouble = None;
-            if self.is_leader() {
+            let mut trouble: Option<Obstacle> = None;
+            if self.node.is_leader() {
                 for invitation in view.invitations().filter(is_pending) {
                     let Some(admission) = &invitation.admission else { continue };
                     match self.admit_one(admission, invitation.replaces).await {
@@ -42,14 +82,19 @@ impl Replica {
                     }
                 }
             }
-            self.note_admission(trouble);
+            let note = trouble.map(|obstacle| obstacle.to_string());
+            if self.notes.set(NOTE, note.clone())
+                && let Some(note) = note
+            {
+                tracing::info!("{note}");
+            }
         }
     }
 
-    async fn admit_one(self: &Arc<Self>, admission: &Admission, replaces: Option<ReplicaId>) -> Progress {
+    async fn admit_one(&self, admission: &Admission, replaces: Option<ReplicaId>) -> Progress {
         let Admission { replica, address, .. } = admission;
-        let members = members(self.metrics().membership_config.membership());
-        if self.feed.removed().contains(replica) {
+        let members = self.node.members();
+        if self.node.feed().removed().contains(replica) {
             return Progress::Settled;
         }
         let dead = replaces.and_then(|id| Some((id, members.get(&id)?)));
@@ -61,16 +106,18 @@ impl Replica {
                 {
                     return Progress::Waits(Some(why));
                 }
-                let added = self.change_here(MembershipChange::Add(*replica, address.clone())).await;
-                Progress::Waits(
-                    added.err().map(|why| format!("replica {replica} at {address} is not added yet: {}", why.text)),
-                )
+                let added = self.membership.change_here(MembershipChange::Add(*replica, address.clone())).await;
+                Progress::Waits(added.err().map(|cause| Obstacle::NotAdded {
+                    id: *replica,
+                    address: address.clone(),
+                    cause,
+                }))
             }
             // This fails until the learner has caught up.
             Some((_, false)) => {
-                let promoted = self.change_here(MembershipChange::Promote(*replica)).await;
+                let promoted = self.membership.change_here(MembershipChange::Promote(*replica)).await;
                 if let Err(why) = &promoted {
-                    tracing::debug!("replica {replica} does not vote yet: {}", why.text);
+                    tracing::debug!("replica {replica} does not vote yet: {why}");
                 }
                 Progress::Waits(None)
             }
@@ -85,42 +132,30 @@ impl Replica {
     }
 
     /// Removes the replica that the new one replaces, unless it answers again.
-    async fn remove_dead(self: &Arc<Self>, id: ReplicaId) -> Result<(), String> {
-        let address = self.address(id);
+    async fn remove_dead(&self, id: ReplicaId) -> Result<(), Obstacle> {
+        let address = self.node.address(id);
         let is_back = match &address {
-            Some(address) => self.ask_member(id, address).await.is_ok(),
+            Some(address) => self.prober.ask_member(id, address).await.is_ok(),
             None => false,
         };
         if is_back {
             tracing::info!("replica {id} answers again, and stays beside the one that was to replace it");
             return Ok(());
         }
-        match self.change_here(MembershipChange::Remove(id)).await {
+        match self.membership.change_here(MembershipChange::Remove(id)).await {
             Ok(Ok(_)) => {
                 tracing::info!("replica {id}, which does not answer, was replaced and is removed");
                 Ok(())
             }
-            Ok(Err(_)) => Err(format!("replica {id} is not removed yet: another replica leads now")),
-            Err(why) => Err(format!("replica {id}, which was replaced, is not removed yet: {}", why.text)),
+            Ok(Err(_)) => Err(Obstacle::NoLongerLeader(id)),
+            Err(cause) => Err(Obstacle::NotRemoved { id, cause }),
         }
     }
 
-    async fn settle_invitation(self: &Arc<Self>, id: &str) {
+    async fn settle_invitation(&self, id: &str) {
         let settle = Command::AdvanceInvitation { id: id.to_owned(), step: InvitationStep::Settle };
-        if let Err(error) = self.write(RequestContext::default(), settle).await {
+        if let Err(error) = self.writer.write(RequestContext::default(), settle).await {
             tracing::warn!("invitation {id} is not closed yet: {error}");
-        }
-    }
-
-    fn note_admission(&self, trouble: Option<String>) {
-        let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = match &trouble {
-            Some(trouble) => notes.insert(NOTE, trouble.clone()),
-            None => notes.remove(NOTE),
-        };
-        drop(notes);
-        if let Some(trouble) = trouble.filter(|trouble| before.as_ref() != Some(trouble)) {
-            tracing::info!("{trouble}");
         }
     }
 }

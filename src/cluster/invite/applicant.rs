@@ -147,16 +147,16 @@ impl Applicant {
 
     /// Returns a member's answer, or why there is none. The caller puts the member's address before
     /// the reason.
-    async fn ask(&self, member: &str, accept: bool) -> Result<Answer, String> {
-        let port = member.rsplit_once(':').map_or(member, |(_, port)| port);
+    async fn ask(&self, member: &str, accept: bool) -> Result<Answer, AskError> {
+        let port = || super::port_of(member).to_owned();
         let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(member)).await;
         let stream = match connecting {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                return Err(format!("refuses connections: start the server there, or open port {port}/tcp"));
+                return Err(AskError::Refused { port: port() });
             }
-            Ok(Err(error)) => return Err(format!("cannot be reached: {error}")),
-            Err(_) => return Err(format!("does not answer: is it off, or does a firewall drop port {port}/tcp?")),
+            Ok(Err(error)) => return Err(AskError::Unreachable(error)),
+            Err(_) => return Err(AskError::ConnectTimeout { port: port() }),
         };
         let exchange = async {
             let name = ServerName::try_from("member.quorumscale.internal").map_err(io::Error::other)?;
@@ -165,8 +165,8 @@ impl Applicant {
             message::receive::<Answer>(&mut stream, message::MAX_MESSAGE).await
         };
         match tokio::time::timeout(ANSWER_TIMEOUT, exchange).await {
-            Ok(answer) => answer.map_err(|error| explain(&error)),
-            Err(_) => Err(format!("did not answer within {} s", ANSWER_TIMEOUT.as_secs())),
+            Ok(answer) => answer.map_err(AskError::from_exchange),
+            Err(_) => Err(AskError::AnswerTimeout),
         }
     }
 
@@ -184,21 +184,39 @@ impl Applicant {
     }
 }
 
-/// Explains why a member did not answer although it was reached.
-fn explain(error: &io::Error) -> String {
-    let inner = error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>());
-    match inner {
-        Some(rustls::Error::AlertReceived(AlertDescription::NoApplicationProtocol)) => {
-            "expects nobody: the invitation was revoked, or ended more than a day ago; run \"quorumscale cluster invite\" \
-             on a member, and use the new token"
-                .into()
+/// Why a member did not answer. Each text continues a sentence that starts with the member's address.
+#[derive(Debug, thiserror::Error)]
+enum AskError {
+    #[error("refuses connections: start the server there, or open port {port}/tcp")]
+    Refused { port: String },
+    #[error("cannot be reached: {0}")]
+    Unreachable(io::Error),
+    #[error("does not answer: is it off, or does a firewall drop port {port}/tcp?")]
+    ConnectTimeout { port: String },
+    #[error("did not answer within {} s", ANSWER_TIMEOUT.as_secs())]
+    AnswerTimeout,
+    #[error(
+        "expects nobody: the invitation was revoked, or ended more than a day ago; run \"quorumscale cluster invite\" \
+         on a member, and use the new token"
+    )]
+    NoInvitation,
+    #[error(
+        "is not the cluster of this token: another cluster is at this address, or its secret was changed meanwhile; run \
+         \"quorumscale cluster invite\" on a member, and use the new token"
+    )]
+    OtherCluster,
+    #[error("broke the connection off: {0}")]
+    Interrupted(io::Error),
+}
+
+impl AskError {
+    /// Classifies an error that occurred after the connection was made.
+    fn from_exchange(error: io::Error) -> Self {
+        match error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>()) {
+            Some(rustls::Error::AlertReceived(AlertDescription::NoApplicationProtocol)) => Self::NoInvitation,
+            Some(rustls::Error::InvalidCertificate(_)) => Self::OtherCluster,
+            _ => Self::Interrupted(error),
         }
-        Some(rustls::Error::InvalidCertificate(_)) => {
-            "is not the cluster of this token: another cluster is at this address, or its secret was changed meanwhile; run \
-             \"quorumscale cluster invite\" on a member, and use the new token"
-                .into()
-        }
-        _ => format!("broke the connection off: {error}"),
     }
 }
 

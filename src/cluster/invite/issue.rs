@@ -1,8 +1,12 @@
 //! Creates invitations.
 
 use super::Token;
-use crate::membership::members;
-use crate::replica::Replica;
+use crate::keys::secret::Secrets;
+use crate::keys::store::KeyStore;
+use crate::peer_monitor::Prober;
+use crate::raft::node::RaftNode;
+use crate::read::Reader;
+use crate::write::Writer;
 use crate::{MembershipError, RequestContext, Unavailable, WriteError};
 use quorumscale_state::{Command, InvitationStep, ReplicaId, SecretHash, Time};
 use quorumscale_util::sensitive::Sensitive;
@@ -37,36 +41,61 @@ pub struct IssuedInvitation {
     pub replaces: Option<ReplicaId>,
 }
 
-impl Replica {
+/// Runs `cluster invite`.
+pub struct Issuer {
+    node: Arc<RaftNode>,
+    keys: Arc<KeyStore>,
+    writer: Arc<Writer>,
+    reader: Arc<Reader>,
+    prober: Arc<Prober>,
+}
+
+impl Issuer {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        keys: &Arc<KeyStore>,
+        writer: &Arc<Writer>,
+        reader: &Arc<Reader>,
+        prober: &Arc<Prober>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            keys: keys.clone(),
+            writer: writer.clone(),
+            reader: reader.clone(),
+            prober: prober.clone(),
+        }
+    }
+
     /// Creates an invitation.
     pub async fn invite(
         self: &Arc<Self>,
         asked: RequestContext,
         request: InvitationRequest,
     ) -> Result<IssuedInvitation, MembershipError> {
-        let replica = self.clone();
-        let issued = self.handle.spawn(async move { replica.issue_invitation(asked, request).await }).await;
+        let this = self.clone();
+        let issued = self.node.runtime().spawn(async move { this.issue_invitation(asked, request).await }).await;
         issued.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 
     async fn issue_invitation(
-        self: &Arc<Self>,
+        &self,
         asked: RequestContext,
         request: InvitationRequest,
     ) -> Result<IssuedInvitation, MembershipError> {
-        if self.options.listen_addr.is_none() {
+        if self.node.options().listen_addr.is_none() {
             return Err(MembershipError::Refused(format!(
                 "replica {} listens to no other machine yet: add to its configuration file\n\n  cluster:\n    listen_addr: \
                  0.0.0.0:{port}\n    advertise_addr: ADDRESS:{port}\n\nwith this machine's own address, restart it once, \
                  then run this again",
-                self.id,
+                self.node.id(),
                 port = super::PEER_PORT
             )));
         }
-        self.refuse_while_secret_changes().map_err(MembershipError::Refused)?;
-        let view = self.linearizable().await?;
-        let answers = self.ask_all().await;
-        let members = members(self.metrics().membership_config.membership());
+        check_single_secret(self.keys.secrets()).map_err(MembershipError::refused)?;
+        let view = self.reader.linearizable().await?;
+        let answers = self.prober.ask_all().await;
+        let members = self.node.members();
         let silent: BTreeSet<ReplicaId> =
             members.keys().filter(|id| answers.get(id).is_none_or(Result::is_err)).copied().collect();
         let replaces = match request {
@@ -93,30 +122,31 @@ impl Replica {
         addresses.sort_by_key(|(is_silent, _)| *is_silent);
         let token = Token {
             members: addresses.into_iter().map(|(_, address)| address).take(MAX_ADDRESSES).collect(),
-            pin: self.tls.pin(),
+            pin: self.keys.tls().pin(),
             id: rand::random(),
             key: Sensitive::new(rand::random()),
         };
-        let expires = self.stamp() + LIFETIME;
+        let expires = self.writer.stamp() + LIFETIME;
         let step = InvitationStep::Issue { hash: SecretHash::of(&token.secret()), expires, replaces };
-        let written = self.write(asked, Command::AdvanceInvitation { id: token.invitation(), step }).await;
+        let written = self.writer.write(asked, Command::AdvanceInvitation { id: token.invitation(), step }).await;
         written.map_err(|error| match error {
             WriteError::Unavailable(unavailable) => unavailable.into(),
             WriteError::Refused(refused) => MembershipError::Refused(refused.to_string()),
         })?;
         Ok(IssuedInvitation { token, expires, replaces })
     }
+}
 
-    /// Returns an error while the cluster's secret is being changed: a new machine gets only one
-    /// secret, and could no longer connect when the old one is removed.
-    pub(super) fn refuse_while_secret_changes(&self) -> Result<(), String> {
-        match self.secrets.previous() {
-            None => Ok(()),
-            Some(_) => {
-                Err("the cluster's secret is being changed: finish that first (\"cluster rotate-secret\", then \
-                            remove cluster.previous_secret_path on each replica and restart it)"
-                    .into())
-            }
-        }
-    }
+/// No machine can join while the cluster has two secrets.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the cluster's secret is being changed: finish that first (\"cluster rotate-secret\", then remove \
+     cluster.previous_secret_path on each replica and restart it)"
+)]
+pub struct SecretChanging;
+
+/// Returns an error while the cluster's secret is being changed: a new machine gets only one secret, and could no
+/// longer connect when the old one is removed.
+pub(super) fn check_single_secret(secrets: &Secrets) -> Result<(), SecretChanging> {
+    if secrets.previous().is_some() { Err(SecretChanging) } else { Ok(()) }
 }

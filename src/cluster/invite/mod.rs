@@ -20,14 +20,17 @@ mod applicant;
 mod issue;
 mod message;
 mod reception;
+mod rejection;
 #[cfg(test)]
 mod tests;
 mod token;
 
+pub(super) use admission::Admitter;
 pub use applicant::{Applicant, JoinError};
+pub(super) use issue::Issuer;
 pub use issue::{InvitationRequest, IssuedInvitation};
 pub use message::Welcome;
-pub(super) use reception::InvitationService;
+pub(super) use reception::{InvitationService, Reception};
 pub use token::{Token, TokenError};
 
 /// The protocol (ALPN) that a new machine requests instead of HTTP/2.
@@ -35,3 +38,8 @@ pub const ALPN: &[u8] = b"quorumscale-join/1";
 
 /// The default port for peers.
 pub const PEER_PORT: u16 = 7946;
+
+/// Returns the port of a `host:port` address.
+fn port_of(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(_, port)| port)
+}

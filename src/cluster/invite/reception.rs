@@ -1,15 +1,19 @@
 //! Accepts machines that want to join, on a member.
 
+use super::issue::check_single_secret;
 use super::message::{self, Answer, Application, Welcome};
-use crate::WriteError;
-use crate::health::clock_skew::TOLERATED;
-use crate::membership::members;
-use crate::replica::Replica;
+use super::rejection::Rejection;
+use crate::health::clock_skew::{PeerClocks, TOLERATED};
+use crate::keys::store::KeyStore;
+use crate::raft::node::RaftNode;
+use crate::read::Reader;
+use crate::write::Writer;
 use quorumscale_state::{Admission, Command, Invitation, InvitationStep, Origin, Refused, ReplicaId, SecretHash, Time};
+use quorumscale_util::live::Live;
 use quorumscale_util::sensitive::Sensitive;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -24,26 +28,26 @@ const PROOF_TIMEOUT: Duration = Duration::from_secs(3);
 /// Serves machines that have an invitation but not the cluster's secret yet.
 #[derive(Clone)]
 pub struct InvitationService {
-    replica: Weak<Replica>,
+    reception: Weak<Reception>,
 }
 
 impl InvitationService {
-    pub fn new(replica: Weak<Replica>) -> Self {
-        Self { replica }
+    pub fn new(reception: Weak<Reception>) -> Self {
+        Self { reception }
     }
 
     /// Returns whether there are invitations, including used ones: their machines have to receive
     /// an explanation.
     pub fn is_open(&self) -> bool {
-        self.replica.upgrade().is_some_and(|replica| replica.feed.view().invitations().next().is_some())
+        self.reception.upgrade().is_some_and(|reception| reception.node.feed().view().invitations().next().is_some())
     }
 
     /// Answers one question.
     pub async fn serve<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S, from: SocketAddr) -> io::Result<()> {
         let asked = message::receive::<Application>(&mut stream, message::MAX_APPLICATION);
         let application = tokio::time::timeout(QUESTION_TIMEOUT, asked).await??;
-        let Some(replica) = self.replica.upgrade() else { return Ok(()) };
-        let answer = match replica.consider(&application, from).await {
+        let Some(reception) = self.reception.upgrade() else { return Ok(()) };
+        let answer = match reception.consider(&application, from).await {
             Ok(answer) => answer,
             Err(reason) => {
                 tracing::info!(
@@ -51,7 +55,7 @@ impl InvitationService {
                     from.ip(),
                     application.invitation
                 );
-                Answer::Refused(reason)
+                Answer::Refused(reason.to_string())
             }
         };
         let answering = async {
@@ -62,16 +66,48 @@ impl InvitationService {
     }
 }
 
-impl Replica {
+/// Decides on the applications of invited machines.
+pub struct Reception {
+    node: Arc<RaftNode>,
+    clocks: Arc<PeerClocks>,
+    keys: Arc<KeyStore>,
+    writer: Arc<Writer>,
+    reader: Arc<Reader>,
+    shared_configuration: OnceLock<Live<Sensitive<String>>>,
+}
+
+impl Reception {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        clocks: &Arc<PeerClocks>,
+        keys: &Arc<KeyStore>,
+        writer: &Arc<Writer>,
+        reader: &Arc<Reader>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            clocks: clocks.clone(),
+            keys: keys.clone(),
+            writer: writer.clone(),
+            reader: reader.clone(),
+            shared_configuration: OnceLock::new(),
+        }
+    }
+
+    /// Sets the configuration that invited replicas copy. Only the first call has an effect.
+    pub fn share_configuration(&self, shared: Live<Sensitive<String>>) {
+        let _ = self.shared_configuration.set(shared);
+    }
+
     /// Checks a machine, and accepts it if it asks for that. An error has the reason and the
     /// remedy.
-    pub async fn consider(self: &Arc<Self>, application: &Application, from: SocketAddr) -> Result<Answer, String> {
-        let view = self.linearizable().await.map_err(|error| error.to_string())?;
+    pub async fn consider(&self, application: &Application, from: SocketAddr) -> Result<Answer, Rejection> {
+        let view = self.reader.linearizable().await?;
         let (hash, applicant) = (SecretHash::of(&application.key), SecretHash::of(&application.applicant));
         let invitation = view.invitation(&application.invitation).filter(|invitation| invitation.hash == hash);
-        let invitation = invitation.ok_or_else(|| Refused::InvitationNotFound.to_string())?;
+        let invitation = invitation.ok_or(Refused::InvitationNotFound)?;
         self.check_open(invitation, applicant, &application.address)?;
-        self.refuse_while_secret_changes()?;
+        check_single_secret(self.keys.secrets())?;
         check_release(application, view.command_format())?;
         check_clock(application.time_ms, self.clocks.now())?;
         self.check_address(&application.address, &proof(&application.applicant)).await?;
@@ -79,7 +115,7 @@ impl Replica {
             return Ok(Answer::Good);
         }
 
-        let membership = members(self.metrics().membership_config.membership());
+        let membership = self.node.members();
         // The new machine has just answered at this address, so the member that had it is gone.
         let before = membership.iter().find(|(_, (address, _))| *address == application.address).map(|(id, _)| *id);
         let step = InvitationStep::Accept {
@@ -91,11 +127,11 @@ impl Replica {
         };
         let id = &invitation.id;
         let origin = Origin::new(format!("invitation {id}"), from.ip().to_canonical().to_string());
-        let accepted = self.write(origin.into(), Command::AdvanceInvitation { id: id.clone(), step }).await;
-        accepted.map_err(|error: WriteError| error.to_string())?;
-        let view = self.feed.view();
+        let accepted = self.writer.write(origin.into(), Command::AdvanceInvitation { id: id.clone(), step }).await;
+        accepted?;
+        let view = self.node.feed().view();
         let admission = view.invitation(id).and_then(|invitation| invitation.admission.as_ref());
-        let admission = admission.ok_or_else(|| Refused::InvitationNotFound.to_string())?;
+        let admission = admission.ok_or(Refused::InvitationNotFound)?;
         // The replica may have been removed while its address was being checked.
         if !self.is_joining(admission) {
             return Err(spent(admission));
@@ -103,16 +139,16 @@ impl Replica {
         tracing::info!("replica {} joins from {}, by invitation {id}", admission.replica, admission.address);
         Ok(Answer::Welcome(Box::new(Welcome {
             replica: admission.replica.0,
-            secret: self.secrets.current().reveal(),
+            secret: self.keys.secrets().current().reveal(),
             members: membership.into_iter().map(|(id, (address, _))| (id.0, address)).collect(),
-            from: self.options.advertise_addr.clone(),
-            configuration: self.shared_configuration.get().map(quorumscale_util::live::Live::get).unwrap_or_default(),
+            from: self.node.options().advertise_addr.clone(),
+            configuration: self.shared_configuration.get().map(Live::get).unwrap_or_default(),
         })))
     }
 
     /// Checks the invitation before it is used. The same checks are repeated when the acceptance is
     /// applied to the state.
-    fn check_open(&self, invitation: &Invitation, applicant: SecretHash, address: &str) -> Result<(), String> {
+    fn check_open(&self, invitation: &Invitation, applicant: SecretHash, address: &str) -> Result<(), Rejection> {
         match &invitation.admission {
             Some(earlier)
                 if earlier.applicant == applicant && earlier.address == address && self.is_joining(earlier) =>
@@ -121,7 +157,7 @@ impl Replica {
             }
             Some(earlier) => Err(spent(earlier)),
             None if invitation.expires <= self.clocks.now() => {
-                Err(Refused::InvitationExpired(invitation.expires).to_string())
+                Err(Refused::InvitationExpired(invitation.expires).into())
             }
             None => Ok(()),
         }
@@ -130,13 +166,13 @@ impl Replica {
     /// Returns true while the admitted machine may receive the cluster secret. The leader settles an invitation some
     /// time after a removal, so removals are checked here as well.
     fn is_joining(&self, admission: &Admission) -> bool {
-        admission.is_in_progress(&self.feed.view(), self.clocks.now())
-            && !self.feed.removed().contains(&admission.replica)
+        admission.is_in_progress(&self.node.feed().view(), self.clocks.now())
+            && !self.node.feed().removed().contains(&admission.replica)
     }
 
     /// Checks that the machine answers at its address. Otherwise it could not receive anything as a
     /// replica.
-    async fn check_address(&self, address: &str, proof: &str) -> Result<(), String> {
+    async fn check_address(&self, address: &str, proof: &str) -> Result<(), Rejection> {
         let deadline = tokio::time::Instant::now() + PROOF_TIMEOUT;
         let problem = match tokio::time::timeout_at(deadline, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => {
@@ -147,27 +183,19 @@ impl Replica {
                 if heard == proof.as_bytes() {
                     return Ok(());
                 }
-                return Err(format!(
-                    "at {address}, where replica {} looked for the new machine, another one answers: name this machine's own \
-                     address with --address",
-                    self.id
-                ));
+                return Err(Rejection::OtherMachine { member: self.node.id(), address: address.to_owned() });
             }
             Ok(Err(error)) => error.to_string(),
             Err(_) => format!("no answer within {} s", PROOF_TIMEOUT.as_secs()),
         };
-        let port = address.rsplit_once(':').map_or(address, |(_, port)| port);
-        Err(format!(
-            "replica {} ({}) does not reach the new machine at {address} ({problem}): open port {port}/tcp here for the \
-             other replicas, or name another address of this machine with --address",
-            self.id, self.options.advertise_addr
-        ))
+        let (member, from) = (self.node.id(), self.node.options().advertise_addr.clone());
+        Err(Rejection::Unreachable { member, from, address: address.to_owned(), problem })
     }
 
     /// Returns a number greater than that of every current or removed replica.
     fn next_number(&self) -> ReplicaId {
-        let (view, removed) = (self.feed.view(), self.feed.removed());
-        let members = members(self.metrics().membership_config.membership());
+        let (view, removed) = (self.node.feed().view(), self.node.feed().removed());
+        let members = self.node.members();
         let known = members.keys().copied().chain(removed.iter().copied()).chain(view.replicas().map(|r| r.id));
         ReplicaId(known.map(|id| id.0).max().unwrap_or(0) + 1)
     }
@@ -179,31 +207,23 @@ pub fn proof(applicant: &Sensitive<String>) -> String {
     hex::encode(SecretHash::of(applicant).0)
 }
 
-fn spent(admission: &Admission) -> String {
-    Refused::InvitationSpent { replica: admission.replica, address: admission.address.clone() }.to_string()
+fn spent(admission: &Admission) -> Rejection {
+    Refused::InvitationSpent { replica: admission.replica, address: admission.address.clone() }.into()
 }
 
-fn check_release(application: &Application, needed: u32) -> Result<(), String> {
+fn check_release(application: &Application, needed: u32) -> Result<(), Rejection> {
     if application.command_format >= needed {
         return Ok(());
     }
-    Err(format!(
-        "this machine has release {}, which does not know all that the cluster has written: install {} here, the release \
-         of the cluster",
-        application.release,
-        env!("CARGO_PKG_VERSION")
-    ))
+    Err(Rejection::OldRelease(application.release.clone()))
 }
 
-fn check_clock(theirs_ms: i64, ours: Time) -> Result<(), String> {
+fn check_clock(theirs_ms: i64, ours: Time) -> Result<(), Rejection> {
     let off = theirs_ms.saturating_sub(ours.0);
     let seconds = Duration::from_millis(off.unsigned_abs()).as_secs();
     if off.unsigned_abs() <= TOLERATED.as_millis() as u64 {
         return Ok(());
     }
     let direction = if off > 0 { "ahead of" } else { "behind" };
-    Err(format!(
-        "this machine's clock is {seconds} s {direction} the cluster's: set it (\"timedatectl set-ntp true\" keeps it \
-         right)"
-    ))
+    Err(Rejection::ClockOff { seconds, direction })
 }

@@ -2,8 +2,8 @@
 
 use super::message::{Answer, Application};
 use super::reception::proof;
+use super::rejection::Rejection;
 use super::*;
-use crate::membership::members;
 use crate::tests::{TestReplicas, create, eventually};
 use crate::{ClusterStatus, MembershipError, RequestContext};
 use quorumscale_state::{COMMAND_FORMAT, ReplicaId, Time};
@@ -38,13 +38,12 @@ impl TestReplicas {
 
     /// Returns the members, and whether each is a voter.
     fn voters(&self, by: u64) -> BTreeMap<u64, bool> {
-        let metrics = self.replica(by).metrics();
-        members(metrics.membership_config.membership()).into_iter().map(|(id, (_, votes))| (id.0, votes)).collect()
+        self.replica(by).node.members().into_iter().map(|(id, (_, votes))| (id.0, votes)).collect()
     }
 
     /// Returns the answer of replica 1 to the machine with this address, after `change` has
     /// modified its request.
-    async fn answer(&self, token: &Token, id: u64, change: impl FnOnce(&mut Application)) -> Result<Answer, String> {
+    async fn answer(&self, token: &Token, id: u64, change: impl FnOnce(&mut Application)) -> Result<Answer, Rejection> {
         let mut application = Application {
             invitation: token.invitation(),
             key: token.secret(),
@@ -57,7 +56,7 @@ impl TestReplicas {
         };
         change(&mut application);
         let from: SocketAddr = "192.0.2.9:50000".parse().unwrap();
-        self.replica(1).consider(&application, from).await
+        self.replica(1).reception.consider(&application, from).await
     }
 }
 
@@ -106,7 +105,8 @@ async fn each_reason_why_a_machine_cannot_join_is_named_and_spends_nothing() {
     let mut replicas = TestReplicas::new(3, 1);
     replicas.start_all(&[1]).await;
     let token = replicas.invite(1).await;
-    let refused = async |change: fn(&mut Application)| replicas.answer(&token, 2, change).await.unwrap_err();
+    let refused =
+        async |change: fn(&mut Application)| replicas.answer(&token, 2, change).await.unwrap_err().to_string();
 
     let unreached = refused(|_| ()).await;
     assert!(unreached.contains("does not reach the new machine") && unreached.contains("/tcp"), "{unreached}");
@@ -128,7 +128,7 @@ async fn each_reason_why_a_machine_cannot_join_is_named_and_spends_nothing() {
     let invitation = replicas.at(1).view().invitation(&token.invitation()).cloned().unwrap();
     assert_eq!(invitation.admission, None, "it is still good");
     replicas.join(&token, 2).await;
-    let spent = replicas.answer(&token, 3, |_| ()).await.unwrap_err();
+    let spent = replicas.answer(&token, 3, |_| ()).await.unwrap_err().to_string();
     assert!(spent.contains("was used before, by replica 2"), "{spent}");
     replicas.stop_all().await;
 }
@@ -156,7 +156,7 @@ async fn secret_is_not_repeated_after_removal() {
     let is_settled = || replicas.at(1).view().invitations().all(|i| i.admission.as_ref().is_some_and(|a| a.settled));
     eventually("replica 2 has joined", is_settled).await;
     replicas.at(1).remove(ReplicaId(2)).await.unwrap();
-    let refused = replicas.answer(&token, 2, accept).await.unwrap_err();
+    let refused = replicas.answer(&token, 2, accept).await.unwrap_err().to_string();
     assert!(refused.contains("was used before, by replica 2"), "{refused}");
     replicas.stop_all().await;
 }
@@ -167,10 +167,11 @@ async fn an_invitation_is_good_for_an_hour() {
     replicas.start_all(&[1]).await;
     let token = replicas.invite(1).await;
     replicas.set_clock(1, Time::now() + Duration::from_secs(3599));
-    let unreached = replicas.answer(&token, 2, |application| application.time_ms += 3_599_000).await.unwrap_err();
+    let unreached =
+        replicas.answer(&token, 2, |application| application.time_ms += 3_599_000).await.unwrap_err().to_string();
     assert!(unreached.contains("does not reach"), "{unreached}");
     replicas.set_clock(1, Time::now() + Duration::from_secs(3601));
-    let late = replicas.answer(&token, 2, |_| ()).await.unwrap_err();
+    let late = replicas.answer(&token, 2, |_| ()).await.unwrap_err().to_string();
     assert!(late.contains("this invitation expired at"), "{late}");
     replicas.stop_all().await;
 }

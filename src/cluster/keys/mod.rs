@@ -7,6 +7,7 @@
 pub mod new_identity;
 pub mod rotation;
 pub mod secret;
+pub mod store;
 
 use crate::keys::secret::{Secret, SecretSlot, Secrets};
 use base64::Engine;

@@ -1,8 +1,9 @@
 //! Autopilot: the leader removes replicas that have been dead for a long time, if the configuration
 //! enables it. The configuration keys have the names that Consul and Vault use.
 
-use crate::membership::{MembershipChange, members};
-use crate::replica::Replica;
+use crate::membership::{MembershipChange, MembershipChanges};
+use crate::raft::node::RaftNode;
+use crate::write::Writer;
 use openraft::ServerState;
 use quorumscale_state::{AdminAction, Command, Origin, ReplicaId};
 use std::collections::BTreeMap;
@@ -47,10 +48,21 @@ struct Server {
     silent_for: Duration,
 }
 
-impl Replica {
+/// The task that removes dead replicas.
+pub struct DeadReplicaCleanup {
+    node: Arc<RaftNode>,
+    writer: Arc<Writer>,
+    membership: Arc<MembershipChanges>,
+}
+
+impl DeadReplicaCleanup {
+    pub fn new(node: &Arc<RaftNode>, writer: &Arc<Writer>, membership: &Arc<MembershipChanges>) -> Self {
+        Self { node: node.clone(), writer: writer.clone(), membership: membership.clone() }
+    }
+
     /// Removes dead replicas, one at a time, while this replica leads.
-    pub async fn run_autopilot(self: Arc<Self>) {
-        let autopilot = self.options.autopilot;
+    pub async fn run(self) {
+        let autopilot = self.node.options().autopilot;
         if !autopilot.cleanup_dead_servers {
             return;
         }
@@ -68,33 +80,33 @@ impl Replica {
                 "autopilot: removing replica {dead}, which has not answered for {:?}",
                 autopilot.dead_server_last_contact_threshold
             );
-            match self.change_here(MembershipChange::Remove(dead)).await {
+            match self.membership.change_here(MembershipChange::Remove(dead)).await {
                 Ok(_) => self.record_autopilot(dead, autopilot.dead_server_last_contact_threshold).await,
-                Err(refusal) => tracing::warn!("autopilot: replica {dead} is not removed: {}", refusal.text),
+                Err(refusal) => tracing::warn!("autopilot: replica {dead} is not removed: {refusal}"),
             }
         }
     }
 
-    async fn record_autopilot(self: &Arc<Self>, dead: ReplicaId, silent_for: Duration) {
-        let origin = Origin::new("autopilot", format!("replica {}", self.id));
+    async fn record_autopilot(&self, dead: ReplicaId, silent_for: Duration) {
+        let origin = Origin::new("autopilot", format!("replica {}", self.node.id()));
         let deed = AdminAction {
             action: "replica.remove".into(),
             subject: format!("replica {dead}"),
             detail: format!("no answer for {silent_for:?}"),
         };
-        if let Err(error) = self.write(origin.into(), Command::Note(deed)).await {
+        if let Err(error) = self.writer.write(origin.into(), Command::Note(deed)).await {
             tracing::warn!("autopilot: that is not in the audit record: {error}");
         }
     }
 
     /// Returns all members, or `None` if this replica does not lead.
     fn servers(&self, heard: &mut BTreeMap<ReplicaId, Instant>) -> Option<Vec<Server>> {
-        let metrics = self.metrics();
+        let metrics = self.node.metrics();
         if metrics.state != ServerState::Leader {
             return None;
         }
-        let contact = self.peer_contact();
-        let members = members(metrics.membership_config.membership());
+        let contact = self.node.peer_contact();
+        let members = self.node.members();
         heard.retain(|id, _| members.contains_key(id));
         let servers = members.into_iter().map(|(id, (_, voter))| {
             let last = contact.iter().find(|peer| peer.id == id).and_then(|peer| peer.last);
@@ -102,7 +114,7 @@ impl Replica {
             if let Some(last) = last {
                 *entry = (*entry).max(last.into());
             }
-            let silent_for = if id == self.id { Duration::ZERO } else { entry.elapsed() };
+            let silent_for = if id == self.node.id() { Duration::ZERO } else { entry.elapsed() };
             Server { id, voter, silent_for }
         });
         Some(servers.collect())

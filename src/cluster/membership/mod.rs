@@ -2,15 +2,20 @@
 //! any replica accepts the request.
 
 pub mod autopilot;
+pub mod refusal;
 
-use crate::RequestContext;
+use crate::fatal::FatalExit;
+use crate::membership::refusal::Refusal;
 use crate::peer::{ConnectProblem, ConnectionPurpose, never_sent};
-use crate::peer_monitor::NoAnswer;
-use crate::raft::types::{self, TypeConfig};
-use crate::replica::{Metrics, Replica};
+use crate::peer_monitor::{Prober, Quorum};
+use crate::raft::backoff::Backoff;
+use crate::raft::leader_transfer::Handover;
+use crate::raft::node::RaftNode;
+use crate::raft::types::{Metrics, TypeConfig};
 use crate::wire::{self, ErrorCode};
-use crate::write::Backoff;
-use crate::{MembershipError, Unavailable};
+use crate::write::Writer;
+use crate::write::compat::ReleaseGate;
+use crate::{MembershipError, RequestContext, Unavailable};
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{BasicNode, ChangeMembers, ServerState};
 use quorumscale_state::{Command, ReplicaId};
@@ -48,61 +53,77 @@ pub enum MembershipChange {
 
 /// The replica that the change was about, or the current leader if it is another replica, or why
 /// the change is refused.
-pub type MembershipOutcome<E = String> = Result<Result<ReplicaId, Option<ReplicaId>>, E>;
+pub type MembershipOutcome<E = Refusal> = Result<Result<ReplicaId, Option<ReplicaId>>, E>;
 
-/// Why a change is refused, and what to do.
-#[derive(Debug)]
-pub struct Refusal {
-    pub code: ErrorCode,
-    pub text: String,
+/// Changes the membership, through the leader if that is another replica.
+pub struct MembershipChanges {
+    node: Arc<RaftNode>,
+    quorum: Arc<Quorum>,
+    fatal: Arc<FatalExit>,
+    writer: Arc<Writer>,
+    prober: Arc<Prober>,
+    handover: Arc<Handover>,
+    gate: Arc<ReleaseGate>,
 }
 
-impl From<String> for Refusal {
-    fn from(text: String) -> Self {
-        Self { code: ErrorCode::Unspecified, text }
+impl MembershipChanges {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        quorum: &Arc<Quorum>,
+        fatal: &Arc<FatalExit>,
+        writer: &Arc<Writer>,
+        prober: &Arc<Prober>,
+        handover: &Arc<Handover>,
+        gate: &Arc<ReleaseGate>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            quorum: quorum.clone(),
+            fatal: fatal.clone(),
+            writer: writer.clone(),
+            prober: prober.clone(),
+            handover: handover.clone(),
+            gate: gate.clone(),
+        }
     }
-}
 
-impl Replica {
     /// Makes a change through the leader, wherever that is.
     pub async fn change(self: &Arc<Self>, change: MembershipChange) -> Result<ReplicaId, MembershipError> {
-        if self.stopping.is_cancelled() {
+        if self.node.stopping().is_cancelled() {
             return Err(Unavailable::Stopping.into());
         }
-        let replica = self.clone();
+        let this = self.clone();
         let task = async move {
             tokio::select! {
-                () = replica.stopping.cancelled() => Err(Unavailable::Stopping.into()),
-                changed = replica.change_somewhere(change) => changed,
+                () = this.node.stopping().cancelled() => Err(Unavailable::Stopping.into()),
+                changed = this.change_somewhere(change) => changed,
             }
         };
-        self.handle.spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
+        self.node.runtime().spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 
-    async fn change_somewhere(self: &Arc<Self>, change: MembershipChange) -> Result<ReplicaId, MembershipError> {
+    async fn change_somewhere(&self, change: MembershipChange) -> Result<ReplicaId, MembershipError> {
         let begun = Instant::now();
         let mut backoff = Backoff::new();
         while begun.elapsed() < LEADER_TIMEOUT {
-            if let Some(leader) = self.leader() {
+            if let Some(leader) = self.node.leader() {
                 // A leader that removed itself would leave the cluster without a leader for a
                 // while, so it first transfers leadership.
                 let leaving = matches!(change, MembershipChange::Remove(id) if id == leader);
-                if leaving && self.metrics().membership_config.membership().voter_ids().count() == 1 {
-                    return Err(MembershipError::Refused(format!(
-                        "replica {leader} is the only voter, and a cluster needs one: add and promote another first"
-                    )));
+                if leaving && self.node.metrics().membership_config.membership().voter_ids().count() == 1 {
+                    return Err(MembershipError::refused(Refusal::OnlyVoter { leader }));
                 }
                 let step = if leaving { MembershipChange::Transfer(None) } else { change.clone() };
-                let changed = match leader == self.id {
+                let changed = match leader == self.node.id() {
                     true => self.change_here(step).await,
                     false => self.change_at(leader, step).await,
                 };
-                match changed.map_err(|refusal| MembershipError::Refused(refusal.text))? {
+                match changed.map_err(MembershipError::refused)? {
                     Ok(id) if !leaving => return Ok(id),
                     Ok(_) | Err(_) => {}
                 }
             }
-            if self.peers.quorum.should_give_up(begun) {
+            if self.quorum.should_give_up(begun) {
                 break;
             }
             backoff.pause().await;
@@ -110,22 +131,20 @@ impl Replica {
         Err(Unavailable::NoQuorum.into())
     }
 
-    async fn change_at(&self, leader: ReplicaId, change: MembershipChange) -> MembershipOutcome<Refusal> {
+    async fn change_at(&self, leader: ReplicaId, change: MembershipChange) -> MembershipOutcome {
         use wire::membership_response::Result;
-        let Some(address) = self.address(leader) else { return Ok(Err(None)) };
-        let mut client = self.links.client(leader, &address, ConnectionPurpose::Calls);
+        let Some(address) = self.node.address(leader) else { return Ok(Err(None)) };
+        let mut client = self.node.links().client(leader, &address, ConnectionPurpose::Calls);
         let call = client.membership(wire::MembershipRequest { change: Some(change.into()) });
-        let unknown = |reason: &str| {
-            Refusal::from(format!(
-                "replica {leader} did not say what became of it ({reason}): look at \"cluster status\""
-            ))
-        };
+        let unknown = |reason: &str| Refusal::NoResponse { leader, reason: reason.to_owned() };
         match tokio::time::timeout(CHANGE_TIMEOUT, call).await {
             Ok(Ok(response)) => {
                 let response = response.into_inner();
                 match response.result {
                     Some(Result::Done(id)) => Ok(Ok(ReplicaId(id))),
-                    Some(Result::Refused(text)) => Err(Refusal { code: ErrorCode::read(response.code, &text), text }),
+                    Some(Result::Refused(text)) => {
+                        Err(Refusal::ByLeader { code: ErrorCode::read(response.code, &text), text })
+                    }
                     Some(Result::NotLeader(other)) => Ok(Err(other.hint())),
                     None => Err(unknown("an empty answer")),
                 }
@@ -137,8 +156,8 @@ impl Replica {
     }
 
     /// Makes a change if this replica leads.
-    pub async fn change_here(self: &Arc<Self>, change: MembershipChange) -> MembershipOutcome<Refusal> {
-        let metrics = self.metrics();
+    pub async fn change_here(&self, change: MembershipChange) -> MembershipOutcome {
+        let metrics = self.node.metrics();
         if metrics.state != ServerState::Leader {
             return Ok(Err(metrics.current_leader.map(ReplicaId)));
         }
@@ -146,7 +165,7 @@ impl Replica {
             MembershipChange::Add(id, address) => self.add_here(&metrics, id, address).await?,
             MembershipChange::Promote(id) => self.promote_here(&metrics, id).await?,
             MembershipChange::Remove(id) => self.remove_here(&metrics, id).await?,
-            MembershipChange::Transfer(to) => self.transfer(to).await?,
+            MembershipChange::Transfer(to) => self.handover.transfer(to).await?,
             MembershipChange::Readdress(id, address, run) => self.readdress_here(&metrics, id, address, run).await?,
         })
     }
@@ -154,24 +173,17 @@ impl Replica {
     /// Changes a member's address. An address that belonged to another replica is safe, because
     /// every call names the replica that it is for. A copy of a replica that still runs at its old
     /// address is refused: both would vote as one replica.
-    async fn readdress_here(
-        &self,
-        metrics: &Metrics,
-        id: ReplicaId,
-        address: String,
-        run: u64,
-    ) -> MembershipOutcome<Refusal> {
+    async fn readdress_here(&self, metrics: &Metrics, id: ReplicaId, address: String, run: u64) -> MembershipOutcome {
         let Some(known) = metrics.membership_config.membership().get_node(&id.0).map(|node| &node.addr) else {
-            return Err(format!("replica {id} is no member").into());
+            return Err(Refusal::NotMember { id });
         };
         // The member itself may answer at its old address, under another host name. The release
         // before this one does not send which process announces itself.
-        if run != 0 && self.ask_member(id, known).await.is_ok_and(|there| there.incarnation != run) {
-            let text = format!("replica {id} runs at {known} already: two processes have its data");
-            return Err(Refusal { code: ErrorCode::DuplicateReplica, text });
+        if run != 0 && self.prober.ask_member(id, known).await.is_ok_and(|there| there.incarnation != run) {
+            return Err(Refusal::DuplicateReplica { id, address: known.clone() });
         }
         let nodes = BTreeMap::from([(id.0, BasicNode::new(&address))]);
-        let change = self.raft.change_membership(ChangeMembers::SetNodes(nodes), true);
+        let change = self.node.raft().change_membership(ChangeMembers::SetNodes(nodes), true);
         Ok(committed(change).await?.map(|_| id))
     }
 
@@ -182,30 +194,34 @@ impl Replica {
     /// one.
     pub async fn announce_address(self: Arc<Self>) {
         loop {
-            let members = members(self.metrics().membership_config.membership());
-            if members.get(&self.id).is_some_and(|(known, _)| *known != self.options.advertise_addr) {
+            let members = self.node.members();
+            if members.get(&self.node.id()).is_some_and(|(known, _)| *known != self.node.options().advertise_addr) {
                 self.announce(&members).await;
             }
             tokio::time::sleep(ANNOUNCE_INTERVAL).await;
         }
     }
 
-    async fn announce(self: &Arc<Self>, members: &BTreeMap<ReplicaId, (String, bool)>) {
-        let change = MembershipChange::Readdress(self.id, self.options.advertise_addr.clone(), self.incarnation);
+    async fn announce(&self, members: &BTreeMap<ReplicaId, (String, bool)>) {
+        let change = MembershipChange::Readdress(
+            self.node.id(),
+            self.node.options().advertise_addr.clone(),
+            self.node.incarnation(),
+        );
         if let Ok(Ok(_)) = self.change_here(change.clone()).await {
             return;
         }
         // Asks the member at this replica's own old address last: nothing answers there, or it is
         // the leader that this process is a copy of.
-        for id in members.keys().filter(|id| **id != self.id).chain([&self.id]) {
+        for id in members.keys().filter(|id| **id != self.node.id()).chain([&self.node.id()]) {
             match self.change_at(*id, change.clone()).await {
                 Ok(Ok(_)) => {
-                    tracing::info!("the peers of replica {} know its new address", self.id);
+                    tracing::info!("the peers of replica {} know its new address", self.node.id());
                     return;
                 }
-                Err(Refusal { code: ErrorCode::DuplicateReplica, text }) => {
+                Err(Refusal::ByLeader { code: ErrorCode::DuplicateReplica, text }) => {
                     let remedy = "disable it here, or, to move it here, stop the other one and copy its data_dir again";
-                    return self.exit_fatally("this replica cannot take its place in the cluster", &text, remedy);
+                    return self.fatal.exit("this replica cannot take its place in the cluster", &text, remedy);
                 }
                 Ok(Err(_)) | Err(_) => {}
             }
@@ -213,65 +229,55 @@ impl Replica {
     }
 
     async fn add_here(&self, metrics: &Metrics, id: ReplicaId, address: String) -> MembershipOutcome {
-        if self.options.listen_addr.is_none() {
-            return Err(format!(
-                "replica {} listens to no peers, so replica {id} would never hear it: set cluster.listen_addr there, and \
-                 restart it first",
-                self.id
-            ));
+        if self.node.options().listen_addr.is_none() {
+            return Err(Refusal::NotListening { leader: self.node.id(), id });
         }
         let membership = metrics.membership_config.membership();
-        if self.feed.removed().contains(&id) {
-            return Err(format!("number {id} belonged to a replica that was removed: choose one that was never used"));
+        if self.node.feed().removed().contains(&id) {
+            return Err(Refusal::Reused { id });
         }
         if membership.voter_ids().any(|voter| voter == id.0) {
-            return Err(format!("replica {id} is a voter already"));
+            return Err(Refusal::AlreadyVoter { id });
         }
         if let Some(node) = membership.get_node(&id.0).filter(|node| node.addr != address) {
-            return Err(format!("replica {id} is a learner already, at {}: remove it, or use that address", node.addr));
+            return Err(Refusal::LearnerElsewhere { id, address: node.addr.clone() });
         }
         if let Some((other, _)) = membership.nodes().find(|(other, node)| **other != id.0 && node.addr == address) {
-            return Err(format!("{address} is replica {other}'s address"));
+            return Err(Refusal::AddressInUse { address, other: ReplicaId(*other) });
         }
         self.probe(id, &address).await?;
-        let added = self.raft.add_learner(id.0, BasicNode::new(&address), false);
+        let added = self.node.raft().add_learner(id.0, BasicNode::new(&address), false);
         let index = match committed(added).await? {
             Ok(response) => response.log_id.index,
             Err(leader) => return Ok(Err(leader)),
         };
         let caught_up = |m: &Metrics| matched(m, id) >= Some(index);
-        match self.raft.wait(Some(CATCH_UP_TIMEOUT)).metrics(caught_up, "a new replica catches up").await {
+        match self.node.raft().wait(Some(CATCH_UP_TIMEOUT)).metrics(caught_up, "a new replica catches up").await {
             Ok(_) => Ok(Ok(id)),
-            Err(_) => Err(format!(
-                "replica {id} was added, but has not caught up within {CATCH_UP_TIMEOUT:?}: {}; it goes on, and \
-                 \"cluster status\" shows how far it is",
-                self.links.explain(id, &address).unwrap_or_else(|| "it is still receiving".into())
-            )),
+            Err(_) => {
+                let reason = self.node.links().explain(id, &address).unwrap_or_else(|| "it is still receiving".into());
+                Err(Refusal::NotCaughtUp { id, reason })
+            }
         }
     }
 
     /// Checks that a replica that is to be added answers, and has no data of another cluster.
-    async fn probe(&self, id: ReplicaId, address: &str) -> Result<(), String> {
-        let status = match self.ask(id, address, PROBE_TIMEOUT).await {
+    async fn probe(&self, id: ReplicaId, address: &str) -> Result<(), Refusal> {
+        let status = match self.prober.ask(id, address, PROBE_TIMEOUT).await {
             Ok(status) => status,
-            Err(NoAnswer { refusal, text }) => {
-                return Err(match self.links.problem(id, address) {
-                    Some(ConnectProblem::OtherSecret) => {
-                        format!("{text}; give it this cluster's secret, and an empty data_dir, then start it again")
-                    }
+            Err(cause) => {
+                return Err(match self.node.links().problem(id, address) {
+                    Some(ConnectProblem::OtherSecret) => Refusal::OtherSecret { cause },
                     // The replica answered, and its text says what is wrong.
-                    Some(ConnectProblem::OtherReplica) => text,
-                    None if refusal.is_some() => text,
-                    _ => format!("{text}; start it first, with cluster.id {id} and this cluster's secret"),
+                    Some(ConnectProblem::OtherReplica) => Refusal::Rejected(cause),
+                    None if cause.refusal.is_some() => Refusal::Rejected(cause),
+                    _ => Refusal::NotRunning { id, cause },
                 });
             }
         };
-        self.check_release(id, &status.version, status.command_format)?;
-        if status.initialized && Some(status.cluster_id) != self.feed.cluster_id() {
-            return Err(format!(
-                "replica {id} has a cluster of its own: set its cluster.peers, and move its data_dir away if nobody needs \
-                 what is in it"
-            ));
+        self.gate.check_release(id, &status.version, status.command_format)?;
+        if status.initialized && Some(status.cluster_id) != self.node.feed().cluster_id() {
+            return Err(Refusal::OtherCluster { id });
         }
         Ok(())
     }
@@ -279,40 +285,40 @@ impl Replica {
     async fn promote_here(&self, metrics: &Metrics, id: ReplicaId) -> MembershipOutcome {
         let membership = metrics.membership_config.membership();
         if membership.get_node(&id.0).is_none() {
-            return Err(format!("replica {id} is no member: run \"cluster add {id} HOST:PORT\" first"));
+            return Err(Refusal::NotAdded { id });
         }
         if membership.voter_ids().any(|voter| voter == id.0) {
             return Ok(Ok(id));
         }
         if !self.answering().await.contains(&id) {
-            return Err(format!("replica {id} does not answer: as a voter it would be missing"));
+            return Err(Refusal::SilentLearner { id });
         }
         let behind = metrics.last_log_index.unwrap_or(0).saturating_sub(matched(metrics, id).unwrap_or(0));
         if behind > PROMOTE_LAG {
-            return Err(format!("replica {id} is {behind} log entries behind: wait until it has caught up"));
+            return Err(Refusal::Behind { id, behind });
         }
-        let change = self.raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id.0])), true);
+        let change = self.node.raft().change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id.0])), true);
         Ok(committed(change).await?.map(|_| id))
     }
 
-    async fn remove_here(self: &Arc<Self>, metrics: &Metrics, id: ReplicaId) -> MembershipOutcome {
-        if id == self.id {
-            return Err(format!("replica {id} leads: hand leadership over first"));
+    async fn remove_here(&self, metrics: &Metrics, id: ReplicaId) -> MembershipOutcome {
+        if id == self.node.id() {
+            return Err(Refusal::IsLeader { id });
         }
         let membership = metrics.membership_config.membership();
         if membership.get_node(&id.0).is_none() {
             // The replica was removed before, but that may not be recorded.
-            if !self.feed.removed().contains(&id) && self.feed.view().replica(id).is_some() {
+            if !self.node.feed().removed().contains(&id) && self.node.feed().view().replica(id).is_some() {
                 return self.record_removed(id).await;
             }
-            return Err(format!("replica {id} is no member"));
+            return Err(Refusal::NotMember { id });
         }
         let change = match membership.voter_ids().any(|voter| voter == id.0) {
             true => {
                 self.check_quorum_without(metrics, id).await?;
-                self.raft.change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([id.0])), false)
+                self.node.raft().change_membership(ChangeMembers::RemoveVoters(BTreeSet::from([id.0])), false)
             }
-            false => self.raft.change_membership(ChangeMembers::RemoveNodes(BTreeSet::from([id.0])), false),
+            false => self.node.raft().change_membership(ChangeMembers::RemoveNodes(BTreeSet::from([id.0])), false),
         };
         match committed(change).await? {
             Ok(_) => self.record_removed(id).await,
@@ -320,16 +326,14 @@ impl Replica {
         }
     }
 
-    async fn record_removed(self: &Arc<Self>, id: ReplicaId) -> MembershipOutcome {
-        match self.write(RequestContext::default(), Command::ReplicaRemoved(id)).await {
+    async fn record_removed(&self, id: ReplicaId) -> MembershipOutcome {
+        match self.writer.write(RequestContext::default(), Command::ReplicaRemoved(id)).await {
             Ok(_) => Ok(Ok(id)),
-            Err(error) => {
-                Err(format!("replica {id} was removed, but that is not recorded yet ({error}): run it again"))
-            }
+            Err(error) => Err(Refusal::RemovalNotRecorded { id, error }),
         }
     }
 
-    async fn check_quorum_without(&self, metrics: &Metrics, id: ReplicaId) -> Result<(), String> {
+    async fn check_quorum_without(&self, metrics: &Metrics, id: ReplicaId) -> Result<(), Refusal> {
         let left: Vec<u64> =
             metrics.membership_config.membership().voter_ids().filter(|voter| *voter != id.0).collect();
         // The voters are asked now: a change that the new majority cannot commit would block the
@@ -338,20 +342,17 @@ impl Replica {
         let alive = left.iter().filter(|voter| answering.contains(&ReplicaId(**voter))).count();
         let needed = left.len() / 2 + 1;
         if left.is_empty() {
-            return Err(format!("replica {id} is the last voter"));
+            return Err(Refusal::LastVoter { id });
         }
         if alive < needed {
-            return Err(format!(
-                "without replica {id} the voters would be {left:?}, of which {alive} answer and {needed} must: start \
-                 the others first, or add one"
-            ));
+            return Err(Refusal::WouldLoseQuorum { id, left, alive, needed });
         }
         Ok(())
     }
 
     /// Returns the members that answer now.
     async fn answering(&self) -> BTreeSet<ReplicaId> {
-        self.ask_all().await.into_iter().filter(|(_, answer)| answer.is_ok()).map(|(id, _)| id).collect()
+        self.prober.ask_all().await.into_iter().filter(|(_, answer)| answer.is_ok()).map(|(id, _)| id).collect()
     }
 }
 
@@ -364,15 +365,15 @@ type Written<T> = Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>
 
 /// Waits for a change to be committed. Returns its result, or the current leader if it is another
 /// replica, or why the change failed.
-async fn committed<T>(change: impl Future<Output = Written<T>>) -> Result<Result<T, Option<ReplicaId>>, String> {
+async fn committed<T>(change: impl Future<Output = Written<T>>) -> Result<Result<T, Option<ReplicaId>>, Refusal> {
     match tokio::time::timeout(COMMIT_TIMEOUT, change).await {
         Ok(Ok(response)) => Ok(Ok(response)),
         Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to)))) => Ok(Err(to.leader_id.map(ReplicaId))),
         Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error)))) => {
-            Err(format!("{error}: wait a moment, then try again"))
+            Err(Refusal::Busy(Box::new(error)))
         }
-        Ok(Err(error)) => Err(format!("it is not known what became of it ({error}): look at \"cluster status\"")),
-        Err(_) => Err(format!("it is not committed after {COMMIT_TIMEOUT:?}: look at \"cluster status\"")),
+        Ok(Err(error)) => Err(Refusal::InDoubt(Box::new(error))),
+        Err(_) => Err(Refusal::NotCommitted),
     }
 }
 
@@ -402,11 +403,4 @@ impl From<MembershipChange> for wire::membership_request::Change {
             MembershipChange::Transfer(to) => Self::TransferTo(to.map_or(0, |id| id.0)),
         }
     }
-}
-
-/// Returns the members with their addresses, and whether each is a voter.
-pub fn members(membership: &types::Membership) -> BTreeMap<ReplicaId, (String, bool)> {
-    let voters: BTreeSet<u64> = membership.voter_ids().collect();
-    let member = |(id, node): (&u64, &BasicNode)| (ReplicaId(*id), (node.addr.clone(), voters.contains(id)));
-    membership.nodes().map(member).collect()
 }

@@ -71,6 +71,16 @@ pub enum ConnectProblem {
     Other(String),
 }
 
+/// The last attempt to connect to a replica failed.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .problem.describe(*.id, .address, .secret_path))]
+pub struct ConnectError {
+    id: ReplicaId,
+    address: String,
+    problem: ConnectProblem,
+    secret_path: PathBuf,
+}
+
 type Peer = (ReplicaId, String);
 
 /// All connections of this replica.
@@ -143,9 +153,15 @@ impl PeerConnections {
         problems.get(&(target, address.to_owned())).cloned()
     }
 
-    /// Returns the same reason as a text for administrators.
-    pub fn explain(&self, target: ReplicaId, address: &str) -> Option<String> {
-        self.problem(target, address).map(|problem| problem.describe(target, address, &self.secret_path))
+    /// Returns the same reason as an error for administrators.
+    pub fn connect_error(&self, id: ReplicaId, address: &str) -> Option<ConnectError> {
+        let problem = self.problem(id, address)?;
+        Some(ConnectError { id, address: address.to_owned(), problem, secret_path: self.secret_path.clone() })
+    }
+
+    /// Returns the text of [`Self::connect_error`].
+    pub fn explain(&self, id: ReplicaId, address: &str) -> Option<String> {
+        self.connect_error(id, address).map(|error| error.to_string())
     }
 
     fn connect(&self, peer: Peer) -> Transport {

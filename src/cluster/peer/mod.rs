@@ -17,7 +17,7 @@ mod server;
 mod tls;
 mod voter_logs;
 
-pub use connections::{ConnectProblem, ConnectionPurpose, MemberClient, PeerConnections, never_sent};
+pub use connections::{ConnectError, ConnectProblem, ConnectionPurpose, MemberClient, PeerConnections, never_sent};
 pub use identity::Checker;
 pub use listen::Listener;
 #[cfg(test)]

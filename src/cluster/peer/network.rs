@@ -4,6 +4,7 @@ use super::connections::{ConnectionPurpose, MemberClient, PeerConnections};
 use super::identity::is_given_up;
 use super::voter_logs::VoterLogs;
 use crate::blocking::blocking;
+use crate::fatal::die;
 use crate::raft::timing::response_timeout;
 use crate::raft::types::{TypeConfig, Vote};
 use crate::store::SnapshotFile;
@@ -20,7 +21,6 @@ use openraft::raft::{
 };
 use openraft::{BasicNode, OptionalSend};
 use quorumscale_state::ReplicaId;
-use quorumscale_util::process::die;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

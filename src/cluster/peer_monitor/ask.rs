@@ -1,8 +1,9 @@
 //! Asks other replicas for their status.
 
-use crate::membership::members;
+use crate::health::clock_skew::PeerClocks;
 use crate::peer::{ConnectionPurpose, PeerConnections, never_sent};
-use crate::replica::Replica;
+use crate::raft::node::RaftNode;
+use crate::status::local::LocalStatus;
 use crate::wire::{self, ErrorCode};
 use futures::future::join_all;
 use quorumscale_state::ReplicaId;
@@ -22,7 +23,8 @@ pub type PeerAnswer = Result<wire::StatusResponse, NoAnswer>;
 pub type PeerAnswers = BTreeMap<ReplicaId, PeerAnswer>;
 
 /// Why a replica did not send its status.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{text}")]
 pub struct NoAnswer {
     /// The error with which the replica refused the request, or `None` if it did not answer.
     pub refusal: Option<ErrorCode>,
@@ -30,6 +32,7 @@ pub struct NoAnswer {
     pub text: String,
 }
 
+#[cfg(test)]
 impl From<&str> for NoAnswer {
     fn from(text: &str) -> Self {
         Self { refusal: None, text: text.into() }
@@ -55,10 +58,21 @@ pub async fn ask(
     Err(NoAnswer { refusal, text: links.explain(id, address).unwrap_or(text) })
 }
 
-impl Replica {
+/// Asks replicas for their status, and measures their clocks and round-trip times along the way.
+pub struct Prober {
+    node: Arc<RaftNode>,
+    clocks: Arc<PeerClocks>,
+    local: Arc<LocalStatus>,
+}
+
+impl Prober {
+    pub fn new(node: &Arc<RaftNode>, clocks: &Arc<PeerClocks>, local: &Arc<LocalStatus>) -> Self {
+        Self { node: node.clone(), clocks: clocks.clone(), local: local.clone() }
+    }
+
     /// Asks every member.
     pub async fn ask_all(&self) -> PeerAnswers {
-        let members = members(self.metrics().membership_config.membership());
+        let members = self.node.members();
         self.ask_each(members.into_iter().map(|(id, (address, _))| (id, address))).await
     }
 
@@ -70,33 +84,33 @@ impl Replica {
 
     /// Asks one replica, which may be this one.
     pub async fn ask_member(&self, id: ReplicaId, address: &str) -> PeerAnswer {
-        if id == self.id {
-            return Ok(self.own_status(id).await);
+        if id == self.node.id() {
+            return Ok(self.local.own_status(id).await);
         }
         // TCP needs two more round trips to connect, or to replace a lost packet.
-        self.ask(id, address, ASK_TIMEOUT + 3 * self.links.round_trips.to(id)).await
+        self.ask(id, address, ASK_TIMEOUT + 3 * self.node.links().round_trips.to(id)).await
     }
 
     /// Asks another replica, and stores the time of its clock and the round-trip time.
     pub async fn ask(&self, id: ReplicaId, address: &str, time_limit: Duration) -> PeerAnswer {
-        let question = wire::StatusRequest { time_ms: self.time_ms() };
+        let question = self.question();
         let sent = Instant::now();
-        let answer = ask(&self.links, (id, address), question, time_limit).await?;
-        if id != self.id {
-            self.links.round_trips.record(id, sent.elapsed());
+        let answer = ask(self.node.links(), (id, address), question, time_limit).await?;
+        if id != self.node.id() {
+            self.node.links().round_trips.record(id, sent.elapsed());
         }
         self.note_clock(id, answer.time_ms);
         Ok(answer)
     }
 
-    /// Returns the time of this machine's clock, for other replicas.
-    pub fn time_ms(&self) -> u64 {
-        u64::try_from(self.clocks.own().0).unwrap_or(0)
+    /// Returns a status request with the time of this machine's clock.
+    pub fn question(&self) -> wire::StatusRequest {
+        wire::StatusRequest { time_ms: self.clocks.own_ms() }
     }
 
     /// Stores the time of another replica's clock.
     pub fn note_clock(&self, id: ReplicaId, time_ms: u64) {
-        if id != self.id {
+        if id != self.node.id() {
             self.clocks.note(id, time_ms);
         }
     }
@@ -104,13 +118,13 @@ impl Replica {
     /// Waits until every member has applied the log up to `index`, for at most `time_limit`: a
     /// member that does not answer may be down for good.
     pub async fn applied_everywhere(self: &Arc<Self>, index: u64, time_limit: Duration) {
-        let replica = self.clone();
-        let task = self.handle.spawn(timeout(time_limit, async move { replica.ask_until_applied(index).await }));
+        let this = self.clone();
+        let task = self.node.runtime().spawn(timeout(time_limit, async move { this.ask_until_applied(index).await }));
         let _: Result<Result<(), _>, _> = task.await;
     }
 
     async fn ask_until_applied(&self, index: u64) {
-        let members = members(self.metrics().membership_config.membership());
+        let members = self.node.members();
         let mut waiting: BTreeMap<ReplicaId, String> = members.into_iter().map(|(id, (at, _))| (id, at)).collect();
         loop {
             let answers = self.ask_each(waiting.clone()).await;

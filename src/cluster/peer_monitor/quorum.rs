@@ -1,7 +1,7 @@
 //! Determines whether this replica is connected to a quorum.
 
-use crate::raft::types;
-use crate::replica::{Metrics, Replica};
+use crate::peer_monitor::{Prober, set_removed};
+use crate::raft::node::RaftNode;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use quorumscale_state::ReplicaId;
@@ -133,30 +133,41 @@ impl Quorum {
     }
 }
 
-impl Replica {
+/// The task that asks the leader whether it has a quorum.
+pub struct QuorumWatch {
+    node: Arc<RaftNode>,
+    quorum: Arc<Quorum>,
+    prober: Arc<Prober>,
+}
+
+impl QuorumWatch {
+    pub fn new(node: &Arc<RaftNode>, quorum: &Arc<Quorum>, prober: &Arc<Prober>) -> Self {
+        Self { node: node.clone(), quorum: quorum.clone(), prober: prober.clone() }
+    }
+
     /// Keeps [`Quorum`] up to date. After a start, this replica does not count as connected until
     /// all log entries that it had on disk are known to be committed, and are applied: after a
     /// power failure it could otherwise show an older state than before.
-    pub async fn follow_quorum(self: Arc<Self>) {
+    pub async fn run(self) {
         tokio::select! {
-            () = self.stopping.cancelled() => return,
+            () = self.node.stopping().cancelled() => return,
             () = self.recovered() => {}
         }
-        let mut changes = self.raft.server_metrics();
+        let mut changes = self.node.raft().server_metrics();
         loop {
             let heard = tokio::select! {
-                () = self.stopping.cancelled() => return,
+                () = self.node.stopping().cancelled() => return,
                 heard = self.ask_leader() => heard,
             };
-            heard.into_iter().for_each(|at| self.peers.quorum.record_contact(at, self.timing().allow(TIMEOUT, 4)));
-            if self.peers.quorum.is_lost() {
-                self.peers.quorum.set(false);
+            heard.into_iter().for_each(|at| self.quorum.record_contact(at, self.node.timing().allow(TIMEOUT, 4)));
+            if self.quorum.is_lost() {
+                self.quorum.set(false);
             }
             // A new leader is asked at once.
-            let leader = self.leader();
+            let leader = self.node.leader();
             let next_leader = async {
                 while changes.changed().await.is_ok() {
-                    if self.leader() != leader {
+                    if self.node.leader() != leader {
                         return;
                     }
                 }
@@ -164,7 +175,7 @@ impl Replica {
                 std::future::pending().await
             };
             tokio::select! {
-                () = self.stopping.cancelled() => return,
+                () = self.node.stopping().cancelled() => return,
                 () = next_leader => {}
                 () = tokio::time::sleep(if heard.is_some() { POLL_INTERVAL } else { POLL_RETRY }) => {}
             }
@@ -172,8 +183,8 @@ impl Replica {
     }
 
     /// Returns when this replica has applied everything that it may have applied before it started.
-    pub async fn recovered(&self) {
-        let mut metrics = self.raft.metrics();
+    async fn recovered(&self) {
+        let mut metrics = self.node.raft().metrics();
         let at_start = metrics.borrow_watched().last_log_index;
         loop {
             let now = metrics.borrow_watched().clone();
@@ -190,33 +201,21 @@ impl Replica {
         }
     }
 
-    /// Returns when a quorum last answered this leader, or `None` if this replica does not lead.
-    pub fn quorum_heard(&self, metrics: &Metrics) -> Option<Instant> {
-        if metrics.state != ServerState::Leader {
-            return None;
-        }
-        // A leader without other voters is its own quorum, and Raft does not record any answers.
-        if metrics.membership_config.membership().voter_ids().all(|voter| voter == self.id.0) {
-            return Some(Instant::now());
-        }
-        metrics.last_quorum_acked.map(types::instant)
-    }
-
     /// Returns when a quorum last answered the leader, if the leader confirms that now.
     async fn ask_leader(&self) -> Option<Instant> {
-        let metrics = self.metrics();
+        let metrics = self.node.metrics();
         if metrics.state == ServerState::Leader {
-            return self.quorum_heard(&metrics);
+            return self.node.quorum_heard(&metrics);
         }
         let leader = ReplicaId(metrics.current_leader?);
-        let address = self.address(leader)?;
+        let address = self.node.address(leader)?;
         let asked = Instant::now();
         let answer = tokio::select! {
-            answer = self.ask_member(leader, &address) => answer.ok()?,
-            () = self.replaced(leader) => return None,
+            answer = self.prober.ask_member(leader, &address) => answer.ok()?,
+            () = self.node.replaced(leader) => return None,
         };
         if answer.caller_removed {
-            self.set_removed();
+            set_removed(&self.node, &self.quorum);
             return None;
         }
         // Both connections have to work: that of the leader to a quorum, and that of this replica

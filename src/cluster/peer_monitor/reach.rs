@@ -4,25 +4,72 @@
 //! leader that most others report as unreachable hands leadership over to a replica that they
 //! reach.
 
-use super::PeerAnswers;
-use crate::membership::members;
-use crate::replica::Replica;
+use super::{PeerAnswers, TIMEOUT};
+use crate::peer_monitor::Quorum;
+use crate::raft::node::RaftNode;
 use crate::{Problem, ProblemKind};
 use openraft::Instant as _;
 use quorumscale_state::ReplicaId;
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 /// A leader that was silent for longer may be dead, and about to be replaced.
 const LEADER_SILENCE: Duration = Duration::from_secs(2);
 
-impl Replica {
+/// The evaluation of the members' latest answers.
+#[derive(Clone, Default)]
+struct Findings {
+    /// Without a quorum: why this replica serves no clients although its leader reaches it.
+    cut_off: Option<Problem>,
+    /// While this replica leads: since when most of the others cannot reach it.
+    missed_since: Option<Instant>,
+}
+
+/// Tracks whether the connections between this replica and the leader work in both directions.
+pub struct Reachability {
+    node: Arc<RaftNode>,
+    quorum: Arc<Quorum>,
+    last: Mutex<Findings>,
+}
+
+impl Reachability {
+    pub fn new(node: &Arc<RaftNode>, quorum: &Arc<Quorum>) -> Self {
+        Self { node: node.clone(), quorum: quorum.clone(), last: Mutex::default() }
+    }
+
+    /// Evaluates the latest answers of all members.
+    pub async fn update(&self, answers: &PeerAnswers) {
+        let (leads, has_quorum) = (*self.node.leadership().borrow(), self.quorum.is_there());
+        let before = self.findings().missed_since;
+        let found = Findings {
+            cut_off: if has_quorum { None } else { self.find_cut_off(answers).await },
+            missed_since: (leads && self.is_missed_by(answers)).then(|| before.unwrap_or_else(Instant::now)),
+        };
+        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = found;
+    }
+
+    /// Returns whether most of the others have not reached this leader for so long that it has to
+    /// hand leadership over.
+    pub fn is_missed(&self) -> bool {
+        self.findings().missed_since.is_some_and(|since| since.elapsed() >= TIMEOUT)
+    }
+
+    /// Returns why this replica serves no clients although its leader reaches it, if that is so.
+    pub fn cut_off(&self) -> Option<Problem> {
+        self.findings().cut_off.filter(|_| !self.quorum.is_there())
+    }
+
+    fn findings(&self) -> Findings {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// Determines from the members' answers, while there is no quorum, whether this replica cannot
     /// reach its leader.
-    pub async fn find_cut_off(&self, answers: &PeerAnswers) -> Option<Problem> {
-        let hears_leader = self.peers.quorum.is_lost() && self.has_recent_leader_contact().await;
-        let leader = self.leader().filter(|leader| hears_leader && *leader != self.id)?;
-        let members = members(self.metrics().membership_config.membership());
+    async fn find_cut_off(&self, answers: &PeerAnswers) -> Option<Problem> {
+        let hears_leader = self.quorum.is_lost() && self.has_recent_leader_contact().await;
+        let leader = self.node.leader().filter(|leader| hears_leader && *leader != self.node.id())?;
+        let members = self.node.members();
         let (address, _) = members.get(&leader)?;
         let voters = members.iter().filter(|(_, (_, votes))| *votes).map(|(id, _)| *id).collect();
         let reached = answers.iter().filter(|(_, answer)| answer.is_ok()).map(|(id, _)| *id).collect();
@@ -40,15 +87,16 @@ impl Replica {
     /// Returns whether the leader sent a message recently. Raft records each message of the leader
     /// that it follows.
     async fn has_recent_leader_contact(&self) -> bool {
-        let heard = self.raft.with_raft_state(|state| state.vote_last_modified()).await;
-        heard.ok().flatten().is_some_and(|at| at.elapsed() < self.timing().allow(LEADER_SILENCE, 2))
+        let heard = self.node.raft().with_raft_state(|state| state.vote_last_modified()).await;
+        heard.ok().flatten().is_some_and(|at| at.elapsed() < self.node.timing().allow(LEADER_SILENCE, 2))
     }
 
     /// Returns whether most of the other voters report that they cannot reach this leader, but
     /// could follow another one.
-    pub fn is_missed_by(&self, answers: &PeerAnswers) -> bool {
-        let members = members(self.metrics().membership_config.membership());
-        let others = members.iter().filter(|(id, (_, votes))| *votes && **id != self.id).map(|(id, _)| *id).collect();
+    fn is_missed_by(&self, answers: &PeerAnswers) -> bool {
+        let members = self.node.members();
+        let others =
+            members.iter().filter(|(id, (_, votes))| *votes && **id != self.node.id()).map(|(id, _)| *id).collect();
         is_missed_by_most(&others, answers)
     }
 }

@@ -3,8 +3,8 @@
 
 use super::PeerAnswers;
 use crate::peer::ConnectionPurpose;
-use crate::replica::Replica;
-use crate::wire;
+use crate::peer_monitor::Prober;
+use crate::raft::node::RaftNode;
 use futures::future::{join, join_all};
 use quorumscale_state::ReplicaId;
 use std::collections::BTreeSet;
@@ -18,22 +18,22 @@ pub struct Standby(BTreeSet<(ReplicaId, u64)>);
 
 impl Standby {
     /// Connects to each replica that has started, or has become reachable again, since the last call.
-    pub async fn connect(&mut self, replica: &Replica, answers: &PeerAnswers) {
-        let others = answers.iter().filter(|(id, _)| **id != replica.id && replica.timing().is_distant);
+    pub async fn connect(&mut self, node: &RaftNode, prober: &Prober, answers: &PeerAnswers) {
+        let others = answers.iter().filter(|(id, _)| **id != node.id() && node.timing().is_distant);
         let runs: BTreeSet<_> =
             others.filter_map(|(id, answer)| Some((*id, answer.as_ref().ok()?.incarnation))).collect();
-        let opened = join_all(runs.difference(&self.0).map(|run| open(replica, *run))).await;
+        let opened = join_all(runs.difference(&self.0).map(|run| open(node, prober, *run))).await;
         self.0.retain(|run| runs.contains(run));
         self.0.extend(opened.into_iter().flatten());
     }
 }
 
 /// Returns `run` if both connections work.
-async fn open(replica: &Replica, run: (ReplicaId, u64)) -> Option<(ReplicaId, u64)> {
-    let address = replica.address(run.0)?;
+async fn open(node: &RaftNode, prober: &Prober, run: (ReplicaId, u64)) -> Option<(ReplicaId, u64)> {
+    let address = node.address(run.0)?;
     let call = |purpose| {
-        let mut client = replica.links.client(run.0, &address, purpose);
-        let request = wire::StatusRequest { time_ms: replica.time_ms() };
+        let mut client = node.links().client(run.0, &address, purpose);
+        let request = prober.question();
         async move { client.status(request).await.is_ok() }
     };
     let both = join(call(ConnectionPurpose::Log), call(ConnectionPurpose::Heartbeat));

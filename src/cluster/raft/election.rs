@@ -5,22 +5,25 @@
 //! fail between regions. So openraft gets values that are long enough for any distance, and this module acts before
 //! they expire. openraft still counts the votes.
 
+use crate::peer_monitor::Quorum;
+use crate::raft::election_history::ElectionHistory;
+use crate::raft::node::{RaftNode, ReplicaStopped};
 use crate::raft::timing::Timing;
-use crate::raft::types::{self, LogId, TypeConfig, Vote};
-use crate::replica::{Replica, ReplicaStopped};
-use openraft::async_runtime::watch::WatchReceiver;
+use crate::raft::types::{LogId, TypeConfig, Vote};
+use crate::wire::TransferResult;
 use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
 use openraft::{Instant as _, ServerState};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::sync::CancellationToken;
 
 /// No replica has this ID.
 const NOBODY: u64 = 0;
 
 /// This replica's part in elections at one moment.
-pub struct VoterState {
-    pub vote: Vote,
+struct VoterState {
+    vote: Vote,
     last_log: Option<LogId>,
     leads: bool,
     is_only_voter: bool,
@@ -40,15 +43,33 @@ impl VoterState {
     }
 }
 
-impl Replica {
+/// This replica's part in elections.
+pub struct Elections {
+    node: Arc<RaftNode>,
+    quorum: Arc<Quorum>,
+    history: Arc<ElectionHistory>,
+    /// Canceled when this replica should no longer become the leader.
+    leaving: CancellationToken,
+}
+
+impl Elections {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        quorum: &Arc<Quorum>,
+        history: &Arc<ElectionHistory>,
+        leaving: &CancellationToken,
+    ) -> Self {
+        Self { node: node.clone(), quorum: quorum.clone(), history: history.clone(), leaving: leaving.clone() }
+    }
+
     /// Sends heartbeats while this replica leads.
     pub async fn send_heartbeats(self: Arc<Self>) {
         loop {
-            let timing = self.timing();
+            let timing = self.node.timing();
             let next = Instant::now() + timing.heartbeat_interval;
-            if self.is_leader() {
+            if self.node.is_leader() {
                 let Ok(state) = self.voter_state().await else { return };
-                if timing.sends_heartbeats(state.silence) && self.raft.trigger().heartbeat().await.is_err() {
+                if timing.sends_heartbeats(state.silence) && self.node.raft().trigger().heartbeat().await.is_err() {
                     return;
                 }
             }
@@ -58,14 +79,14 @@ impl Replica {
 
     /// Requests votes whenever the leader has been silent for too long.
     pub async fn run_election_timer(self: Arc<Self>) {
-        let random_delay = || rand::random_range(self.timing().election_delay);
+        let random_delay = || rand::random_range(self.node.timing().election_delay);
         let mut delay = random_delay();
         while let Ok(state) = self.voter_state().await {
-            let timing = self.timing();
+            let timing = self.node.timing();
             let wait = if state.vote.is_committed() { timing.follower_lease } else { timing.election_duration() };
             let left = (wait + delay).saturating_sub(state.silence);
             // A replica that is stopping would be a leader for only a moment. openraft elects a single voter.
-            if state.leads || state.is_only_voter || self.leaving.is_cancelled() || self.peers.quorum.is_removed() {
+            if state.leads || state.is_only_voter || self.leaving.is_cancelled() || self.quorum.is_removed() {
                 sleep(delay).await;
             } else if left.is_zero() {
                 self.campaign(state.vote).await;
@@ -80,40 +101,35 @@ impl Replica {
     /// Starts a pre-vote, which leads to an election if a quorum has lost the leader. Does nothing on a learner.
     async fn campaign(&self, vote: Vote) {
         // Both calls only fail if Raft has stopped. The first one ends openraft's own lease, which would block the second.
-        let _ = self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, NOBODY, None)).await;
-        let _ = self.raft.trigger().elect(true).await;
+        let _ = self.node.raft().handle_transfer_leader(TransferLeaderRequest::new(vote, NOBODY, None)).await;
+        let _ = self.node.raft().trigger().elect(true).await;
     }
 
     /// Reports whether this replica would grant a vote, without changing anything.
     pub async fn pre_vote(&self, request: VoteRequest<TypeConfig>) -> Result<VoteResponse<TypeConfig>, ReplicaStopped> {
         let state = self.voter_state().await?;
         let is_electable = request.last_log_id >= state.last_log && request.vote >= state.vote;
-        Ok(state.response(is_electable && !state.has_live_leader(&self.timing())))
+        Ok(state.response(is_electable && !state.has_live_leader(&self.node.timing())))
     }
 
     /// Handles a candidate's request for a vote.
     pub async fn vote(&self, request: VoteRequest<TypeConfig>) -> Result<VoteResponse<TypeConfig>, ReplicaStopped> {
         if request.leadership_transfer {
-            self.elections.record_transfer(request.vote.leader_id().term);
+            self.history.record_transfer(request.vote.leader_id().term);
         } else {
             let state = self.voter_state().await?;
-            if state.has_live_leader(&self.timing()) {
+            if state.has_live_leader(&self.node.timing()) {
                 return Ok(state.response(false));
             }
         }
         // The flag's only effect is that openraft skips the check of its own lease.
-        self.raft.vote(VoteRequest { leadership_transfer: true, ..request }).await.map_err(|_| ReplicaStopped)
-    }
-
-    /// Returns true if this replica leads, but has probably been cut off from its quorum.
-    pub fn has_lease_expired(&self) -> bool {
-        self.quorum_silence().is_some_and(|silence| silence >= self.timing().leader_lease)
+        self.node.raft().vote(VoteRequest { leadership_transfer: true, ..request }).await.map_err(|_| ReplicaStopped)
     }
 
     /// Reads the state from Raft itself, because its metrics can lag behind.
-    pub async fn voter_state(&self) -> Result<VoterState, ReplicaStopped> {
-        let id = self.id.0;
-        let state = self.raft.with_raft_state(move |state| VoterState {
+    async fn voter_state(&self) -> Result<VoterState, ReplicaStopped> {
+        let id = self.node.id().0;
+        let state = self.node.raft().with_raft_state(move |state| VoterState {
             vote: *state.vote_ref(),
             last_log: state.log_ids.last().copied(),
             leads: state.server_state == ServerState::Leader,
@@ -121,17 +137,16 @@ impl Replica {
             silence: state.vote_last_modified().map_or(Duration::MAX, |at| at.elapsed()),
         });
         let state = state.await.map_err(|_| ReplicaStopped)?;
-        let silence = self.quorum_silence().filter(|_| state.leads).unwrap_or(state.silence);
+        let silence = self.node.quorum_silence().filter(|_| state.leads).unwrap_or(state.silence);
         Ok(VoterState { silence, ..state })
     }
 
-    /// Returns the time since a quorum acknowledged this leader, or `None` if none has yet.
-    fn quorum_silence(&self) -> Option<Duration> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        if metrics.membership_config.membership().voter_ids().eq([self.id.0]) {
-            return Some(Duration::ZERO);
-        }
-        metrics.last_quorum_acked.filter(|_| metrics.state == ServerState::Leader).map(types::age)
+    /// Handles a leader's announcement that it transfers leadership.
+    pub async fn accept_transfer(
+        &self,
+        request: TransferLeaderRequest<TypeConfig>,
+    ) -> Result<TransferResult, ReplicaStopped> {
+        self.history.record_transfer(request.from_leader().leader_id().term.saturating_add(1));
+        self.node.raft().handle_transfer_leader(request).await.map_err(|_| ReplicaStopped)
     }
 }

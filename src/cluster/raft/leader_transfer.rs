@@ -8,10 +8,14 @@
 //! over.
 
 use crate::membership::{MembershipOutcome, matched};
-use crate::replica::{Metrics, Replica};
+use crate::peer_monitor::Prober;
+use crate::raft::election_history::ElectionHistory;
+use crate::raft::node::RaftNode;
+use crate::raft::types::Metrics;
 use openraft::ServerState;
-use quorumscale_state::{ReplicaId, Standing};
+use quorumscale_state::ReplicaId;
 use std::cmp::Reverse;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -19,36 +23,83 @@ use tokio::time::{Instant, timeout};
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout for a successor to answer that it is alive, on a LAN.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long a stopping leader waits for another replica to take over, on a LAN.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Replica {
+/// Why leadership was not transferred as requested.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TransferError {
+    #[error("replica {0} is no voter")]
+    NotVoter(ReplicaId),
+    #[error("replica {0} does not answer")]
+    Silent(ReplicaId),
+    #[error("no other voter answers")]
+    NoSuccessor,
+    #[error("every other voter that answers is stopping")]
+    AllStopping,
+    #[error("replica {to} did not take over, and replica {leader} leads now: try again")]
+    OtherWon { to: ReplicaId, leader: ReplicaId },
+    #[error("replica {to} did not take over within {time_limit:.1?}: try again")]
+    Timeout { to: ReplicaId, time_limit: Duration },
+    #[error("this replica is stopping")]
+    Stopping,
+}
+
+/// Transfers leadership away from this replica.
+pub struct Handover {
+    node: Arc<RaftNode>,
+    prober: Arc<Prober>,
+    history: Arc<ElectionHistory>,
+}
+
+impl Handover {
+    pub fn new(node: &Arc<RaftNode>, prober: &Arc<Prober>, history: &Arc<ElectionHistory>) -> Self {
+        Self { node: node.clone(), prober: prober.clone(), history: history.clone() }
+    }
+
+    /// Transfers leadership before this replica stops, if it leads and another voter can take over.
+    pub async fn before_stopping(&self) {
+        let metrics = self.node.metrics();
+        let voters = metrics.membership_config.membership().voter_ids().count();
+        if metrics.state != ServerState::Leader || voters < 2 || !self.node.majority_answers(&metrics) {
+            return;
+        }
+        match tokio::time::timeout(self.node.timing().allow(HANDOVER_TIMEOUT, 2), self.transfer(None)).await {
+            Ok(Ok(Ok(to))) => tracing::info!("replica {to} leads now"),
+            Ok(Ok(Err(_))) => {}
+            Ok(Err(reason)) => tracing::warn!("stopping without handing leadership over: {reason}"),
+            Err(_) => tracing::warn!("stopping without handing leadership over: nobody took it in time"),
+        }
+    }
+
     /// Transfers leadership if this replica leads. With `None`, the most up-to-date voter takes
     /// over.
-    pub async fn transfer(&self, to: Option<ReplicaId>) -> MembershipOutcome {
-        let metrics = self.metrics();
+    pub async fn transfer(&self, to: Option<ReplicaId>) -> MembershipOutcome<TransferError> {
+        let metrics = self.node.metrics();
         if metrics.state != ServerState::Leader {
             return Ok(Err(metrics.current_leader.map(ReplicaId)));
         }
-        if to == Some(self.id) {
-            return Ok(Ok(self.id));
+        if to == Some(self.node.id()) {
+            return Ok(Ok(self.node.id()));
         }
         let mut successors = self.successors(&metrics);
         if let Some(to) = to {
             if !metrics.membership_config.membership().voter_ids().any(|voter| voter == to.0) {
-                return Err(format!("replica {to} is no voter"));
+                return Err(TransferError::NotVoter(to));
             }
-            if !self.is_alive(&metrics, to) || !self.is_there(to).await {
-                return Err(format!("replica {to} does not answer"));
+            if !self.node.is_alive(&metrics, to) || !self.is_there(to).await {
+                return Err(TransferError::Silent(to));
             }
             successors.retain(|other| *other != to);
             successors.insert(0, to);
         } else {
             // When all replicas stop at once, a voter that is already stopping would not take over.
             let others = successors.len();
-            successors.retain(|voter| !self.is_leaving(*voter));
+            successors.retain(|voter| !self.node.is_leaving(*voter));
             if successors.is_empty() {
                 return Err(match others {
-                    0 => "no other voter answers".into(),
-                    _ => "every other voter that answers is stopping".into(),
+                    0 => TransferError::NoSuccessor,
+                    _ => TransferError::AllStopping,
                 });
             }
             // A voter that froze a moment ago still counts as alive. If none answers in time, the
@@ -62,25 +113,23 @@ impl Replica {
         }
         let leader = self.hand_to(&successors).await?;
         match to {
-            Some(to) if to != leader => {
-                Err(format!("replica {to} did not take over, and replica {leader} leads now: try again"))
-            }
+            Some(to) if to != leader => Err(TransferError::OtherWon { to, leader }),
             _ => Ok(Ok(leader)),
         }
     }
 
     /// Makes the first of these voters the leader, or the next one if it does not take over.
     /// Returns the new leader.
-    pub async fn hand_to(&self, successors: &[ReplicaId]) -> Result<ReplicaId, String> {
-        let (begun, timing) = (Instant::now(), self.timing());
+    pub async fn hand_to(&self, successors: &[ReplicaId]) -> Result<ReplicaId, TransferError> {
+        let (begun, timing) = (Instant::now(), self.node.timing());
         let time_limit = timing.allow(TRANSFER_TIMEOUT, 8);
-        self.elections.record_transfer(self.metrics().current_term + 1);
+        self.history.record_transfer(self.node.metrics().current_term + 1);
         for next in successors.iter().cycle() {
-            if self.raft.trigger().transfer_leader(next.0).await.is_err() {
-                return Err("this replica is stopping".into());
+            if self.node.raft().trigger().transfer_leader(next.0).await.is_err() {
+                return Err(TransferError::Stopping);
             }
-            let is_replaced = |m: &Metrics| m.current_leader.is_some_and(|leader| leader != self.id.0);
-            let wait = self.raft.wait(Some(timing.allow(timing.election_delay.start, 4)));
+            let is_replaced = |m: &Metrics| m.current_leader.is_some_and(|leader| leader != self.node.id().0);
+            let wait = self.node.raft().wait(Some(timing.allow(timing.election_delay.start, 4)));
             let replaced = wait.metrics(is_replaced, "another replica leads").await;
             if let Some(leader) = replaced.ok().and_then(|metrics| metrics.current_leader) {
                 return Ok(ReplicaId(leader));
@@ -91,35 +140,31 @@ impl Replica {
         }
         match successors.first() {
             Some(first) if self.says_that_it_leads(*first).await => Ok(*first),
-            Some(first) => Err(format!("replica {first} did not take over within {time_limit:.1?}: try again")),
-            None => Err("no other voter answers".into()),
+            Some(first) => Err(TransferError::Timeout { to: *first, time_limit }),
+            None => Err(TransferError::NoSuccessor),
         }
     }
 
     /// Returns the other voters that answered this leader recently, the most up-to-date first.
     fn successors(&self, metrics: &Metrics) -> Vec<ReplicaId> {
         let voters = metrics.membership_config.membership().voter_ids().map(ReplicaId);
-        let mut others: Vec<_> = voters.filter(|id| *id != self.id && self.is_alive(metrics, *id)).collect();
+        let mut others: Vec<_> =
+            voters.filter(|id| *id != self.node.id() && self.node.is_alive(metrics, *id)).collect();
         others.sort_by_key(|id| Reverse(matched(metrics, *id)));
         others
     }
 
     /// Returns whether a replica answers now.
     async fn is_there(&self, id: ReplicaId) -> bool {
-        let Some(address) = self.address(id) else { return false };
-        let time_limit = self.timing().allow(PROBE_TIMEOUT, 3);
-        timeout(time_limit, self.ask_member(id, &address)).await.is_ok_and(|answer| answer.is_ok())
+        let Some(address) = self.node.address(id) else { return false };
+        let time_limit = self.node.timing().allow(PROBE_TIMEOUT, 3);
+        timeout(time_limit, self.prober.ask_member(id, &address)).await.is_ok_and(|answer| answer.is_ok())
     }
 
     /// Asks the new leader itself: if it cannot reach this replica, Raft here does not learn about
     /// it.
     async fn says_that_it_leads(&self, id: ReplicaId) -> bool {
-        let Some(address) = self.address(id) else { return false };
-        self.ask_member(id, &address).await.is_ok_and(|answer| answer.leader == id.0)
-    }
-
-    /// Returns whether a member reported that it stops, and has not started again since.
-    pub fn is_leaving(&self, id: ReplicaId) -> bool {
-        self.feed.view().replica(id).is_some_and(|replica| replica.standing == Standing::Leaving)
+        let Some(address) = self.node.address(id) else { return false };
+        self.prober.ask_member(id, &address).await.is_ok_and(|answer| answer.leader == id.0)
     }
 }

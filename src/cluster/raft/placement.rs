@@ -1,7 +1,8 @@
 //! Moves leadership to the preferred leader, or else to a replica that is much closer to a quorum.
 
 use crate::peer_monitor::PeerAnswers;
-use crate::replica::Replica;
+use crate::raft::leader_transfer::Handover;
+use crate::raft::node::RaftNode;
 use crate::status::report::HEALTHY_LAG;
 use crate::wire::StatusResponse;
 use quorumscale_state::ReplicaId;
@@ -37,26 +38,24 @@ struct Poll<'a> {
     voters: usize,
 }
 
-impl Replica {
+impl Placement {
     /// Transfers leadership if this replica leads and another one should.
-    pub async fn place_leader(&self, placement: &mut Placement, answers: &PeerAnswers) {
-        let voters: Vec<ReplicaId> = self.metrics().membership_config.membership().voter_ids().map(ReplicaId).collect();
-        let status = |id: &ReplicaId| answers.get(id)?.as_ref().ok().filter(|_| !self.is_leaving(*id));
-        let Some(leader) = status(&self.id).filter(|_| self.is_leader()) else {
-            *placement = Placement { last_move: placement.last_move, ..Placement::default() };
+    pub async fn place_leader(&mut self, node: &RaftNode, handover: &Handover, answers: &PeerAnswers) {
+        let voters: Vec<ReplicaId> = node.metrics().membership_config.membership().voter_ids().map(ReplicaId).collect();
+        let status = |id: &ReplicaId| answers.get(id)?.as_ref().ok().filter(|_| !node.is_leaving(*id));
+        let Some(leader) = status(&node.id()).filter(|_| node.is_leader()) else {
+            *self = Placement { last_move: self.last_move, ..Placement::default() };
             return;
         };
         let poll = Poll { leader, reachable: voters.iter().filter_map(status).collect(), voters: voters.len() };
-        let Some(to) = placement.decide(&poll) else { return };
+        let Some(to) = self.decide(&poll) else { return };
         let reason = if to == leader.preferred_leader { "is the preferred leader" } else { "is closer to a quorum" };
         tracing::info!("transferring leadership to replica {to}, which {reason}");
-        if let Err(error) = self.transfer(Some(ReplicaId(to))).await {
+        if let Err(error) = handover.transfer(Some(ReplicaId(to))).await {
             tracing::warn!("cannot transfer leadership to replica {to}: {error}");
         }
     }
-}
 
-impl Placement {
     /// Returns the replica that should take over now.
     fn decide(&mut self, poll: &Poll<'_>) -> Option<u64> {
         let before = std::mem::take(&mut self.healthy);

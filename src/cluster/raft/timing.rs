@@ -4,9 +4,6 @@
 
 use crate::Options;
 use crate::peer::round_trips::Estimate;
-use crate::replica::Replica;
-use openraft::async_runtime::watch::WatchReceiver;
-use quorumscale_state::ReplicaId;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -82,17 +79,10 @@ impl Timing {
     }
 }
 
-impl Replica {
-    pub fn timing(&self) -> Timing {
-        let membership = self.raft.server_metrics().borrow_watched().membership_config.clone();
-        let voters = membership.membership().voter_ids().map(ReplicaId);
-        Timing::new(&self.options, self.links.round_trips.farthest(voters))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorumscale_state::ReplicaId;
 
     fn timing(millis: u64, fixed_election_timeout: bool) -> Timing {
         let defaults = Options::for_tests(ReplicaId(1), "data".into(), crate::tests::settings());

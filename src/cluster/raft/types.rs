@@ -24,6 +24,7 @@ pub type Membership = openraft::Membership<u64, openraft::BasicNode>;
 pub type StoredMembership = alias::StoredMembershipOf<TypeConfig>;
 pub type SnapshotMeta = alias::SnapshotMetaOf<TypeConfig>;
 pub type Raft = openraft::Raft<TypeConfig, crate::store::StateMachine>;
+pub type Metrics = openraft::RaftMetrics<TypeConfig>;
 
 /// A proposal in the log, as JSON. It is decoded when it is applied.
 #[derive(Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

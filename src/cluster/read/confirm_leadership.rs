@@ -4,8 +4,8 @@
 //! for the previous heartbeat first.
 
 use crate::peer::{ConnectionPurpose, MemberClient};
+use crate::raft::node::RaftNode;
 use crate::raft::types::Vote;
-use crate::replica::Replica;
 use crate::wire::{self, append_response};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -24,17 +24,24 @@ const MESSAGES: BatchLimits =
 
 type Queue = Batcher<Vote, bool>;
 
-/// The pending confirmations for each voter.
-#[derive(Default)]
-pub struct Confirmations(Mutex<BTreeMap<u64, Arc<Queue>>>);
+/// Asks the voters to confirm that this replica leads.
+pub struct Confirmations {
+    node: Arc<RaftNode>,
+    /// The pending confirmations for each voter.
+    queues: Mutex<BTreeMap<u64, Arc<Queue>>>,
+}
 
-impl Replica {
+impl Confirmations {
+    pub fn new(node: &Arc<RaftNode>) -> Self {
+        Self { node: node.clone(), queues: Mutex::default() }
+    }
+
     /// Returns true if a quorum has had no newer vote than `vote` at some time after the read began. The caller has
     /// established that for this replica, and for `witness`.
     pub async fn confirm_leadership(&self, vote: Vote, witness: Option<ReplicaId>) -> bool {
-        let stored = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let stored = self.node.raft().server_metrics().borrow_watched().membership_config.clone();
         let membership = stored.membership();
-        let mut confirmed: BTreeSet<u64> = witness.into_iter().chain([self.id]).map(|id| id.0).collect();
+        let mut confirmed: BTreeSet<u64> = witness.into_iter().chain([self.node.id()]).map(|id| id.0).collect();
         let others = membership.voter_ids().filter(|id| !confirmed.contains(id));
         let mut pending: FuturesUnordered<_> = others.map(|id| self.ask_to_confirm(id, vote)).collect();
         let configs = membership.get_joint_config();
@@ -47,18 +54,18 @@ impl Replica {
 
     /// Returns the voter's ID if it accepts `vote`.
     async fn ask_to_confirm(&self, voter: u64, vote: Vote) -> Option<u64> {
-        let address = self.address(ReplicaId(voter))?;
+        let address = self.node.address(ReplicaId(voter))?;
         let queue = {
-            let mut queues = self.confirmations.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
             queues.entry(voter).or_insert_with(|| Arc::new(Queue::new(MESSAGES))).clone()
         };
-        queue.set_pipelined(self.timing().is_distant);
-        let links = self.links.clone();
+        queue.set_pipelined(self.node.timing().is_distant);
+        let links = self.node.links().clone();
         let run = move |votes| {
             let address = links.member_address(ReplicaId(voter)).unwrap_or_else(|| address.clone());
             send(links.client(ReplicaId(voter), &address, ConnectionPurpose::Calls), votes)
         };
-        queue.add(&self.handle, vote, 0, run).await?.then_some(voter)
+        queue.add(self.node.runtime(), vote, 0, run).await?.then_some(voter)
     }
 }
 

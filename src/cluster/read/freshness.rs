@@ -1,12 +1,7 @@
 //! Tracks when this replica's state was last known to be current.
 
-use crate::replica::Replica;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
-
-/// The interval between background reads. Even if a read takes two round trips of 300 ms, the newest proof stays less
-/// than a second old.
-const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A point in time by both clocks: one stops while the machine is suspended, and the other can be set.
 #[derive(Clone, Copy)]
@@ -35,19 +30,5 @@ impl Freshness {
         newest.is_some_and(|Moment(monotonic, wall)| {
             monotonic.elapsed() < max_age && wall.elapsed().is_ok_and(|age| age < max_age)
         })
-    }
-}
-
-impl Replica {
-    /// Reads in the background while replicas are far apart, so that checking a credential costs no round trip.
-    pub async fn stay_fresh(self: Arc<Self>) {
-        loop {
-            tokio::time::sleep(REFRESH_INTERVAL).await;
-            if self.timing().is_distant && self.peers.quorum.is_there() {
-                let replica = self.clone();
-                // Each read has a timeout, which limits how many overlap.
-                tokio::spawn(async move { replica.linearizable().await.map(drop) });
-            }
-        }
     }
 }

@@ -7,13 +7,14 @@
 pub mod confirm_leadership;
 pub mod freshness;
 
-use crate::Unavailable;
 use crate::peer::ConnectionPurpose;
+use crate::peer_monitor::Quorum;
+use crate::raft::backoff::Backoff;
+use crate::raft::node::{RaftNode, ReplicaStopped};
 use crate::raft::types::{LogId, Vote};
-use crate::read::freshness::Moment;
-use crate::replica::{Replica, ReplicaStopped};
-use crate::wire;
-use crate::write::Backoff;
+use crate::read::confirm_leadership::Confirmations;
+use crate::read::freshness::{Freshness, Moment};
+use crate::{Unavailable, wire};
 use openraft::LinearizerOption;
 use openraft::errors::{LinearizableReadError, RaftError};
 use quorumscale_state::{ReplicaId, State};
@@ -25,6 +26,9 @@ use tokio::time::Instant;
 const READ_TIMEOUT: Duration = Duration::from_secs(6);
 /// The timeout for the leader to confirm its leadership with a quorum and answer.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The interval between background reads. Even if a read takes two round trips of 300 ms, the newest proof stays less
+/// than a second old.
+const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How far the log has to be applied before a read.
 #[derive(Debug, PartialEq)]
@@ -46,23 +50,57 @@ impl ReadPosition {
     }
 }
 
-impl Replica {
+/// The read path.
+pub struct Reader {
+    node: Arc<RaftNode>,
+    quorum: Arc<Quorum>,
+    confirmations: Confirmations,
+    freshness: Freshness,
+}
+
+impl Reader {
+    pub fn new(node: &Arc<RaftNode>, quorum: &Arc<Quorum>) -> Self {
+        Self {
+            node: node.clone(),
+            quorum: quorum.clone(),
+            confirmations: Confirmations::new(node),
+            freshness: Freshness::default(),
+        }
+    }
+
     /// Returns a view that contains every write that was acknowledged before the call.
     pub async fn linearizable(self: &Arc<Self>) -> Result<Arc<State>, Unavailable> {
-        if self.stopping.is_cancelled() {
+        if self.node.stopping().is_cancelled() {
             return Err(Unavailable::Stopping);
         }
-        if self.peers.quorum.is_removed() {
-            return Err(Unavailable::Removed(self.id));
+        if self.quorum.is_removed() {
+            return Err(Unavailable::Removed(self.node.id()));
         }
-        let replica = self.clone();
+        let this = self.clone();
         let task = async move {
             tokio::select! {
-                () = replica.stopping.cancelled() => Err(Unavailable::Stopping),
-                view = replica.read() => view,
+                () = this.node.stopping().cancelled() => Err(Unavailable::Stopping),
+                view = this.read() => view,
             }
         };
-        self.handle.spawn(task).await.unwrap_or(Err(Unavailable::Stopping))
+        self.node.runtime().spawn(task).await.unwrap_or(Err(Unavailable::Stopping))
+    }
+
+    /// Returns true if the view is known to contain every write that was acknowledged more than `max_age` ago.
+    pub fn is_fresh(&self, max_age: Duration) -> bool {
+        self.freshness.is_within(max_age)
+    }
+
+    /// Reads in the background while replicas are far apart, so that checking a credential costs no round trip.
+    pub async fn stay_fresh(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(REFRESH_INTERVAL).await;
+            if self.node.timing().is_distant && self.quorum.is_there() {
+                let this = self.clone();
+                // Each read has a timeout, which limits how many overlap.
+                tokio::spawn(async move { this.linearizable().await.map(drop) });
+            }
+        }
     }
 
     async fn read(&self) -> Result<Arc<State>, Unavailable> {
@@ -70,10 +108,10 @@ impl Replica {
         let deadline = begun + READ_TIMEOUT;
         let mut backoff = Backoff::new();
         loop {
-            let known = self.leader();
-            let position = match known.filter(|_| !self.peers.quorum.is_lost()) {
+            let known = self.node.leader();
+            let position = match known.filter(|_| !self.quorum.is_lost()) {
                 None => None,
-                Some(leader) if leader == self.id => {
+                Some(leader) if leader == self.node.id() => {
                     let position =
                         self.read_position_here(None).await.map_err(|ReplicaStopped| Unavailable::Stopping)?;
                     position.ok().map(ReadPosition::Id)
@@ -81,14 +119,14 @@ impl Replica {
                 Some(leader) => self.read_position_at(leader).await,
             };
             if let Some(position) = position {
-                self.applied_up_to(position, deadline).await.map_err(|()| Unavailable::Behind(self.id))?;
+                self.applied_up_to(position, deadline).await.map_err(|()| Unavailable::Behind(self.node.id()))?;
                 self.freshness.record(started);
-                return Ok(self.feed.view());
+                return Ok(self.node.feed().view());
             }
-            if self.peers.quorum.should_give_up(begun) || Instant::now() >= deadline {
+            if self.quorum.should_give_up(begun) || Instant::now() >= deadline {
                 return Err(Unavailable::NoQuorum);
             }
-            self.pause_before_retry(&mut backoff, known).await;
+            self.node.pause_before_retry(&mut backoff, known).await;
         }
     }
 
@@ -99,12 +137,12 @@ impl Replica {
         witness: Option<(ReplicaId, Vote)>,
     ) -> Result<Result<LogId, Option<ReplicaId>>, ReplicaStopped> {
         // Confirmations would work as heartbeats, and keep the followers from electing another leader.
-        if self.has_lease_expired() {
+        if self.node.has_lease_expired() {
             return Ok(Err(None));
         }
         let read = async {
             // This only provides the log id. openraft's lease is not trusted as a confirmation.
-            let id = match self.raft.get_read_linearizer(LinearizerOption::new(None, true)).await {
+            let id = match self.node.raft().get_read_linearizer(LinearizerOption::new(None, true)).await {
                 Ok(linearizer) => *linearizer.read_log_id().log_id(),
                 Err(RaftError::Fatal(_)) => return Err(ReplicaStopped),
                 Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {
@@ -115,31 +153,31 @@ impl Replica {
             // The id is always that of an entry from the leader's current term.
             let vote = Vote::new_committed(id.leader_id.term, id.leader_id.node_id);
             let witness = witness.filter(|(_, theirs)| theirs.leader_id() == vote.leader_id()).map(|(id, _)| id);
-            Ok(if self.confirm_leadership(vote, witness).await { Ok(id) } else { Err(None) })
+            Ok(if self.confirmations.confirm_leadership(vote, witness).await { Ok(id) } else { Err(None) })
         };
         tokio::time::timeout(ATTEMPT_TIMEOUT, read).await.unwrap_or(Ok(Err(None)))
     }
 
     async fn read_position_at(&self, leader: ReplicaId) -> Option<ReadPosition> {
-        let address = self.address(leader)?;
-        let vote = self.voter_state().await.ok()?.vote;
+        let address = self.node.address(leader)?;
+        let vote = self.node.current_vote().await.ok()?;
         let request = wire::ReadIndexRequest { vote: Some((&vote).into()) };
-        let mut client = self.links.client(leader, &address, ConnectionPurpose::Calls);
-        let call = tokio::time::timeout(self.timing().allow(ATTEMPT_TIMEOUT, 2), client.read_index(request));
+        let mut client = self.node.links().client(leader, &address, ConnectionPurpose::Calls);
+        let call = tokio::time::timeout(self.node.timing().allow(ATTEMPT_TIMEOUT, 2), client.read_index(request));
         let answer = tokio::select! {
             answer = call => answer.ok()?.ok()?.into_inner(),
-            () = self.replaced(leader) => return None,
+            () = self.node.replaced(leader) => return None,
         };
         ReadPosition::of(&answer)
     }
 
     async fn applied_up_to(&self, position: ReadPosition, deadline: Instant) -> Result<(), ()> {
         match position {
-            ReadPosition::Index(index) => self.applied_here(index, deadline).await,
+            ReadPosition::Index(index) => self.node.applied_here(index, deadline).await,
             // An earlier leader may have had another entry at the same index. Raft reports an entry
             // as applied once the view contains it.
             ReadPosition::Id(id) => {
-                let mut applied = self.raft.watch_apply_progress();
+                let mut applied = self.node.raft().watch_apply_progress();
                 let id = Some(id);
                 let wait = applied.wait_until_ge(&id);
                 tokio::time::timeout_at(deadline, wait).await.map_err(drop)?.map(drop).map_err(drop)
@@ -169,10 +207,10 @@ mod tests {
         replicas.start_all(&[1]).await;
         create(replicas.at(1), "alice").await;
         let replica = replicas.replica(1).clone();
-        let applied = wire::LogId::from(&replica.metrics().last_applied.unwrap());
+        let applied = wire::LogId::from(&replica.node.metrics().last_applied.unwrap());
         let is_applied = async |position| {
             let deadline = Instant::now() + Duration::from_millis(200);
-            replica.applied_up_to(position, deadline).await.is_ok()
+            replica.reader.applied_up_to(position, deadline).await.is_ok()
         };
         assert!(is_applied(ReadPosition::Index(applied.index)).await);
         assert!(is_applied(ReadPosition::Id((&applied).into())).await);

@@ -104,7 +104,7 @@ impl Recovery {
             let id = ReplicaId(*id);
             let question = wire::StatusRequest::default();
             let answer = peer_monitor::ask(&links, (id, &node.addr), question, ASK_TIMEOUT).await;
-            (id, answer.map_err(|none| none.text))
+            (id, answer)
         }));
         let plan = RecoveryPlan::new(own.id, &keys.cluster_id, &held, answers.await.into_iter().collect());
         Ok(Self { own, secrets, held, plan })

@@ -1,7 +1,7 @@
 //! Determines what a recovery would do, what it would lose, and whether it must be refused.
 
+use crate::peer_monitor::PeerAnswer;
 use crate::store::StoreContents;
-use crate::wire;
 use quorumscale_state::ReplicaId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,15 +47,12 @@ pub struct Survivor {
     pub problem: Option<String>,
 }
 
-/// A member's answer, or why there is none.
-pub type SurvivorAnswer = Result<wire::StatusResponse, String>;
-
 impl RecoveryPlan {
     pub fn new(
         own: ReplicaId,
         cluster_id: &str,
         held: &StoreContents,
-        answers: BTreeMap<ReplicaId, SurvivorAnswer>,
+        answers: BTreeMap<ReplicaId, PeerAnswer>,
     ) -> Self {
         let voters: BTreeSet<u64> = held.membership.voter_ids().collect();
         let members: Vec<Survivor> = held
@@ -139,9 +136,9 @@ impl Survivor {
         }
     }
 
-    fn answered(self, answer: &SurvivorAnswer) -> Self {
+    fn answered(self, answer: &PeerAnswer) -> Self {
         match answer {
-            Err(reason) => Self { problem: Some(reason.clone()), ..self },
+            Err(reason) => Self { problem: Some(reason.to_string()), ..self },
             Ok(answer) if !answer.initialized => {
                 Self { problem: Some(format!("replica {} runs, and has lost its data", self.id)), ..self }
             }
@@ -165,6 +162,7 @@ const QUORUM_AGE_MS: u64 = 5000;
 mod tests {
     use super::*;
     use crate::raft::types::{LogId, Membership};
+    use crate::wire;
     use openraft::BasicNode;
 
     fn held(voters: &[u64], term: u64, index: u64, committed: u64) -> StoreContents {
@@ -180,16 +178,16 @@ mod tests {
         }
     }
 
-    fn has(id: u64, term: u64, index: u64) -> (ReplicaId, SurvivorAnswer) {
+    fn has(id: u64, term: u64, index: u64) -> (ReplicaId, PeerAnswer) {
         let last_log = Some(wire::LogId { term, replica: 1, index });
         (ReplicaId(id), Ok(wire::StatusResponse { id, last_log, initialized: true, ..wire::StatusResponse::default() }))
     }
 
-    fn gone(id: u64) -> (ReplicaId, SurvivorAnswer) {
-        (ReplicaId(id), Err(format!("replica {id} is not running")))
+    fn gone(id: u64) -> (ReplicaId, PeerAnswer) {
+        (ReplicaId(id), Err(format!("replica {id} is not running").as_str().into()))
     }
 
-    fn plan(held: &StoreContents, answers: Vec<(ReplicaId, SurvivorAnswer)>) -> RecoveryPlan {
+    fn plan(held: &StoreContents, answers: Vec<(ReplicaId, PeerAnswer)>) -> RecoveryPlan {
         RecoveryPlan::new(ReplicaId(1), "c", held, answers.into_iter().collect())
     }
 

@@ -1,18 +1,21 @@
 //! Starts a cluster: creates its first membership and the server's keys.
 
-use crate::RequestContext;
+use crate::fatal::FatalExit;
+use crate::keys::store::KeyStore;
 use crate::keys::{self, Keyring};
-use crate::replica::Replica;
+use crate::peer_monitor::Prober;
+use crate::raft::node::RaftNode;
 use crate::replica::initial_state::cluster_has_begun;
-use crate::wire;
-use crate::{StartError, WriteError};
+use crate::wire::{self, ErrorCode};
+use crate::write::Writer;
+use crate::{RequestContext, StartError, WriteError};
 use futures::future::join_all;
 use openraft::BasicNode;
 use openraft::errors::{InitializeError, RaftError};
 use quorumscale_state::{Command, Refused, ReplicaId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The timeout for asking a peer whether it belongs to a cluster.
@@ -41,7 +44,35 @@ enum Peers {
     Cluster { with_us: bool },
 }
 
-impl Replica {
+/// Starts a new cluster, or finds the place of this replica in an existing one.
+pub struct Bootstrap {
+    node: Arc<RaftNode>,
+    keys: Arc<KeyStore>,
+    fatal: Arc<FatalExit>,
+    writer: Arc<Writer>,
+    prober: Arc<Prober>,
+    /// Whether this replica's log is known to have entries.
+    has_data: AtomicBool,
+}
+
+impl Bootstrap {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        keys: &Arc<KeyStore>,
+        fatal: &Arc<FatalExit>,
+        writer: &Arc<Writer>,
+        prober: &Arc<Prober>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            keys: keys.clone(),
+            fatal: fatal.clone(),
+            writer: writer.clone(),
+            prober: prober.clone(),
+            has_data: AtomicBool::new(false),
+        }
+    }
+
     /// Determines the role of a replica whose store is empty: the only voter, one of the first
     /// voters, or waiting to be added. Refuses a replica that lost its data: it may have
     /// acknowledged log entries that it no longer has, and if it voted, those entries could be
@@ -49,16 +80,16 @@ impl Replica {
     pub async fn found(&self) -> Result<StartRole, StartError> {
         if self.is_initialized().await? {
             self.check_same_cluster().await?;
-            cluster_has_begun(&self.options.data_dir);
+            cluster_has_begun(&self.node.options().data_dir);
             return Ok(StartRole::Member);
         }
-        let peers = &self.options.peers;
-        if peers.iter().all(|(id, _)| *id == self.id) {
+        let peers = &self.node.options().peers;
+        if peers.iter().all(|(id, _)| *id == self.node.id()) {
             self.check_may_begin()?;
-            self.initialize(&[(self.id, self.options.advertise_addr.clone())]).await?;
+            self.initialize(&[(self.node.id(), self.node.options().advertise_addr.clone())]).await?;
             return Ok(StartRole::Member);
         }
-        if !peers.iter().any(|(id, _)| *id == self.id) {
+        if !peers.iter().any(|(id, _)| *id == self.node.id()) {
             return Ok(self.wait_to_be_added());
         }
         let mut said = 0u32;
@@ -93,16 +124,16 @@ impl Replica {
     fn wait_to_be_added(&self) -> StartRole {
         tracing::info!(
             "replica {0} waits to be added to the cluster: run \"cluster add {0} {1}\" on a member",
-            self.id,
-            self.options.advertise_addr
+            self.node.id(),
+            self.node.options().advertise_addr
         );
         StartRole::Waiting
     }
 
     /// Asks the other first voters whether a cluster exists already.
     async fn ask_peers(&self) -> Result<Peers, StartError> {
-        let others = self.options.peers.iter().filter(|(id, _)| *id != self.id);
-        let answers = join_all(others.map(|(id, address)| self.ask(*id, address, ASK_TIMEOUT))).await;
+        let others = self.node.options().peers.iter().filter(|(id, _)| *id != self.node.id());
+        let answers = join_all(others.map(|(id, address)| self.prober.ask(*id, address, ASK_TIMEOUT))).await;
         let mut waiting = Vec::new();
         for answer in answers {
             match answer {
@@ -113,7 +144,7 @@ impl Replica {
                     }
                     let members = status.membership.unwrap_or_default().members;
                     // A peer that is about to start the cluster reports no members.
-                    let with_us = members.is_empty() || members.iter().any(|member| member.id == self.id.0);
+                    let with_us = members.is_empty() || members.iter().any(|member| member.id == self.node.id().0);
                     if with_us {
                         tracing::info!("replica {} is in a cluster already: waiting for its leader", status.id);
                     }
@@ -132,19 +163,19 @@ impl Replica {
         if !knows_us || self.has_data.load(Ordering::Relaxed) {
             return Ok(());
         }
-        if self.raft.is_initialized().await.unwrap_or(true) {
+        if self.node.raft().is_initialized().await.unwrap_or(true) {
             self.has_data.store(true, Ordering::Relaxed);
             return Ok(());
         }
         let reason = self.lost_its_data(caller);
-        self.exit_fatally("this replica cannot take its place in the cluster", &reason, "do that");
+        self.fatal.exit("this replica cannot take its place in the cluster", &reason, "do that");
         Err(tonic::Status::failed_precondition(reason))
     }
 
     /// Returns an error if `cluster.initial_state` says that a cluster existed before.
     fn check_may_begin(&self) -> Result<(), StartError> {
-        let data_dir = &self.options.data_dir;
-        if self.options.initial_state.may_begin(data_dir) {
+        let data_dir = &self.node.options().data_dir;
+        if self.node.options().initial_state.may_begin(data_dir) {
             return Ok(());
         }
         Err(StartError::Config(format!(
@@ -152,7 +183,7 @@ impl Replica {
              data are on another disk, mount it. If other replicas are alive, run \"quorumscale cluster invite\" on one \
              of them, and what it prints here, with --force. If there is a backup, run \"quorumscale cluster snapshot restore FILE\" \
              here. \"quorumscale setup --force\" begins anew, with no users and no nodes",
-            self.id,
+            self.node.id(),
             data_dir.display()
         )))
     }
@@ -163,15 +194,15 @@ impl Replica {
              lost its data must not come back under its number; run \"cluster remove {0}\" on a member (where a \
              majority lost its data, \"cluster recover\" on one that has it), then start this one with a new \
              cluster.id and add it",
-            self.id,
+            self.node.id(),
             says,
-            self.options.data_dir.display()
+            self.node.options().data_dir.display()
         )
     }
 
     fn check_same_peers(&self, status: &wire::StatusResponse) -> Result<(), StartError> {
         let theirs: BTreeMap<u64, &str> = status.configured_peers.iter().map(|m| (m.id, &*m.address)).collect();
-        let ours: BTreeMap<u64, &str> = self.options.peers.iter().map(|(id, addr)| (id.0, &**addr)).collect();
+        let ours: BTreeMap<u64, &str> = self.node.options().peers.iter().map(|(id, addr)| (id.0, &**addr)).collect();
         if theirs == ours {
             return Ok(());
         }
@@ -182,17 +213,17 @@ impl Replica {
     }
 
     async fn is_initialized(&self) -> Result<bool, StartError> {
-        self.raft.is_initialized().await.map_err(|e| self.raft_failed(e))
+        self.node.raft().is_initialized().await.map_err(|e| self.raft_failed(e))
     }
 
     async fn initialize(&self, members: &[(ReplicaId, String)]) -> Result<(), StartError> {
         let members: BTreeMap<u64, BasicNode> =
             members.iter().map(|(id, address)| (id.0, BasicNode::new(address))).collect();
-        match self.raft.initialize(members).await {
+        match self.node.raft().initialize(members).await {
             // In the meantime the leader of another replica's cluster has begun to replicate to
             // this one.
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
-                cluster_has_begun(&self.options.data_dir);
+                cluster_has_begun(&self.node.options().data_dir);
                 Ok(())
             }
             Err(error) => Err(self.raft_failed(error)),
@@ -200,35 +231,58 @@ impl Replica {
     }
 
     fn raft_failed(&self, error: impl ToString) -> StartError {
-        StartError::Raft(error.to_string(), self.options.data_dir.clone())
+        StartError::Raft(error.to_string(), self.node.options().data_dir.clone())
     }
 
     /// Creates the cluster's keys if this replica leads, and returns when the cluster has keys.
     pub async fn provide_keys(self: Arc<Self>) {
-        let mut leads = self.leads.subscribe();
-        let mut applied = self.feed.applied();
-        while self.feed.view().server_keys().is_none() {
+        let mut leads = self.node.leadership();
+        let mut applied = self.node.feed().applied();
+        while self.node.feed().view().server_keys().is_none() {
             if *leads.borrow_and_update() {
                 self.make_keys().await;
             }
             tokio::select! {
-                () = self.stopping.cancelled() => return,
+                () = self.node.stopping().cancelled() => return,
                 _ = leads.changed() => {}
                 _ = applied.changed() => {}
             }
         }
     }
 
-    async fn make_keys(self: &Arc<Self>) {
+    async fn make_keys(&self) {
         // The file was read and validated when this replica started.
-        let path = self.options.noise_key_path.as_deref();
+        let path = self.node.options().noise_key_path.as_deref();
         let noise = path.and_then(|path| keys::import_noise_key(path).ok().flatten());
-        let (_, keys) = Keyring::generate(self.secrets.get(self.tls.presented()), noise);
-        let command = Command::Bootstrap { settings: self.options.settings.clone(), keys };
-        match self.write(RequestContext::default(), command).await {
+        let (_, keys) = Keyring::generate(self.keys.secrets().get(self.keys.tls().presented()), noise);
+        let command = Command::Bootstrap { settings: self.node.options().settings.clone(), keys };
+        match self.writer.write(RequestContext::default(), command).await {
             Ok(_) => tracing::info!("the cluster is set up"),
             Err(WriteError::Refused(Refused::Bootstrapped)) => {}
             Err(error) => tracing::warn!("the cluster is not set up yet: {error}"),
+        }
+    }
+
+    /// Checks that this replica's data belongs to the cluster in its configuration. With another
+    /// cluster's data, it would either serve that cluster's clients at this address, or wait for a
+    /// leader forever.
+    async fn check_same_cluster(&self) -> Result<(), StartError> {
+        let Some(own) = self.node.feed().cluster_id() else { return Ok(()) };
+        let removed = self.node.feed().removed();
+        // The address of a removed replica may belong to another one now.
+        let others = self.node.options().peers.iter().filter(|(id, _)| *id != self.node.id() && !removed.contains(id));
+        // The answers also have the times of the replicas' clocks. So these are known before this
+        // replica may lead and put its own time on commands.
+        let answers = join_all(others.map(|(id, address)| self.prober.ask(*id, address, ASK_TIMEOUT))).await;
+        let refusal =
+            answers.into_iter().filter_map(Result::err).find(|no| no.refusal == Some(ErrorCode::OtherCluster));
+        match refusal {
+            None => Ok(()),
+            Some(refusal) => Err(StartError::Config(format!(
+                "the data in {} is of cluster {own}, and a replica in cluster.peers is of another one ({})",
+                self.node.options().data_dir.display(),
+                refusal.text
+            ))),
         }
     }
 }

@@ -1,106 +1,91 @@
-//! A running replica: Raft on its own tokio runtime, and the tasks that belong to it.
+//! A running replica: creates the components, connects them, and stops them.
 
 pub mod bootstrap;
 pub mod initial_state;
+pub mod runtime;
 pub mod start;
 
 use crate::RequestContext;
-use crate::backup::ScheduledBackups;
-use crate::feed::Feed;
+use crate::backup::{BackupScheduler, BackupSource, ScheduledBackups};
+use crate::fatal::FatalExit;
+use crate::health::LocalHealth;
 use crate::health::clock_skew::PeerClocks;
-use crate::health::disk_latency::SyncLatency;
-use crate::health::disk_space::DiskSpace;
+use crate::health::machine_watch::MachineWatch;
 use crate::integrity::Integrity;
-use crate::keys::secret::Secrets;
-use crate::keys::{self, Keyring};
-use crate::meters::METERS;
-use crate::peer::{PeerConnections, PeerTls};
-use crate::peer_monitor::PeerMonitor;
+use crate::integrity::comparison::Comparison;
+use crate::integrity::scrub::Scrubber;
+use crate::integrity::verify::Verifier;
+use crate::invite::{Admitter, Issuer, Reception};
+use crate::keys::rotation::SecretRotation;
+use crate::keys::store::KeyStore;
+use crate::membership::MembershipChanges;
+use crate::membership::autopilot::DeadReplicaCleanup;
+use crate::peer_monitor::{PeerMonitor, Prober, Quorum, QuorumWatch, Reachability};
+use crate::raft::election::Elections;
 use crate::raft::election_history::ElectionHistory;
-use crate::raft::types::{Raft, TypeConfig};
-use crate::read::confirm_leadership::Confirmations;
-use crate::read::freshness::Freshness;
-use crate::store::{RecordChecker, Snapshots, Store};
-use crate::write::forward::Forwarder;
-use crate::write::{ProposalBatcher, RequestIds};
-use crate::{Options, ProblemKind};
-use arc_swap::ArcSwapOption;
+use crate::raft::leader_transfer::Handover;
+use crate::raft::node::RaftNode;
+use crate::raft::watch::RaftWatch;
+use crate::read::Reader;
+use crate::replica::bootstrap::Bootstrap;
+use crate::replica::runtime::OwnRuntime;
+use crate::status::local::LocalStatus;
+use crate::status::notes::Notes;
+use crate::status::report::StatusReporter;
+use crate::store::{RecordChecker, SnapshotReceiver, Store};
+use crate::write::Writer;
+use crate::write::compat::ReleaseGate;
 use openraft::ServerState;
-use openraft::async_runtime::watch::WatchReceiver;
-use quorumscale_state::{Command, ReplicaId, Standing, Time};
-use quorumscale_tailcfg::PrivateKey;
-use quorumscale_util::sensitive::Sensitive;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use quorumscale_state::{Command, Standing};
+use quorumscale_util::supervisor::supervised;
+use std::io;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::runtime::{Handle, Runtime};
-use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 /// How long a stopping replica tries to inform the others, on a LAN.
 const LEAVE_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long a stopping leader waits for another replica to take over, on a LAN.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long the tasks of the runtime may take to end.
-const RUNTIME_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The metrics that Raft publishes.
-pub type Metrics = openraft::RaftMetrics<TypeConfig>;
-
-/// Raft has stopped on this replica, or is being stopped.
-#[derive(Debug)]
-pub struct ReplicaStopped;
-
-/// A running replica, shared by all handles, its tasks and its peer server.
+/// The components that [`Cluster`](crate::Cluster) and the peer server call. No component refers back to the replica.
 pub struct Replica {
-    pub id: ReplicaId,
-    pub incarnation: u64,
-    /// Set if this replica takes no clients before the state has its record.
-    pub requires_record: std::sync::OnceLock<()>,
-    pub options: Options,
-    pub raft: Raft,
-    pub feed: Arc<Feed>,
-    pub snapshots: Snapshots,
-    pub record_checker: RecordChecker,
-    pub links: Arc<PeerConnections>,
-    pub requests: RequestIds,
-    pub in_flight: Semaphore,
-    pub writes: ProposalBatcher,
-    pub forwards: Forwarder,
-    pub confirmations: Confirmations,
-    pub freshness: Freshness,
-    pub elections: ElectionHistory,
-    pub preferred_leader: Mutex<Option<ReplicaId>>,
-    /// The latest time that was set on a proposal, as [`Time`].
-    pub clock: AtomicI64,
-    /// Whether this replica's log is known to have entries.
-    pub has_data: AtomicBool,
-    pub clocks: PeerClocks,
-    pub space: DiskSpace,
-    pub syncs: Arc<SyncLatency>,
-    pub integrity: Integrity,
-    /// The problems of this machine that were logged and still exist.
-    pub said: Mutex<BTreeSet<ProblemKind>>,
-    pub peers: PeerMonitor,
-    pub leads: watch::Sender<bool>,
-    pub clients: AtomicU64,
-    /// Notes that `cluster status` shows for this replica, by topic.
-    pub notes: Mutex<BTreeMap<&'static str, String>>,
-    /// The part of this replica's configuration that invited replicas copy: see
-    /// [`Cluster::share_configuration`](crate::Cluster::share_configuration).
-    pub shared_configuration: OnceLock<quorumscale_util::live::Live<Sensitive<String>>>,
-    pub backups: ScheduledBackups,
-    pub client_access: Mutex<Option<crate::ClientAccess>>,
-    /// Cancelled when this replica should get no more clients.
-    pub leaving: CancellationToken,
-    pub stopping: CancellationToken,
-    pub handle: Handle,
-    pub secrets: Secrets,
-    pub tls: PeerTls,
-    keyring: ArcSwapOption<Keyring>,
-    /// A random key for [`Replica::derive`] before the cluster has a data key.
-    stopgap_key: [u8; 32],
+    pub node: Arc<RaftNode>,
+    pub quorum: Arc<Quorum>,
+    pub clocks: Arc<PeerClocks>,
+    pub keys: Arc<KeyStore>,
+
+    pub writer: Arc<Writer>,
+    pub reader: Arc<Reader>,
+    pub gate: Arc<ReleaseGate>,
+    pub elections: Arc<Elections>,
+    pub handover: Arc<Handover>,
+    pub snapshots: SnapshotReceiver,
+
+    pub bootstrap: Arc<Bootstrap>,
+    pub membership: Arc<MembershipChanges>,
+    pub issuer: Arc<Issuer>,
+    pub reception: Arc<Reception>,
+    pub rotation: Arc<SecretRotation>,
+
+    pub health: Arc<LocalHealth>,
+    pub notes: Arc<Notes>,
+    pub local_status: Arc<LocalStatus>,
+    pub prober: Arc<Prober>,
+    pub reporter: Arc<StatusReporter>,
+
+    pub integrity: Arc<Integrity>,
+    pub comparison: Arc<Comparison>,
+    pub verifier: Arc<Verifier>,
+    pub scrubber: Arc<Scrubber>,
+
+    pub backup_source: Arc<BackupSource>,
+    pub backups: Arc<ScheduledBackups>,
+
+    // Only needed to create the background tasks.
+    history: Arc<ElectionHistory>,
+    reach: Arc<Reachability>,
+
+    /// Canceled when this replica should get no more clients.
+    leaving: CancellationToken,
     machinery: Mutex<Option<ShutdownHandles>>,
 }
 
@@ -110,98 +95,105 @@ pub struct ShutdownHandles {
     pub store: Store,
 }
 
-/// A runtime that may be dropped anywhere, also in an async context.
-pub struct OwnRuntime {
-    runtime: Option<Runtime>,
-    handle: Handle,
-}
-
-impl OwnRuntime {
-    pub fn new(runtime: Runtime) -> Self {
-        Self { handle: runtime.handle().clone(), runtime: Some(runtime) }
-    }
-
-    pub fn handle(&self) -> Handle {
-        self.handle.clone()
-    }
-
-    /// Stops all tasks, and waits for them for `RUNTIME_TIMEOUT`. Must not be called from an async
-    /// context.
-    fn stop(mut self) {
-        if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_timeout(RUNTIME_TIMEOUT);
-        }
-    }
-}
-
-impl Drop for OwnRuntime {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_background();
-        }
-    }
-}
-
-/// The parts from which a replica is built.
-pub struct ReplicaParts {
-    pub options: Options,
-    pub raft: Raft,
-    pub feed: Arc<Feed>,
-    pub snapshots: Snapshots,
-    pub record_checker: RecordChecker,
-    pub links: Arc<PeerConnections>,
-    pub secrets: Secrets,
-    pub tls: PeerTls,
-    pub handle: Handle,
-    pub syncs: Arc<SyncLatency>,
-    pub integrity: Integrity,
-}
-
 impl Replica {
-    pub fn new(parts: ReplicaParts) -> Self {
-        let incarnation = rand::random();
-        let space = DiskSpace::new(parts.options.disk_reserve);
-        Self {
-            id: parts.options.id,
-            incarnation,
-            options: parts.options,
-            raft: parts.raft,
-            feed: parts.feed,
-            snapshots: parts.snapshots,
-            record_checker: parts.record_checker,
-            links: parts.links,
-            requires_record: Default::default(),
-            requests: RequestIds::new(incarnation),
-            in_flight: Semaphore::new(crate::write::IN_FLIGHT),
-            writes: ProposalBatcher::new(crate::write::BATCHES),
-            forwards: Forwarder::default(),
-            confirmations: Confirmations::default(),
-            freshness: Freshness::default(),
-            elections: ElectionHistory::default(),
-            preferred_leader: Mutex::default(),
-            clock: AtomicI64::new(0),
-            has_data: AtomicBool::new(false),
-            clocks: PeerClocks::default(),
-            space,
-            syncs: parts.syncs,
-            integrity: parts.integrity,
-            said: Mutex::default(),
-            peers: PeerMonitor::default(),
-            leads: watch::Sender::new(false),
-            clients: AtomicU64::new(0),
-            notes: Mutex::default(),
-            shared_configuration: OnceLock::new(),
-            backups: ScheduledBackups::default(),
-            client_access: Mutex::default(),
-            leaving: CancellationToken::new(),
-            stopping: CancellationToken::new(),
-            handle: parts.handle,
-            secrets: parts.secrets,
-            tls: parts.tls,
-            keyring: ArcSwapOption::empty(),
-            stopgap_key: rand::random(),
+    /// Creates the components, each after those that it depends on.
+    fn new(node: RaftNode, keys: KeyStore, store: &Store, record_checker: &RecordChecker) -> io::Result<Self> {
+        let (node, keys, leaving) = (Arc::new(node), Arc::new(keys), CancellationToken::new());
+        let quorum = Arc::new(Quorum::default());
+        let clocks = Arc::new(PeerClocks::default());
+        let history = Arc::new(ElectionHistory::default());
+        let notes = Arc::new(Notes::default());
+        let fatal = Arc::new(FatalExit::default());
+
+        let integrity = Arc::new(Integrity::load(node.id(), record_checker, &fatal)?);
+        let reach = Arc::new(Reachability::new(&node, &quorum));
+        let health = Arc::new(LocalHealth::new(&node, &clocks, &reach, &integrity, &fatal, store.syncs()));
+        let gate = Arc::new(ReleaseGate::new(&node));
+        let writer = Arc::new(Writer::new(&node, &quorum, &clocks, &health, &gate));
+        let reader = Arc::new(Reader::new(&node, &quorum));
+
+        let backup_source = Arc::new(BackupSource::new(&node, &clocks, &keys, &reader));
+        let backups = Arc::new(ScheduledBackups::new(&backup_source, &notes));
+        let local_status = Arc::new(LocalStatus::new(&node, &clocks, &keys, &health, &history, &notes, &backups));
+        let prober = Arc::new(Prober::new(&node, &clocks, &local_status));
+        let handover = Arc::new(Handover::new(&node, &prober, &history));
+
+        Ok(Self {
+            elections: Arc::new(Elections::new(&node, &quorum, &history, &leaving)),
+            snapshots: SnapshotReceiver::new(&node, store.snapshots()),
+            bootstrap: Arc::new(Bootstrap::new(&node, &keys, &fatal, &writer, &prober)),
+            membership: Arc::new(MembershipChanges::new(&node, &quorum, &fatal, &writer, &prober, &handover, &gate)),
+            issuer: Arc::new(Issuer::new(&node, &keys, &writer, &reader, &prober)),
+            reception: Arc::new(Reception::new(&node, &clocks, &keys, &writer, &reader)),
+            rotation: Arc::new(SecretRotation::new(&node, &keys, &writer, &reader, &prober)),
+            reporter: Arc::new(StatusReporter::new(
+                &node,
+                &quorum,
+                &clocks,
+                &reach,
+                &integrity,
+                &prober,
+                &local_status,
+            )),
+            comparison: Arc::new(Comparison::new(&node, &integrity)),
+            verifier: Arc::new(Verifier::new(&node, &writer, &reader, record_checker)),
+            scrubber: Arc::new(Scrubber::new(&node, &fatal, record_checker, store.snapshots())),
             machinery: Mutex::new(None),
-        }
+            node,
+            quorum,
+            clocks,
+            keys,
+            writer,
+            reader,
+            gate,
+            handover,
+            health,
+            notes,
+            local_status,
+            prober,
+            integrity,
+            backup_source,
+            backups,
+            history,
+            reach,
+            leaving,
+        })
+    }
+
+    /// Starts the tasks that every replica runs.
+    fn spawn_tasks(self: &Arc<Self>) {
+        let Self { node, quorum, clocks, writer, handover, membership, prober, history, reach, .. } = &**self;
+        self.spawn(RaftWatch::new(node, quorum, history).run());
+        self.spawn(self.elections.clone().send_heartbeats());
+        self.spawn(self.elections.clone().run_election_timer());
+        self.spawn(QuorumWatch::new(node, quorum, prober).run());
+        self.spawn(self.reader.clone().stay_fresh());
+        self.spawn(self.bootstrap.clone().provide_keys());
+        self.spawn(self.keys.clone().follow_secret());
+        self.spawn(DeadReplicaCleanup::new(node, writer, membership).run());
+        self.spawn(Admitter::new(node, writer, prober, membership, &self.notes).run());
+        self.spawn(PeerMonitor::new(node, quorum, reach, prober, handover).run());
+        self.spawn(self.comparison.clone().compare_continuously());
+        self.spawn(self.scrubber.clone().scrub_continuously());
+        self.spawn(MachineWatch::new(node, &self.health, prober, handover).run());
+        self.spawn(self.backups.clone().run());
+        self.spawn(BackupScheduler::new(node, quorum, clocks, prober, &self.backups).run());
+    }
+
+    /// Runs a task until this replica stops. The task keeps the replica alive, so the store stays open while it runs.
+    fn spawn(self: &Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
+        let replica = self.clone();
+        tokio::spawn(async move {
+            tokio::select! {
+                () = replica.node.stopping().cancelled() => {}
+                () = supervised(task) => {}
+            }
+        });
+    }
+
+    /// Returns a token that is canceled when this replica should get no more clients.
+    pub fn leaving(&self) -> &CancellationToken {
+        &self.leaving
     }
 
     /// Stores what this replica has to stop when it shuts down.
@@ -209,110 +201,40 @@ impl Replica {
         *self.machinery.lock().unwrap_or_else(PoisonError::into_inner) = Some(machinery);
     }
 
-    /// Returns Raft's current metrics. They are copied at once, because Raft blocks while they are
-    /// borrowed.
-    pub fn metrics(&self) -> Metrics {
-        self.raft.metrics().borrow_watched().clone()
-    }
-
-    /// Returns whether this replica leads. Reads Raft's own metrics, so that the answer is up to
-    /// date when [`Replica::transfer`] has returned.
-    pub fn is_leader(&self) -> bool {
-        self.raft.metrics().borrow_watched().state == ServerState::Leader
-    }
-
-    /// Returns the leader, as far as this replica knows.
-    pub fn leader(&self) -> Option<ReplicaId> {
-        self.raft.server_metrics().borrow_watched().current_leader.map(ReplicaId)
-    }
-
-    /// Returns the address at which peers connect to a member.
-    pub fn address(&self, id: ReplicaId) -> Option<String> {
-        let membership = self.raft.server_metrics().borrow_watched().membership_config.clone();
-        membership.membership().get_node(&id.0).map(|node| node.addr.clone())
-    }
-
-    fn addresses(&self) -> HashMap<ReplicaId, String> {
-        let metrics = self.raft.server_metrics().borrow_watched().clone();
-        let nodes = metrics.membership_config.membership().nodes();
-        nodes.map(|(id, node)| (ReplicaId(*id), node.addr.clone())).collect()
-    }
-
-    /// Returns the server's keys, or `None` if the state does not have them yet or they cannot be
-    /// decrypted.
-    pub fn keyring(&self) -> Option<Arc<Keyring>> {
-        let view = self.feed.view();
-        let keys = view.server_keys()?;
-        if let Some(keyring) = self.keyring.load_full().filter(|keyring| keyring.fits(keys)) {
-            return Some(keyring);
-        }
-        match Keyring::open(&self.secrets, keys) {
-            Ok((keyring, _)) => {
-                let keyring = Arc::new(keyring);
-                self.keyring.store(Some(keyring.clone()));
-                Some(keyring)
-            }
-            Err(error) => {
-                tracing::error!("{error}");
-                None
-            }
-        }
-    }
-
-    pub fn noise_key(&self) -> Option<Arc<PrivateKey>> {
-        self.keyring().map(|keyring| keyring.noise())
-    }
-
-    pub fn derive(&self, label: &str, input: &[u8]) -> [u8; 32] {
-        match self.keyring() {
-            Some(keyring) => keyring.derive(label, input),
-            None => keys::derive(&self.stopgap_key, label, input),
-        }
-    }
-
-    /// Returns the time for a new proposal: this machine's time, limited to near the other
-    /// replicas' clocks, but never earlier than a time that this replica or an earlier leader has
-    /// already used.
-    pub fn stamp(&self) -> Time {
-        let now = self.clocks.now().max(self.feed.view().clock());
-        let before = self.clock.fetch_max(now.0, std::sync::atomic::Ordering::Relaxed);
-        now.max(Time(before))
-    }
-
     /// Begins to stop: see [`Cluster::leave`](crate::Cluster::leave).
-    pub async fn leave(self: &Arc<Self>) {
+    pub async fn leave(&self) {
         self.leaving.cancel();
-        let metrics = self.metrics();
+        let metrics = self.node.metrics();
         let is_alone = metrics.membership_config.membership().voter_ids().count() < 2;
-        let in_vain = metrics.state == ServerState::Leader && !self.majority_answers(&metrics);
-        if is_alone || in_vain || !self.peers.quorum.is_there() {
+        let in_vain = metrics.state == ServerState::Leader && !self.node.majority_answers(&metrics);
+        if is_alone || in_vain || !self.quorum.is_there() {
             return;
         }
         let standing = Standing::Leaving;
-        let tell = Command::SetStanding { replica: self.id, incarnation: self.incarnation, standing };
-        let time_limit = self.timing().allow(LEAVE_TIMEOUT, 3);
-        match tokio::time::timeout(time_limit, self.write(RequestContext::default(), tell)).await {
+        let tell = Command::SetStanding { replica: self.node.id(), incarnation: self.node.incarnation(), standing };
+        let time_limit = self.node.timing().allow(LEAVE_TIMEOUT, 3);
+        match tokio::time::timeout(time_limit, self.writer.write(RequestContext::default(), tell)).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => tracing::info!("stopping without telling the others first: {error}"),
             Err(_) => tracing::info!("stopping without telling the others first: no answer in time"),
         }
-        self.hand_over().await;
+        self.handover.before_stopping().await;
         // Otherwise this replica could be elected again shortly before it ends.
-        self.raft.runtime_config().elect(false);
+        self.node.raft().runtime_config().elect(false);
     }
 
     /// Stops this replica: transfers leadership, stops Raft, and closes the store.
     pub async fn shutdown(&self) {
-        if self.stopping.is_cancelled() {
+        if self.node.stopping().is_cancelled() {
             return;
         }
         // [`Replica::leave`] has already tried to transfer leadership.
         if !self.leaving.is_cancelled() {
             self.leaving.cancel();
-            self.hand_over().await;
+            self.handover.before_stopping().await;
         }
-        self.stopping.cancel();
-        if let Err(error) = self.raft.shutdown().await {
+        self.node.stopping().cancel();
+        if let Err(error) = self.node.raft().shutdown().await {
             tracing::error!("raft did not stop cleanly: {error}");
         }
         let machinery = self.machinery.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -329,74 +251,7 @@ impl Replica {
     /// Stops without transferring leadership, because the last handle was dropped without a
     /// shutdown.
     pub fn abandon(&self) {
-        self.stopping.cancel();
+        self.node.stopping().cancel();
         drop(self.machinery.lock().unwrap_or_else(PoisonError::into_inner).take());
     }
-
-    async fn hand_over(&self) {
-        let metrics = self.metrics();
-        let voters = metrics.membership_config.membership().voter_ids().count();
-        if metrics.state != ServerState::Leader || voters < 2 || !self.majority_answers(&metrics) {
-            return;
-        }
-        match tokio::time::timeout(self.timing().allow(HANDOVER_TIMEOUT, 2), self.transfer(None)).await {
-            Ok(Ok(Ok(to))) => tracing::info!("replica {to} leads now"),
-            Ok(Ok(Err(_))) => {}
-            Ok(Err(reason)) => tracing::warn!("stopping without handing leadership over: {reason}"),
-            Err(_) => tracing::warn!("stopping without handing leadership over: nobody took it in time"),
-        }
-    }
-
-    /// Watches Raft: publishes and logs who leads, and ends the process if Raft has failed.
-    pub async fn follow_raft(self: Arc<Self>) {
-        let mut metrics = self.raft.server_metrics();
-        let fatal = self.raft.metrics();
-        let mut last = None;
-        loop {
-            let term_and_leader = term_and_leader(&metrics.borrow_watched());
-            if let Some((term, leader)) = term_and_leader.filter(|_| term_and_leader != last) {
-                // A restarted replica first reports the leader that it remembers, which may be several terms old.
-                if last.is_some() && self.peers.quorum.was_ever_there() {
-                    self.elections.record_leader(term);
-                }
-                last = term_and_leader;
-                METERS.leader_changes.increment(1);
-                tracing::info!("replica {leader} leads (term {term})");
-            }
-            let leads = metrics.borrow_watched().state == ServerState::Leader;
-            self.leads.send_if_modified(|before| std::mem::replace(before, leads) != leads);
-            self.links.set_members(self.addresses());
-            let failure = fatal.borrow_watched().running_state.clone().err();
-            if self.stopping.is_cancelled() {
-                return;
-            }
-            if let Some(failure) = failure {
-                quorumscale_util::process::die(
-                    "raft stopped",
-                    failure,
-                    &format!("see the log above; the data is in {}", self.options.data_dir.display()),
-                );
-            }
-            tokio::select! {
-                () = self.stopping.cancelled() => return,
-                changed = metrics.changed() => if changed.is_err() { self.core_ended().await; return },
-                () = tokio::time::sleep(Duration::from_secs(1)) => {}
-            }
-        }
-    }
-
-    /// Ends the process if Raft closed its channels without a shutdown of this replica.
-    async fn core_ended(&self) {
-        // A shutdown cancels `stopping` around the same time.
-        tokio::time::sleep(Duration::from_millis(100)).await;
-        if !self.stopping.is_cancelled() {
-            let remedy = format!("see the log above; the data is in {}", self.options.data_dir.display());
-            quorumscale_util::process::die("raft stopped", "its core ended", &remedy);
-        }
-    }
-}
-
-/// Returns the term and the leader. The term tells two elections apart that the same replica won.
-fn term_and_leader(metrics: &openraft::metrics::RaftServerMetrics<TypeConfig>) -> Option<(u64, u64)> {
-    metrics.current_leader.map(|leader| (metrics.vote.leader_id().term, leader))
 }

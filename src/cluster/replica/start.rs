@@ -1,21 +1,23 @@
 //! Starts a replica's part of the cluster. Everything is checked before Raft runs.
 
+use crate::fatal::die;
 use crate::feed::Feed;
 use crate::health::disk_latency::SyncLatency;
-use crate::integrity::Integrity;
 use crate::keys::secret::Secrets;
+use crate::keys::store::KeyStore;
 use crate::keys::{self, Keyring};
 use crate::peer::{Checker, Listener, PeerConnections, PeerService, PeerTls, RaftNetwork};
-use crate::peer_monitor::was_removed;
+use crate::peer_monitor::{set_removed, was_removed};
+use crate::raft::node::RaftNode;
 use crate::raft::timing::Timing;
 use crate::raft::types::Raft;
 use crate::replica::bootstrap::StartRole;
-use crate::replica::{OwnRuntime, Replica, ReplicaParts, ShutdownHandles};
+use crate::replica::runtime::OwnRuntime;
+use crate::replica::{Replica, ShutdownHandles};
 use crate::store::{StateMachine, Store};
 use crate::{Options, StartError};
 use openraft::{Config, SnapshotPolicy};
-use quorumscale_util::process::die;
-use quorumscale_util::supervisor::{supervised, supervised_until};
+use quorumscale_util::supervisor::supervised_until;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -74,10 +76,10 @@ async fn assemble(options: Options, runtime: OwnRuntime) -> Result<Arc<Replica>,
     let replica = build(options, (secrets, tls), links, (&store, machine, feed)).await?;
     replica.own(ShutdownHandles { runtime, store });
     if let Some(listener) = listener {
-        let checker = Checker { own: id, feed: replica.feed.clone() };
+        let checker = Checker { own: id, feed: replica.node.feed().clone() };
         // If this task fails, the peers cannot reach this replica, so the process ends.
         let serving = listener.serve(PeerService::new(&replica), checker);
-        spawn(&replica, supervised_until(replica.stopping.clone(), serving));
+        replica.spawn(supervised_until(replica.node.stopping().clone(), serving));
     }
     run(&replica).await?;
     Ok(replica)
@@ -95,64 +97,37 @@ pub async fn build(
     let record_checker = machine.record_checker();
     let raft = Raft::build(options.id.0, config, network, store.log(), machine).await;
     let raft = raft.map_err(|e| StartError::Raft(e.to_string(), options.data_dir.clone()))?;
-    let (snapshots, handle) = (store.snapshots().clone(), tokio::runtime::Handle::current());
-    let halted = record_checker.halted().map_err(|e| StartError::Raft(e.to_string(), options.data_dir.clone()))?;
-    let (syncs, integrity) = (store.syncs().clone(), Integrity::new(halted));
-    Ok(Arc::new(Replica::new(ReplicaParts {
-        options,
-        raft,
-        feed,
-        snapshots,
-        record_checker,
-        links,
-        secrets,
-        tls,
-        handle,
-        syncs,
-        integrity,
-    })))
+    let (data_dir, keys) = (options.data_dir.clone(), KeyStore::new(secrets, tls, &feed));
+    let replica = Replica::new(RaftNode::new(options, raft, feed, links), keys, store, &record_checker);
+    Ok(Arc::new(replica.map_err(|e| StartError::Raft(e.to_string(), data_dir))?))
 }
 
 /// Starts Raft and the replica's tasks, and waits for the replica to become ready.
 pub async fn run(replica: &Arc<Replica>) -> Result<(), StartError> {
-    replica.raft.run();
-    spawn(replica, replica.clone().follow_raft());
-    spawn(replica, replica.clone().send_heartbeats());
-    spawn(replica, replica.clone().run_election_timer());
-    spawn(replica, replica.clone().follow_quorum());
-    spawn(replica, replica.clone().stay_fresh());
-    spawn(replica, replica.clone().provide_keys());
-    spawn(replica, replica.clone().follow_secret());
-    spawn(replica, replica.clone().run_autopilot());
-    spawn(replica, replica.clone().admit_invited());
-    spawn(replica, replica.clone().poll_continuously());
-    spawn(replica, replica.clone().compare_continuously());
-    spawn(replica, replica.clone().scrub_continuously());
-    spawn(replica, replica.clone().watch_machine());
-    spawn(replica, replica.clone().keep_backups());
-    spawn(replica, replica.clone().schedule_backups());
-    if was_removed(&replica.options.data_dir) {
-        replica.set_removed();
+    replica.node.raft().run();
+    replica.spawn_tasks();
+    if was_removed(&replica.node.options().data_dir) {
+        set_removed(&replica.node, &replica.quorum);
         return Ok(());
     }
 
-    if replica.options.listen_addr.is_some() {
-        spawn(replica, replica.clone().announce_address());
+    if replica.node.options().listen_addr.is_some() {
+        replica.spawn(replica.membership.clone().announce_address());
     }
     let (tell, found) = tokio::sync::oneshot::channel();
-    spawn(replica, found_cluster(replica.clone(), tell));
+    replica.spawn(found_cluster(replica.clone(), tell));
     let ready = async {
         if found.await.unwrap_or(Ok(StartRole::Waiting))? == StartRole::Waiting {
             return Ok(());
         }
         elect_alone(replica).await;
-        replica.ready().await;
+        wait_until_ready(replica).await;
         Ok(())
     };
     match tokio::time::timeout(READY_TIMEOUT, ready).await {
         Ok(result) => result,
         Err(_) => {
-            tracing::warn!("replica {} starts without being in touch with its cluster yet", replica.id);
+            tracing::warn!("replica {} starts without being in touch with its cluster yet", replica.node.id());
             Ok(())
         }
     }
@@ -160,7 +135,7 @@ pub async fn run(replica: &Arc<Replica>) -> Result<(), StartError> {
 
 /// Determines this replica's role. This may take longer than the start waits.
 async fn found_cluster(replica: Arc<Replica>, tell: tokio::sync::oneshot::Sender<Result<StartRole, StartError>>) {
-    let result = replica.found().await;
+    let result = replica.bootstrap.found().await;
     if let Err(Err(error)) = tell.send(result) {
         die("this replica cannot take its place in the cluster", error, "do that");
     }
@@ -169,34 +144,21 @@ async fn found_cluster(replica: Arc<Replica>, tell: tokio::sync::oneshot::Sender
 /// Starts an election at once if this replica is the only voter, without waiting for the election
 /// timeout.
 async fn elect_alone(replica: &Replica) {
-    let metrics = replica.metrics();
+    let metrics = replica.node.metrics();
     let mut voters = metrics.membership_config.membership().voter_ids();
-    if voters.next() == Some(replica.id.0) && voters.next().is_none() {
+    if voters.next() == Some(replica.node.id().0) && voters.next().is_none() {
         // If Raft has failed, the tasks that wait for it report that.
-        let _ = replica.raft.trigger().elect(false).await;
+        let _ = replica.node.raft().trigger().elect(false).await;
     }
 }
 
-/// Runs a task until this replica stops.
-fn spawn(replica: &Arc<Replica>, task: impl Future<Output = ()> + Send + 'static) {
-    let stopping = replica.stopping.clone();
-    tokio::spawn(async move {
-        tokio::select! {
-            () = stopping.cancelled() => {}
-            () = supervised(task) => {}
-        }
-    });
-}
-
-impl Replica {
-    /// Returns when this replica is connected to its cluster and the cluster has its keys.
-    async fn ready(&self) {
-        let mut quorum = self.peers.quorum.subscribe();
-        let mut applied = self.feed.applied();
-        // These channels close only when the replica ends.
-        let _ = quorum.wait_for(|quorum| *quorum).await;
-        while self.feed.view().server_keys().is_none() && applied.changed().await.is_ok() {}
-    }
+/// Returns when this replica is connected to its cluster and the cluster has its keys.
+async fn wait_until_ready(replica: &Replica) {
+    let feed = replica.node.feed();
+    let (mut quorum, mut applied) = (replica.quorum.subscribe(), feed.applied());
+    // These channels close only when the replica ends.
+    let _ = quorum.wait_for(|quorum| *quorum).await;
+    while feed.view().server_keys().is_none() && applied.changed().await.is_ok() {}
 }
 
 /// Returns openraft's configuration. Its timeouts are upper limits: see [`crate::raft::election`].

@@ -1,9 +1,7 @@
 //! What `cluster status` reports about how clients reach the cluster, and the checks that the virtual IP relies on.
 
-use crate::membership::members;
 use crate::{Cluster, ProblemKind};
 use quorumscale_state::{LeaseHolder, ReplicaId};
-use std::sync::PoisonError;
 
 /// How many log entries a replica may be behind and still hold the virtual IP.
 const MAX_LAG: u64 = 1000;
@@ -35,20 +33,19 @@ pub struct ClientAccess {
 impl Cluster {
     /// Sets what `cluster status` reports about client access.
     pub fn set_client_access(&self, access: ClientAccess) {
-        *self.replica.client_access.lock().unwrap_or_else(PoisonError::into_inner) = Some(access);
+        self.replica.reporter.set_client_access(access);
     }
 
     /// Returns every member with its peer address.
     pub fn peer_addresses(&self) -> Vec<(ReplicaId, String)> {
-        let members = members(self.replica.metrics().membership_config.membership());
-        members.into_iter().map(|(id, (address, _))| (id, address)).collect()
+        self.replica.node.members().into_iter().map(|(id, (address, _))| (id, address)).collect()
     }
 
     /// Asks a member for its status. Returns true if this run of it responds, is up to date and can serve clients.
     pub async fn serves_clients(&self, run: LeaseHolder) -> bool {
-        let Some(address) = self.replica.address(run.replica) else { return false };
-        let (replica, index) = (self.replica.replica.clone(), self.view().index());
-        let request = self.replica.handle.spawn(async move { replica.ask_member(run.replica, &address).await });
+        let Some(address) = self.replica.node.address(run.replica) else { return false };
+        let (prober, index) = (self.replica.prober.clone(), self.view().index());
+        let request = self.replica.node.runtime().spawn(async move { prober.ask_member(run.replica, &address).await });
         let Ok(Ok(status)) = request.await else { return false };
         status.incarnation == run.incarnation
             && status.applied.is_some_and(|applied| index.saturating_sub(applied) <= MAX_LAG)

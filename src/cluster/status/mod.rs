@@ -1,6 +1,9 @@
 //! The types of the answers to `cluster status`, `cluster rotate-secret` and `cluster verify`.
 
 pub mod client_access;
+pub mod local;
+pub mod notes;
+mod outside;
 pub mod report;
 
 use crate::{BackupStatus, ClientAccess};

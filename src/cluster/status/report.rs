@@ -1,85 +1,58 @@
-//! Reports the status of this replica, and of all replicas as this one sees them.
+//! Reports the status of all replicas as this one sees them.
 
-use crate::membership::members;
-use crate::peer_monitor::{PeerAnswer, PeerAnswers};
-use crate::raft::types::{RaftInstant, age};
-use crate::replica::Replica;
-use crate::wire;
-use crate::{ClusterStatus, MemberStatus, RoundTrip};
-use crate::{Problem, ProblemKind};
-use openraft::ServerState;
-use openraft::async_runtime::watch::WatchReceiver;
-use quorumscale_state::{COMMAND_FORMAT, ReplicaId};
+use crate::health::clock_skew::PeerClocks;
+use crate::integrity::Integrity;
+use crate::peer_monitor::{PeerAnswer, PeerAnswers, Prober, Quorum, Reachability};
+use crate::raft::node::RaftNode;
+use crate::status::local::LocalStatus;
+use crate::{ClientAccess, ClusterStatus, MemberStatus, Problem, ProblemKind, RoundTrip, wire};
+use quorumscale_state::ReplicaId;
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// How often all replicas are asked at most, until no election changes the leader in the meantime.
 const ROUNDS: usize = 3;
 /// How many log entries a healthy member may be behind.
 pub const HEALTHY_LAG: u64 = 1000;
 
-impl Replica {
-    /// Returns the status of this replica.
-    pub async fn own_status(&self, caller: ReplicaId) -> wire::StatusResponse {
-        let metrics = self.metrics();
-        let view = self.feed.view();
-        let role = match metrics.state {
-            ServerState::Leader => "leader",
-            ServerState::Candidate => "candidate",
-            ServerState::Follower => "follower",
-            ServerState::Learner | ServerState::Shutdown => "learner",
-        };
-        let quorum_heard = self.quorum_heard(&metrics);
-        let heartbeats = metrics.heartbeat.as_ref().filter(|_| metrics.state == ServerState::Leader);
-        let caller_age = heartbeats.and_then(|h| h.get(&caller.0).copied().flatten());
-        let peers = self.options.peers.iter();
-        wire::StatusResponse {
-            id: self.id.0,
-            version: env!("CARGO_PKG_VERSION").into(),
-            cluster_id: self.feed.cluster_id().unwrap_or_default(),
-            role: role.into(),
-            term: metrics.current_term,
-            leader: metrics.current_leader.unwrap_or(0),
-            applied: metrics.last_applied.map(|id| id.index),
-            committed: metrics.local_committed.map(|id| id.index),
-            clients: self.clients.load(Ordering::Relaxed),
-            initialized: self.raft.is_initialized().await.unwrap_or(true),
-            command_format: COMMAND_FORMAT,
-            caller_removed: self.feed.removed().contains(&caller),
-            knows_caller: view.replica(caller).is_some() || self.feed.removed().contains(&caller),
-            quorum_age_ms: quorum_heard.map(|at| u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX)),
-            caller_age_ms: caller_age.map(age_ms),
-            membership: Some(metrics.membership_config.membership().into()),
-            secret: self.secrets.get(self.tls.presented()).fingerprint(),
-            secrets: self.secrets.all().map(|(_, secret)| secret.fingerprint()).collect(),
-            last_log: self.last_log(),
-            notes: self.notes.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect(),
-            configured_peers: peers.map(|(id, a)| wire::membership::Member { id: id.0, address: a.clone() }).collect(),
-            problems: self.problems().into_iter().map(Into::into).collect(),
-            time_ms: self.time_ms(),
-            incarnation: self.incarnation,
-            backups: self.backup_report(),
-            round_trips: self.links.round_trips.report(),
-            recent_elections: self.elections.recent(),
-            fixed_election_timeout: self.options.fixed_election_timeout,
-            preferred_leader: self.preferred_leader().unwrap_or(0),
+/// Builds the response to `cluster status`.
+pub struct StatusReporter {
+    node: Arc<RaftNode>,
+    quorum: Arc<Quorum>,
+    clocks: Arc<PeerClocks>,
+    reach: Arc<Reachability>,
+    integrity: Arc<Integrity>,
+    prober: Arc<Prober>,
+    local: Arc<LocalStatus>,
+    client_access: Mutex<Option<ClientAccess>>,
+}
+
+impl StatusReporter {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        quorum: &Arc<Quorum>,
+        clocks: &Arc<PeerClocks>,
+        reach: &Arc<Reachability>,
+        integrity: &Arc<Integrity>,
+        prober: &Arc<Prober>,
+        local: &Arc<LocalStatus>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            quorum: quorum.clone(),
+            clocks: clocks.clone(),
+            reach: reach.clone(),
+            integrity: integrity.clone(),
+            prober: prober.clone(),
+            local: local.clone(),
+            client_access: Mutex::default(),
         }
-    }
-
-    fn preferred_leader(&self) -> Option<u64> {
-        self.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner).map(|id| id.0)
-    }
-
-    /// Returns the id of the last entry in this replica's log.
-    fn last_log(&self) -> Option<wire::LogId> {
-        wire::to_wire(self.raft.data_metrics().borrow_watched().last_log.as_ref())
     }
 
     /// Asks every replica for its status, on the runtime of the peer connections.
     pub async fn status(self: &Arc<Self>) -> ClusterStatus {
-        let replica = self.clone();
-        let task = self.handle.spawn(async move { replica.ask_under_one_leader().await });
+        let this = self.clone();
+        let task = self.node.runtime().spawn(async move { this.ask_under_one_leader().await });
         match task.await {
             Ok(answers) => self.summarize(&answers),
             // This replica is stopping, and can only report itself.
@@ -91,26 +64,26 @@ impl Replica {
     /// answered before the election name the old leader, and would seem to follow none. A replica
     /// that knows no members asks those in its configuration.
     async fn ask_under_one_leader(&self) -> PeerAnswers {
-        if members(self.metrics().membership_config.membership()).is_empty() {
-            return self.ask_each(self.options.peers.clone()).await;
+        if self.node.members().is_empty() {
+            return self.prober.ask_each(self.node.options().peers.clone()).await;
         }
-        let mut leader = self.leader();
-        let mut answers = self.ask_all().await;
+        let mut leader = self.node.leader();
+        let mut answers = self.prober.ask_all().await;
         for _ in 1..ROUNDS {
-            let before = std::mem::replace(&mut leader, self.leader());
+            let before = std::mem::replace(&mut leader, self.node.leader());
             if leader == before {
                 break;
             }
-            answers = self.ask_all().await;
+            answers = self.prober.ask_all().await;
         }
         answers
     }
 
     fn summarize(&self, answers: &PeerAnswers) -> ClusterStatus {
-        let metrics = self.metrics();
-        let has_quorum = self.peers.quorum.is_there();
+        let metrics = self.node.metrics();
+        let has_quorum = self.quorum.is_there();
         let leader = metrics.current_leader.filter(|_| has_quorum);
-        let members = members(metrics.membership_config.membership());
+        let members = self.node.members();
         let committed = answers.values().flatten().filter_map(|answer| answer.committed).max();
         let mut list = Vec::new();
         let (mut voters, mut healthy_voters) = (0, 0);
@@ -126,17 +99,17 @@ impl Replica {
         let leads = answers.get(&ReplicaId(leader.unwrap_or(0))).and_then(|answer| answer.as_ref().ok());
         ClusterStatus {
             writes_refused: leads.and_then(refusal),
-            cluster_id: self.feed.cluster_id().unwrap_or_default(),
-            answered_by: self.id.0,
+            cluster_id: self.node.feed().cluster_id().unwrap_or_default(),
+            answered_by: self.node.id().0,
             leader,
             has_quorum,
             failures_tolerated: spare.unwrap_or(0),
             warnings: self.warnings(&list, answers),
-            outside: self.outside(answers),
+            outside: super::outside::outside(&self.node, &self.quorum, &self.reach, answers),
             backup: crate::backup::status(answers, self.clocks.now()),
             members: list,
             client_access: self.client_access.lock().unwrap_or_else(PoisonError::into_inner).clone(),
-            preferred_leader: self.preferred_leader(),
+            preferred_leader: self.local.preferred_leader(),
             unstable: crate::raft::election_history::instability(answers),
         }
     }
@@ -152,9 +125,12 @@ impl Replica {
             ),
         });
         let secret =
-            (self.links.problem(id, address) == Some(crate::peer::ConnectProblem::OtherSecret)).then(|| Problem {
-                kind: ProblemKind::OtherSecret,
-                text: "its secret is not the one of this replica: give both the same file (cluster.secret_path)".into(),
+            (self.node.links().problem(id, address) == Some(crate::peer::ConnectProblem::OtherSecret)).then(|| {
+                Problem {
+                    kind: ProblemKind::OtherSecret,
+                    text: "its secret is not the one of this replica: give both the same file (cluster.secret_path)"
+                        .into(),
+                }
             });
         [differs, secret].into_iter().flatten().collect()
     }
@@ -164,7 +140,7 @@ impl Replica {
             answers.values().filter_map(|answer| answer.as_ref().err()).map(|none| none.text.clone()).collect();
         warnings.extend(two_secrets(answers));
         warnings.extend(mixed_releases(members));
-        warnings.extend(self.preferred_leader().and_then(|id| preferred_leader_warning(id, members)));
+        warnings.extend(self.local.preferred_leader().and_then(|id| preferred_leader_warning(id, members)));
         for member in members {
             warnings.extend(member.problems.iter().map(|problem| format!("replica {}: {}", member.id, problem.text)));
         }
@@ -172,8 +148,12 @@ impl Replica {
             warnings.extend(answer.notes.iter().map(|note| format!("replica {id}: {note}")));
         }
         warnings.extend(crate::backup::status(answers, self.clocks.now()).and_then(|backup| backup.warning()));
-        warnings.extend(self.feed.view().settings_warnings());
+        warnings.extend(self.node.feed().view().settings_warnings());
         warnings
+    }
+
+    pub fn set_client_access(&self, access: ClientAccess) {
+        *self.client_access.lock().unwrap_or_else(PoisonError::into_inner) = Some(access);
     }
 }
 
@@ -224,10 +204,6 @@ fn mixed_releases(members: &[MemberStatus]) -> Option<String> {
         "the replicas run different releases: {}; what only the newer ones know is refused until all are upgraded",
         list.join(", ")
     ))
-}
-
-fn age_ms(moment: RaftInstant) -> u64 {
-    u64::try_from(age(moment).as_millis()).unwrap_or(u64::MAX)
 }
 
 fn describe(

@@ -5,10 +5,10 @@
 
 use super::sync_marker::SyncMarker;
 use super::{StoreError, remedy, wal_gap};
+use crate::fatal::die;
 #[cfg(any(test, feature = "testing"))]
 use crate::store::simulated::{Op, SimDisk, Tables};
 use quorumscale_state::ReplicaId;
-use quorumscale_util::process::die;
 use rocksdb::{
     BlockBasedOptions, ColumnFamilyDescriptor, ColumnFamilyRef, DB, DBCompressionType, DBIterator, DBRecoveryMode,
     Options, ReadOptions, WriteBatch,

@@ -11,6 +11,7 @@ mod checksum;
 mod corruption_record;
 mod disk;
 mod flusher;
+pub mod install;
 mod log;
 mod log_cache;
 mod offline;
@@ -30,9 +31,10 @@ mod wal_gap;
 pub use disk::Disk;
 #[cfg(any(test, feature = "testing"))]
 pub use disk::{ColumnFamily, Pair};
+pub use install::SnapshotReceiver;
 pub use offline::{InitialContents, OfflineStore, StoreContents};
 pub use record_check::{RecordCheck, RecordChecker};
-#[cfg(any(test, feature = "testing"))]
+#[cfg(test)]
 pub use snapshot::Rows as SnapshotRows;
 pub use snapshot::{SnapshotFile, Snapshots};
 pub use state_machine::StateMachine;

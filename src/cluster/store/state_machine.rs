@@ -1,11 +1,11 @@
 //! The state machine: applies the log's commands to the state, writes the records to the disk,
 //! publishes views, and answers the callers.
 
-use super::checksum;
 use super::disk::{Batch, ColumnFamily, Disk, DiskSnapshot};
 use super::log_cache::LogCache;
 use super::record_check::RecordChecker;
-use super::snapshot::{self, SnapshotFile, Snapshots};
+use super::snapshot::{SnapshotFile, Snapshots};
+use super::{checksum, install};
 use crate::blocking::blocking;
 use crate::feed::Feed;
 use crate::meters::METERS;
@@ -18,7 +18,6 @@ use prost::Message;
 use quorumscale_state::{COMMAND_FORMAT, Change, Command, LoadError, Proposal, ReplicaId, Row, State, StateHash};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -26,11 +25,8 @@ use std::time::{Duration, Instant};
 const STEP_ENTRIES: usize = 1024;
 /// The size of the records in bytes at which a batch is written earlier.
 const STEP_BYTES: usize = 4 << 20;
-/// The size in bytes of one batch of records while a snapshot is installed.
-const INSTALL_BATCH: usize = 1 << 20;
 
 pub const APPLIED: &[u8] = b"applied";
-const INSTALLING: &[u8] = b"installing";
 
 /// The applied position: which log entry, membership and removed replicas belong to the state.
 #[derive(Clone, Debug, Default)]
@@ -72,11 +68,7 @@ impl StateMachine {
     /// Reads the state from the disk. If the installation of a snapshot was interrupted, it is
     /// finished first.
     pub fn open(disk: Arc<Disk>, snapshots: Snapshots, recent: Arc<LogCache>) -> io::Result<(Self, Arc<Feed>)> {
-        if let Some(name) = disk.get(ColumnFamily::StateMeta, INSTALLING)? {
-            let name = String::from_utf8(name).map_err(io::Error::other)?;
-            tracing::info!("finishing the installation of snapshot {name}");
-            install(&disk, &snapshots.named(&name)?)?;
-        }
+        install::finish_interrupted(&disk, &snapshots)?;
         let record = disk.get(ColumnFamily::StateMeta, APPLIED)?.map(|bytes| read_applied(&bytes)).transpose()?;
         let record = record.unwrap_or_default();
         let written = stored_hash(&record)?;
@@ -109,7 +101,7 @@ impl StateMachine {
 
     /// Replaces all records on disk, while Raft does not run.
     pub fn reset(&self, state: &State, applied: &AppliedPosition) -> io::Result<()> {
-        install(&self.disk, &self.snapshots.write(state, applied)?).map(drop)
+        install::write_records(&self.disk, &self.snapshots.write(state, applied)?).map(drop)
     }
 
     fn builder(&self) -> SnapshotBuilder {
@@ -164,17 +156,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let disk = self.disk.clone();
         let (snapshots, feed, record_checker) =
             (self.snapshots.clone(), self.feed.clone(), self.record_checker.clone());
-        let (state, applied) = blocking(move || {
-            let adopted = snapshots.adopt(snapshot)?;
-            let result = record_checker.exclusively(|| {
-                let (state, applied) = install(&disk, &adopted)?;
-                feed.replace(applied.index(), Arc::new(state.clone()), applied.removed.clone());
-                io::Result::Ok((state, applied))
-            })?;
-            snapshots.set_current(adopted);
-            Ok(result)
-        })
-        .await?;
+        let (state, applied) =
+            blocking(move || install::replace_state(&disk, &snapshots, &feed, &record_checker, snapshot)).await?;
         self.state = state;
         self.applied = applied;
         Ok(())
@@ -324,7 +307,7 @@ fn decode(index: u64, logged: &LoggedProposal) -> io::Result<Proposal> {
 
 /// Adds the applied position to a batch, with the hash of the records that are written in the same
 /// batch.
-fn put_applied(batch: &mut Batch<'_>, applied: &AppliedPosition, state: &State) {
+pub(super) fn put_applied(batch: &mut Batch<'_>, applied: &AppliedPosition, state: &State) {
     let mut record = wire::Applied::from(applied);
     record.state_hash = state.state_hash().kinds().map(Into::into).collect();
     batch.put(ColumnFamily::StateMeta, APPLIED, &checksum::seal(record.encode_to_vec()));
@@ -426,47 +409,7 @@ fn rewrite_older_forms(disk: &Disk, state: &State, applied: &AppliedPosition) ->
 }
 
 /// Loads the state from its rows. Without rows, the state is empty.
-fn state_of(rows: impl Iterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<State, LoadError> {
+pub(super) fn state_of(rows: impl Iterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<State, LoadError> {
     let mut rows = rows.peekable();
     if rows.peek().is_none() { Ok(State::default()) } else { State::load(rows) }
-}
-
-/// Replaces all records with those of a snapshot. The snapshot is read completely and checked
-/// before anything is changed. If the installation is interrupted after that, the marker makes the
-/// next start repeat it.
-fn install(disk: &Disk, file: &SnapshotFile) -> io::Result<(State, AppliedPosition)> {
-    let mut rows = snapshot::Rows::open(file)?;
-    let state = state_of(&mut rows).map_err(io::Error::other)?;
-    let applied = rows.finish()?;
-
-    let mut batch = disk.batch();
-    batch.put(ColumnFamily::StateMeta, INSTALLING, file_name(file.path())?.as_bytes());
-    batch.write();
-    disk.sync();
-
-    let mut batch = disk.batch();
-    delete_all(disk, &mut batch)?;
-    for row in state.rows() {
-        batch.put(ColumnFamily::State, &row.key, row.value.as_deref().unwrap_or_default());
-        if batch.bytes() >= INSTALL_BATCH {
-            std::mem::replace(&mut batch, disk.batch()).write();
-        }
-    }
-    put_applied(&mut batch, &applied, &state);
-    batch.delete(ColumnFamily::StateMeta, INSTALLING);
-    batch.write();
-    disk.sync();
-    Ok((state, applied))
-}
-
-fn delete_all(disk: &Disk, batch: &mut Batch<'_>) -> io::Result<()> {
-    if let Some((last, _)) = disk.last(ColumnFamily::State)? {
-        batch.delete_range(ColumnFamily::State, &[], &last);
-        batch.delete(ColumnFamily::State, &last);
-    }
-    Ok(())
-}
-
-fn file_name(path: &Path) -> io::Result<&str> {
-    path.file_name().and_then(|name| name.to_str()).ok_or_else(|| io::Error::other("a snapshot has no file name"))
 }

@@ -2,8 +2,8 @@
 
 use crate::keys::secret::{Secret, Secrets};
 use crate::peer::{PeerConnections, PeerTls};
-use crate::replica::start;
-use crate::replica::{OwnRuntime, Replica, ShutdownHandles};
+use crate::replica::runtime::OwnRuntime;
+use crate::replica::{Replica, ShutdownHandles, start};
 use crate::store::simulated::SimDisk;
 use crate::store::{Disk, Store};
 use crate::{Autopilot, Cluster, InitialState, Options, RequestContext, RunningReplica, WriteError};
@@ -24,18 +24,24 @@ impl Cluster {
         let options = Options::for_tests(ReplicaId(1), data_dir.path().into(), settings);
         runtime.handle().spawn(async move { tell.send(start_alone(options, runtime).await) });
         let replica = started.recv().expect("the replica starts");
-        Self { replica: Arc::new(RunningReplica { replica, _data_dir: Some(data_dir) }) }
+        Self {
+            replica: Arc::new(RunningReplica {
+                replica,
+                requires_record: Default::default(),
+                _data_dir: Some(data_dir),
+            }),
+        }
     }
 
     /// Applies a command, and blocks the caller's thread until it is applied.
     pub fn write_now(&self, command: Command) -> Result<Done, WriteError> {
-        self.block_on(|replica| async move { replica.write(RequestContext::default(), command).await })
+        self.block_on(|replica| async move { replica.writer.write(RequestContext::default(), command).await })
     }
 
     /// Adds a member that cannot be reached.
     pub fn add_silent(&self, id: ReplicaId) {
         let nowhere = openraft::BasicNode::new("nowhere");
-        self.block_on(|replica| async move { replica.raft.add_learner(id.0, nowhere, false).await.map(drop) })
+        self.block_on(|replica| async move { replica.node.raft().add_learner(id.0, nowhere, false).await.map(drop) })
             .expect("one more member");
     }
 
@@ -46,7 +52,7 @@ impl Cluster {
     {
         let (tell, done) = mpsc::channel();
         let work = work(self.replica.replica.clone());
-        self.replica.handle.spawn(async move { tell.send(work.await) });
+        self.replica.node.runtime().spawn(async move { tell.send(work.await) });
         done.recv().expect("the replica runs")
     }
 
@@ -58,7 +64,7 @@ impl Cluster {
 
     /// Simulates the loss of the quorum, or ends that.
     pub fn set_quorum(&self, is_there: bool) {
-        self.replica.peers.quorum.take_away(!is_there);
+        self.replica.quorum.take_away(!is_there);
     }
 }
 

@@ -81,8 +81,12 @@ async fn a_backup_becomes_a_new_cluster_with_another_secret_that_is_the_same_ser
     assert_eq!(hashes(&again), hashes(&saved));
 
     replicas.start_all(&[2, 3]).await;
-    let place = replicas.replica(2).found().await.unwrap();
-    assert_eq!(place, bootstrap::StartRole::Waiting, "its own cluster.peers name it, and the cluster does not");
+    let place = replicas.replica(2).bootstrap.found().await.unwrap();
+    assert_eq!(
+        place,
+        replica::bootstrap::StartRole::Waiting,
+        "its own cluster.peers name it, and the cluster does not"
+    );
     for id in [2, 3] {
         replicas.at(1).add(ReplicaId(id), replicas.address(id)).await.unwrap();
         replicas.at(1).promote(ReplicaId(id)).await.unwrap();

@@ -129,7 +129,7 @@ async fn when_a_chosen_successor_does_not_take_the_lead_the_next_one_does() {
     let (dead, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     replicas.stop(dead).await;
     // This is the situation when the chosen replica ended just before the transfer.
-    let leads = running(&replicas, leader).hand_to(&[ReplicaId(dead), ReplicaId(other)]).await;
+    let leads = running(&replicas, leader).handover.hand_to(&[ReplicaId(dead), ReplicaId(other)]).await;
     assert_eq!(leads, Ok(ReplicaId(other)));
     create(replicas.at(leader), "alice").await;
 
@@ -212,9 +212,9 @@ async fn a_removed_replica_says_so_and_stays_removed_after_a_restart() {
     // A stall may replace a leader once. A replica that starts elections would do so repeatedly.
     let begun = Instant::now();
     loop {
-        let term = running(&replicas, leader).metrics().current_term;
+        let term = running(&replicas, leader).node.metrics().current_term;
         tokio::time::sleep(Duration::from_secs(3)).await;
-        if running(&replicas, leader).metrics().current_term == term {
+        if running(&replicas, leader).node.metrics().current_term == term {
             break;
         }
         assert!(begun.elapsed() < TIMEOUT, "it stands for no election");
@@ -247,12 +247,12 @@ async fn a_replica_at_the_address_of_one_that_was_removed_is_not_taken_for_it() 
         Options { listen_addr: Some(address.parse().unwrap()), advertise_addr: address.clone(), ..replicas.options(4) };
     replicas.running[3] = Some(replicas.try_start(options).await.unwrap());
     replicas.at(1).add(ReplicaId(4), address.clone()).await.unwrap();
-    eventually("replica 1 knows", || running(&replicas, 1).feed.removed().contains(&ReplicaId(3))).await;
+    eventually("replica 1 knows", || running(&replicas, 1).node.feed().removed().contains(&ReplicaId(3))).await;
 
     replicas.stop(1).await;
     // The configuration of replica 1 still contains the removed replica 3.
     replicas.start_all(&[1]).await;
-    assert_eq!(running(&replicas, 1).links.problem(ReplicaId(3), &address), None);
+    assert_eq!(running(&replicas, 1).node.links().problem(ReplicaId(3), &address), None);
     replicas.stop_all().await;
 }
 
@@ -281,18 +281,20 @@ async fn what_a_member_does_not_know_is_refused_by_name_until_it_is_upgraded() {
         origin: None,
         command: standing(),
     };
-    let attempt = running(&replicas, leader).propose_here(proposal, TIMEOUT).await.unwrap();
-    assert!(matches!(attempt, write::WriteAttempt::Unknown(mixed) if mixed.replica == old && mixed.release == "0.0.9"));
+    let attempt = running(&replicas, leader).writer.propose_here(proposal, TIMEOUT).await.unwrap();
+    assert!(
+        matches!(attempt, write::attempt::WriteAttempt::Unknown(mixed) if mixed.replica == old && mixed.release == "0.0.9")
+    );
     create(replicas.at(old), "alice").await;
     assert_eq!(replicas.at(leader).view().command_format(), 1, "nothing newer is in the log");
-    running(&replicas, leader).check_release(ReplicaId(4), "0.0.9", 0).unwrap();
+    running(&replicas, leader).gate.check_release(ReplicaId(4), "0.0.9", 0).unwrap();
 
     replicas.announce().await;
     let upgraded = || replicas.at(other).view().replica(ReplicaId(old)).is_some_and(|it| it.version != "0.0.9");
     eventually("the other one knows of the upgrade", upgraded).await;
     replicas.at(other).write(standing()).await.unwrap();
     eventually("all have it", || [1, 2, 3].iter().all(|id| replicas.at(*id).view().has_strict_access())).await;
-    let error = running(&replicas, leader).check_release(ReplicaId(4), "0.0.9", 0).unwrap_err();
+    let error = running(&replicas, leader).gate.check_release(ReplicaId(4), "0.0.9", 0).unwrap_err().to_string();
     assert!(error.contains("replica 4 runs 0.0.9") && error.contains("upgrade it first"), "{error}");
     replicas.stop_all().await;
 }

@@ -13,7 +13,7 @@ impl TestReplicas {
 
     /// Makes this replica apply the next matching command wrongly.
     pub fn inject_fault(&self, id: u64, fault: InjectedFault) {
-        *self.replica(id).feed.injected_fault.lock().unwrap() = Some(fault);
+        *self.replica(id).node.feed().injected_fault.lock().unwrap() = Some(fault);
     }
 
     /// Waits until these replicas have applied the creation of a user.
@@ -22,8 +22,8 @@ impl TestReplicas {
     }
 
     async fn fatal_error_of(&self, id: u64) -> String {
-        eventually(&format!("replica {id} stops"), || self.replica(id).integrity.fatal_error().is_some()).await;
-        self.replica(id).integrity.fatal_error().unwrap().to_owned()
+        eventually(&format!("replica {id} stops"), || self.replica(id).health.fatal_error().is_some()).await;
+        self.replica(id).health.fatal_error().unwrap().to_owned()
     }
 
     fn others(&self, id: u64) -> Vec<u64> {
@@ -86,7 +86,7 @@ async fn a_leader_that_differs_from_the_majority_stops_too() {
     create(replicas.at(leader), "bob").await;
     let said = replicas.fatal_error_of(leader).await;
     assert!(said.contains("users"), "{said}");
-    assert!(replicas.others(leader).iter().all(|id| replicas.replica(*id).integrity.fatal_error().is_none()));
+    assert!(replicas.others(leader).iter().all(|id| replicas.replica(*id).health.fatal_error().is_none()));
     replicas.stop_all().await;
 }
 
@@ -110,7 +110,7 @@ async fn where_no_majority_is_equal_writes_stop_everywhere_and_reads_go_on_until
     assert!(status.writes_refused.is_some() && status.has_quorum, "{status:?}");
 
     for id in [1, 2, 3] {
-        assert!(replicas.replica(id).integrity.fatal_error().is_none(), "nobody knows who is right");
+        assert!(replicas.replica(id).health.fatal_error().is_none(), "nobody knows who is right");
         replicas.stop(id).await;
     }
     replicas.start_all(&[1, 2, 3]).await;
@@ -130,13 +130,13 @@ async fn a_changed_byte_in_memory_is_found_and_the_disk_has_the_right_one() {
     create(replicas.at(1), "alice").await;
     replicas.have(&[1, 2, 3], "alice").await;
     let hash = replicas.at(1).view().hash();
-    replicas.replica(2).scrub().await;
-    assert!(replicas.replica(2).integrity.fatal_error().is_none(), "nothing is wrong yet");
+    replicas.replica(2).scrubber.scrub().await;
+    assert!(replicas.replica(2).health.fatal_error().is_none(), "nothing is wrong yet");
     replicas.inject_fault(2, InjectedFault::Memory);
     replicas.at(1).write(Command::Tick).await.unwrap();
     eventually("it was applied", || replicas.at(2).view().user_by_name("alice").is_none_or(|u| u.name != "alice"))
         .await;
-    replicas.replica(2).scrub().await;
+    replicas.replica(2).scrubber.scrub().await;
     let said = replicas.fatal_error_of(2).await;
     assert!(said.contains("memory") && said.contains("kind users"), "{said}");
     replicas.stop(2).await;
@@ -154,8 +154,8 @@ async fn a_changed_byte_on_disk_is_found_while_the_replica_runs_and_at_every_sta
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[2], "alice").await;
-    replicas.replica(2).record_checker.corrupt_a_user();
-    replicas.replica(2).scrub().await;
+    replicas.replica(2).scrubber.record_checker().corrupt_a_user();
+    replicas.replica(2).scrubber.scrub().await;
     let said = replicas.fatal_error_of(2).await;
     assert!(said.contains("records of kind users on disk are not those that were written"), "{said}");
     replicas.stop(2).await;
@@ -174,14 +174,14 @@ async fn a_changed_record_of_what_is_applied_is_found_while_the_replica_runs_and
     replicas.have(&[1, 2, 3], "alice").await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let damaged = replicas.others(leader)[0];
-    replicas.replica(damaged).scrub().await;
-    assert!(replicas.replica(damaged).integrity.fatal_error().is_none(), "nothing is wrong yet");
-    let mut record = replicas.replica(damaged).record_checker.stored_applied();
+    replicas.replica(damaged).scrubber.scrub().await;
+    assert!(replicas.replica(damaged).health.fatal_error().is_none(), "nothing is wrong yet");
+    let mut record = replicas.replica(damaged).scrubber.record_checker().stored_applied();
     record[1] ^= 1;
-    replicas.replica(damaged).record_checker.damage_applied(record);
+    replicas.replica(damaged).scrubber.record_checker().damage_applied(record);
     create(replicas.at(leader), "carol").await;
     replicas.have(&[damaged], "carol").await;
-    replicas.replica(damaged).scrub().await;
+    replicas.replica(damaged).scrubber.scrub().await;
     let said = replicas.fatal_error_of(damaged).await;
     assert!(said.contains("the record of what is applied is damaged"), "{said}");
     replicas.stop(damaged).await;
@@ -199,14 +199,14 @@ async fn a_record_of_what_is_applied_that_is_an_earlier_one_is_found_while_the_r
     let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[1, 2, 3], "alice").await;
-    let earlier = replicas.replica(2).record_checker.stored_applied();
+    let earlier = replicas.replica(2).scrubber.record_checker().stored_applied();
     create(replicas.at(1), "bob").await;
     replicas.have(&[2], "bob").await;
-    replicas.replica(2).scrub().await;
-    assert!(replicas.replica(2).integrity.fatal_error().is_none(), "nothing is wrong yet");
+    replicas.replica(2).scrubber.scrub().await;
+    assert!(replicas.replica(2).health.fatal_error().is_none(), "nothing is wrong yet");
     // Simulates a write that the disk confirmed but did not store: the record is intact, but old.
-    replicas.replica(2).record_checker.damage_applied(earlier);
-    replicas.replica(2).scrub().await;
+    replicas.replica(2).scrubber.record_checker().damage_applied(earlier);
+    replicas.replica(2).scrubber.scrub().await;
     let said = replicas.fatal_error_of(2).await;
     assert!(said.contains("the record of what is applied says log entry"), "{said}");
     replicas.stop_all().await;
@@ -218,12 +218,12 @@ async fn a_damaged_snapshot_is_found_while_the_replica_runs_and_made_anew() {
     create(replicas.at(1), "alice").await;
     replicas.have(&[2], "alice").await;
     let replica = replicas.replica(2);
-    replica.raft.trigger().snapshot().await.unwrap();
-    eventually("there is a snapshot", || replica.snapshots.current().is_some()).await;
+    replica.node.raft().trigger().snapshot().await.unwrap();
+    eventually("there is a snapshot", || replica.snapshots.files().current().is_some()).await;
     for _ in 0..2 {
-        let file = replica.snapshots.current().unwrap();
-        replica.check_snapshot().await;
-        assert_eq!(replica.snapshots.current().unwrap().path(), file.path(), "it is well");
+        let file = replica.snapshots.files().current().unwrap();
+        replica.scrubber.check_snapshot().await;
+        assert_eq!(replica.snapshots.files().current().unwrap().path(), file.path(), "it is well");
         let mut bytes = std::fs::read(file.path()).unwrap();
         let at = bytes.len() - 40;
         bytes[at] ^= 1;
@@ -231,14 +231,14 @@ async fn a_damaged_snapshot_is_found_while_the_replica_runs_and_made_anew() {
         let open = std::fs::OpenOptions::new().write(true).open(file.path()).unwrap();
         std::os::unix::fs::FileExt::write_all_at(&open, &bytes[at..=at], at as u64).unwrap();
         assert!(file.check().is_err());
-        replica.check_snapshot().await;
+        replica.scrubber.check_snapshot().await;
         // Nothing was written since, so the new snapshot is a different file for the same log
         // entry.
-        eventually("it is whole", || replica.snapshots.current().unwrap().check().is_ok()).await;
-        let on_disk = crate::store::SnapshotFile::open(replica.snapshots.current().unwrap().path());
+        eventually("it is whole", || replica.snapshots.files().current().unwrap().check().is_ok()).await;
+        let on_disk = crate::store::SnapshotFile::open(replica.snapshots.files().current().unwrap().path());
         assert!(on_disk.unwrap().check().is_ok(), "also for the next start");
     }
-    assert!(replica.integrity.fatal_error().is_none());
+    assert!(replica.health.fatal_error().is_none());
     replicas.stop_all().await;
 }
 
@@ -257,14 +257,18 @@ async fn a_replica_that_was_away_or_gets_a_snapshot_is_no_difference() {
         create(replicas.at(away), &format!("user{n}")).await;
     }
     let compared = || {
-        let index = *replicas.at(leader).replica.feed.applied().borrow();
-        [1, 2, 3].iter().all(|id| replicas.at(*id).replica.feed.state_hash_at(index).is_some())
+        let index = *replicas.at(leader).replica.node.feed().applied().borrow();
+        [1, 2, 3].iter().all(|id| replicas.at(*id).replica.node.feed().state_hash_at(index).is_some())
     };
     eventually("all are at one index", compared).await;
     tokio::time::sleep(replicas.options(1).compare_every * 3).await;
     for id in [1, 2, 3] {
         let integrity = &replicas.replica(id).integrity;
-        assert!(integrity.fatal_error().is_none() && integrity.wrong().is_empty() && integrity.halted().is_none());
+        assert!(
+            replicas.replica(id).health.fatal_error().is_none()
+                && integrity.wrong().is_empty()
+                && integrity.halted().is_none()
+        );
     }
     replicas.stop_all().await;
 }
@@ -278,7 +282,7 @@ async fn a_leader_whose_disk_is_nearly_full_leaves_the_lead_and_comes_back_with_
     let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
-    let pretend = |id: u64, free: u64| replicas.replica(id).space.pretended.store(free, Relaxed);
+    let pretend = |id: u64, free: u64| replicas.replica(id).health.space().pretended.store(free, Relaxed);
     [1, 2, 3].iter().for_each(|id| pretend(*id, 1 << 30));
     pretend(leader, 5 << 20);
     let others = replicas.others(leader);
@@ -318,11 +322,11 @@ async fn a_replica_whose_data_directory_is_gone_ends_and_the_only_one_stays_to_b
     create(replicas.at(1), "alice").await;
     let elsewhere = replicas.dir.path().join("elsewhere");
     std::fs::rename(replicas.data_dir(1), &elsewhere).unwrap();
-    eventually("it is noticed", || replicas.replica(1).space.is_low()).await;
+    eventually("it is noticed", || replicas.replica(1).health.space().is_low()).await;
     let reason = refused(replicas.at(1), "data directory is gone").await;
     assert!(reason.contains("cluster snapshot save"), "{reason}");
     assert!(replicas.at(1).linearizable().await.unwrap().user_by_name("alice").is_some(), "it can be saved");
-    assert_eq!(replicas.replica(1).integrity.fatal_error(), None);
+    assert_eq!(replicas.replica(1).health.fatal_error(), None);
     std::fs::rename(&elsewhere, replicas.data_dir(1)).unwrap();
     replicas.stop_all().await;
 }
@@ -332,7 +336,7 @@ async fn a_leader_whose_disk_is_slow_leaves_the_lead() {
     let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
-    let slow = replicas.replica(leader).syncs.clone();
+    let slow = replicas.replica(leader).health.syncs().clone();
     slow.pretend(Duration::from_millis(700));
     let next = replicas.leader_of(&replicas.others(leader)).await;
     let status = replicas.status_when(next, |status| has_problem(status, leader)).await;
@@ -414,7 +418,7 @@ async fn a_copy_of_a_replica_that_runs_does_not_take_its_address_and_ends() {
     replicas.running[3] = Some(replicas.try_start(elsewhere).await.unwrap());
     let said = replicas.fatal_error_of(4).await;
     assert!(said.contains(&format!("replica 3 runs at {} already", replicas.address(3))), "{said}");
-    assert_eq!(replicas.replica(1).address(ReplicaId(3)), Some(replicas.address(3)));
+    assert_eq!(replicas.replica(1).node.address(ReplicaId(3)), Some(replicas.address(3)));
     create(replicas.at(3), "alice").await;
     replicas.stop_all().await;
 }
@@ -431,6 +435,6 @@ async fn a_wiped_member_that_is_not_among_the_first_peers_is_not_filled_by_the_l
     replicas.start_all(&[4]).await;
     let said = replicas.fatal_error_of(4).await;
     assert!(said.contains("lost its data") && said.contains("cluster remove 4"), "{said}");
-    assert_eq!(*replicas.at(4).replica.feed.applied().borrow(), 0, "nothing came in");
+    assert_eq!(*replicas.at(4).replica.node.feed().applied().borrow(), 0, "nothing came in");
     replicas.stop_all().await;
 }

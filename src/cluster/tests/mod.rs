@@ -38,6 +38,7 @@ pub struct TestReplicas {
 
 impl TestReplicas {
     pub fn new(places: u64, voters: u64) -> Self {
+        crate::testing::survive_fatal_errors();
         // A random loopback address, so that no other process gets the ports of a replica that is
         // stopped.
         let host = std::net::Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), rand::random_range(1..255));
@@ -332,7 +333,7 @@ async fn a_new_replica_gets_a_snapshot_when_the_log_is_purged_and_replaces_the_l
         create(replicas.at(1), &format!("user{n}")).await;
     }
     let leader = replicas.leader_of(&[1, 2, 3]).await;
-    let purged = |replicas: &TestReplicas| replicas.replica(leader).metrics().purged.map_or(0, |id| id.index);
+    let purged = |replicas: &TestReplicas| replicas.replica(leader).node.metrics().purged.map_or(0, |id| id.index);
     eventually("the log is purged", || purged(&replicas) > 0).await;
 
     let error = replicas.at(1).add(ReplicaId(4), replicas.address(4)).await.unwrap_err().to_string();
@@ -415,8 +416,8 @@ async fn the_same_request_proposed_twice_is_applied_once_with_one_outcome() {
     };
     let mut outcomes = Vec::new();
     for _ in 0..2 {
-        match running.propose_here(proposal.clone(), TIMEOUT).await.unwrap() {
-            propose::WriteAttempt::Answer { outcome, .. } => outcomes.push(outcome),
+        match running.writer.propose_here(proposal.clone(), TIMEOUT).await.unwrap() {
+            write::attempt::WriteAttempt::Answer { outcome, .. } => outcomes.push(outcome),
             _ => panic!("the leader answers"),
         }
     }
@@ -436,7 +437,7 @@ async fn a_member_that_moved_is_reached_at_its_new_address() {
     let mut options = replicas.options(3);
     options.peers.clear();
     replicas.running[2] = Some(replicas.try_start(options).await.unwrap());
-    let known = |id: u64| replicas.replica(id).address(ReplicaId(3)).unwrap();
+    let known = |id: u64| replicas.replica(id).node.address(ReplicaId(3)).unwrap();
     eventually("its new address is known", || known(1) == replicas.address(3) && known(2) == replicas.address(3)).await;
     create(replicas.at(3), "alice").await;
     replicas.stop_all().await;

@@ -1,15 +1,23 @@
 //! Decides which commands may be written while the replicas run different releases.
 
 use crate::Unavailable;
-use crate::membership::members;
-use crate::replica::Replica;
+use crate::raft::node::RaftNode;
 use quorumscale_state::{Command, Proposal, ReplicaId, STRICT_ACCESS_FORMAT};
 use std::sync::Arc;
 
 /// The command format that every release knows.
 const FIRST_FORMAT: u32 = 1;
 
-impl Replica {
+/// Checks commands against the members' releases.
+pub struct ReleaseGate {
+    node: Arc<RaftNode>,
+}
+
+impl ReleaseGate {
+    pub fn new(node: &Arc<RaftNode>) -> Self {
+        Self { node: node.clone() }
+    }
+
     /// Checks that every member can apply a command, including members that are down now. A replica
     /// stops when it reaches a log entry that it cannot apply.
     ///
@@ -45,12 +53,13 @@ impl Replica {
     /// Returns true if every other member has reported that it knows this format. A member that has not reported yet
     /// counts if the log already has such a command.
     pub fn supports(&self, format: u32) -> bool {
-        let view = self.feed.view();
+        let view = self.node.feed().view();
         if view.command_format() >= format {
             return self.too_old_for(format).is_none();
         }
-        let knows = |id: &ReplicaId| *id == self.id || view.replica(*id).is_some_and(|it| it.command_format >= format);
-        members(self.metrics().membership_config.membership()).keys().all(knows)
+        let knows =
+            |id: &ReplicaId| *id == self.node.id() || view.replica(*id).is_some_and(|it| it.command_format >= format);
+        self.node.members().keys().all(knows)
     }
 
     /// Returns a member that does not know this format, if there is one.
@@ -58,20 +67,26 @@ impl Replica {
         if needed <= FIRST_FORMAT {
             return None;
         }
-        let view = self.feed.view();
+        let view = self.node.feed().view();
         // The membership is looked at last: this runs several times for each write, and as a rule no replica is old.
-        let mut old = view.replicas().filter(|replica| replica.command_format < needed && replica.id != self.id);
-        old.find(|replica| members(self.metrics().membership_config.membership()).contains_key(&replica.id)).cloned()
+        let mut old = view.replicas().filter(|replica| replica.command_format < needed && replica.id != self.node.id());
+        old.find(|replica| self.node.members().contains_key(&replica.id)).cloned()
     }
 
     /// Checks that a replica that is to be added can apply the whole log.
-    pub fn check_release(&self, id: ReplicaId, version: &str, command_format: u32) -> Result<(), String> {
-        let needed = self.feed.view().command_format();
+    pub fn check_release(&self, id: ReplicaId, version: &str, command_format: u32) -> Result<(), ReleaseTooOld> {
+        let needed = self.node.feed().view().command_format();
         if command_format.max(FIRST_FORMAT) >= needed {
             return Ok(());
         }
-        Err(format!(
-            "replica {id} runs {version}, which does not know all that this cluster has written: upgrade it first"
-        ))
+        Err(ReleaseTooOld { id, version: version.to_owned() })
     }
+}
+
+/// A replica that is to be added cannot apply the whole log.
+#[derive(Debug, thiserror::Error)]
+#[error("replica {id} runs {version}, which does not know all that this cluster has written: upgrade it first")]
+pub struct ReleaseTooOld {
+    id: ReplicaId,
+    version: String,
 }

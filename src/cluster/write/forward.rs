@@ -1,9 +1,10 @@
 //! Sends commands from a follower to the leader.
 
 use crate::peer::{ConnectionPurpose, MemberClient, never_sent};
-use crate::replica::Replica;
+use crate::raft::node::RaftNode;
 use crate::wire;
-use crate::write::{ATTEMPT_TIMEOUT, WriteAttempt};
+use crate::write::ATTEMPT_TIMEOUT;
+use crate::write::attempt::WriteAttempt;
 use futures::future::join_all;
 use quorumscale_state::ReplicaId;
 use quorumscale_util::batcher::{BatchLimits, Batcher};
@@ -13,8 +14,6 @@ use tonic::{Code, Status};
 
 /// Extra time for an answer to cross the network.
 const NETWORK_MARGIN: Duration = Duration::from_millis(500);
-/// The longest time that a forwarded command may wait at the leader.
-const LONGEST: Duration = Duration::from_secs(30);
 
 /// Limits for messages to the leader. With only one in flight, a command that comes second would
 /// wait for two round trips. Messages wait for further commands for a shorter time than the
@@ -29,60 +28,45 @@ const MESSAGES: BatchLimits = BatchLimits {
 /// Batches the commands that are forwarded to one leader.
 type ForwardBatcher = Batcher<wire::ForwardRequest, WriteAttempt>;
 
-/// The batcher for the current leader. Each leader gets a new one, so that commands that are stuck
-/// on the connection to a dead leader do not delay those for its successor.
-#[derive(Default)]
-pub struct Forwarder(Mutex<Option<(ReplicaId, Arc<ForwardBatcher>)>>);
-
-impl Forwarder {
-    fn to(&self, leader: ReplicaId) -> Arc<ForwardBatcher> {
-        let mut current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match &*current {
-            Some((id, batcher)) if *id == leader => batcher.clone(),
-            _ => current.insert((leader, Arc::new(ForwardBatcher::new(MESSAGES)))).1.clone(),
-        }
-    }
+/// Sends proposals to the leader in batches.
+pub struct Forwarder {
+    node: Arc<RaftNode>,
+    /// The batcher for the current leader. Each leader gets a new one, so that commands that are stuck on the
+    /// connection to a dead leader do not delay those for its successor.
+    current: Mutex<Option<(ReplicaId, Arc<ForwardBatcher>)>>,
 }
 
-impl Replica {
+impl Forwarder {
+    pub fn new(node: &Arc<RaftNode>) -> Self {
+        Self { node: node.clone(), current: Mutex::default() }
+    }
+
     /// Forwards a proposal to the leader once. Commands that come at the same time share a message.
     pub async fn forward(&self, leader: ReplicaId, proposal: &[u8], left: Duration) -> WriteAttempt {
-        let Some(address) = self.address(leader) else { return WriteAttempt::NotLeader(None) };
+        let Some(address) = self.node.address(leader) else { return WriteAttempt::NotLeader(None) };
         let timeout_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
         let request = wire::ForwardRequest { proposal: proposal.to_vec(), timeout_ms };
-        let to_leader = self.forwards.to(leader);
-        to_leader.set_pipelined(self.timing().is_distant);
-        let links = self.links.clone();
+        let to_leader = self.batcher_for(leader);
+        to_leader.set_pipelined(self.node.timing().is_distant);
+        let links = self.node.links().clone();
         let run = move |requests| send(leader, links.client(leader, &address, ConnectionPurpose::Calls), requests);
-        let call = to_leader.add(&self.handle, request, proposal.len(), run);
+        let call = to_leader.add(self.node.runtime(), request, proposal.len(), run);
         let call = tokio::time::timeout(left.min(ATTEMPT_TIMEOUT) + NETWORK_MARGIN, call);
         let answer = tokio::select! {
             answer = call => answer,
             // The replaced leader may be frozen, and will probably not answer. The new leader
             // recognises the proposal by its request id, and knows whether it was written.
-            () = self.replaced(leader) => return WriteAttempt::InDoubt,
+            () = self.node.replaced(leader) => return WriteAttempt::InDoubt,
         };
         answer.ok().flatten().unwrap_or(WriteAttempt::InDoubt)
     }
 
-    /// Proposes the commands that a follower forwarded, all at once and in the follower's order.
-    pub async fn forwarded(&self, requests: Vec<wire::ForwardRequest>) -> Vec<wire::ForwardResponse> {
-        let attempts = requests.into_iter().map(|request| async move {
-            let time_limit = Duration::from_millis(request.timeout_ms).min(LONGEST);
-            let proposal = match serde_json::from_slice(&request.proposal) {
-                Ok(proposal) => proposal,
-                Err(error) => {
-                    tracing::warn!(%error, "turned away a command that this release does not know");
-                    return WriteAttempt::Refused(format!(
-                        "the leader, replica {}, runs a release that does not know this change: upgrade it first",
-                        self.id
-                    ));
-                }
-            };
-            // The command may have been written before Raft stopped.
-            self.propose_here(proposal, time_limit).await.unwrap_or(WriteAttempt::InDoubt)
-        });
-        join_all(attempts).await.into_iter().map(Into::into).collect()
+    fn batcher_for(&self, leader: ReplicaId) -> Arc<ForwardBatcher> {
+        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        match &*current {
+            Some((id, batcher)) if *id == leader => batcher.clone(),
+            _ => current.insert((leader, Arc::new(ForwardBatcher::new(MESSAGES)))).1.clone(),
+        }
     }
 }
 

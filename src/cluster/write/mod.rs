@@ -1,26 +1,35 @@
 //! Writes commands through the log, on whichever replica leads, and applies each at most once.
 
+pub mod attempt;
 pub mod compat;
-pub mod forward;
+mod forward;
 pub mod optimistic;
 pub mod request_context;
+mod request_ids;
 
+use crate::health::LocalHealth;
+use crate::health::clock_skew::PeerClocks;
 use crate::meters::METERS;
-use crate::peer_monitor;
+use crate::peer_monitor::Quorum;
+use crate::raft::backoff::Backoff;
+use crate::raft::node::{RaftNode, ReplicaStopped};
 use crate::raft::types::{LoggedProposal, Raft, TypeConfig};
-use crate::replica::{Replica, ReplicaStopped};
-use crate::wire;
-use crate::{RequestContext, Unavailable, WriteError};
+use crate::write::attempt::WriteAttempt;
+use crate::write::compat::ReleaseGate;
+use crate::write::forward::Forwarder;
+use crate::write::request_ids::RequestIds;
+use crate::{RequestContext, Unavailable, WriteError, wire};
 use futures::StreamExt;
-use openraft::async_runtime::watch::WatchReceiver;
+use futures::future::join_all;
 use openraft::errors::ClientWriteError;
 use openraft::raft::WriteResult;
-use quorumscale_state::{Command, Done, Outcome, Proposal, ReplicaId, RequestId, Time};
+use quorumscale_state::{Command, Done, Proposal, ReplicaId, Time};
 use quorumscale_util::batcher::{BatchLimits, Batcher};
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 /// How many writes one replica has in progress at a time; further ones wait. This limits how many
@@ -33,6 +42,8 @@ pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a write is retried while the leader refuses writes: in this time, leadership may move
 /// to another replica.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest time that a forwarded command may wait at the leader.
+const FORWARDED_TIMEOUT: Duration = Duration::from_secs(30);
 /// The largest proposal in bytes. A log entry that is too large for a message between peers would
 /// stop replication permanently.
 pub const PROPOSAL_LIMIT: usize = 32 << 20;
@@ -42,7 +53,7 @@ pub const PROPOSAL_LIMIT: usize = 32 << 20;
 /// more writes share one disk sync. When many batches follow each other, the next one waits for
 /// more writes, because a batch costs all replicas together as much as two registrations. Between
 /// regions, batches are pipelined.
-pub const BATCHES: BatchLimits = BatchLimits {
+const BATCHES: BatchLimits = BatchLimits {
     in_flight: 1,
     items: 256,
     delay_per_item: Duration::from_millis(1),
@@ -50,40 +61,59 @@ pub const BATCHES: BatchLimits = BatchLimits {
 };
 
 /// Batches the commands that a leader appends to its log.
-pub type ProposalBatcher = Batcher<LoggedProposal, Result<WriteResult<TypeConfig>, ReplicaStopped>>;
+type ProposalBatcher = Batcher<LoggedProposal, Result<WriteResult<TypeConfig>, ReplicaStopped>>;
 
-/// The outcome of one attempt.
-pub enum WriteAttempt {
-    Answer {
-        index: u64,
-        outcome: Outcome,
-    },
-    /// Nothing was written, because another replica leads, or none.
-    NotLeader(Option<ReplicaId>),
-    /// Nothing was written, because the leader refuses writes for this reason.
-    Refused(String),
-    /// The command may have been written, or may still be. Only a retry with the same request id is
-    /// safe.
-    InDoubt,
-    /// Nothing was written, because some member's release does not know the command.
-    Unknown(wire::Mixed),
+/// The write path: proposes commands on this replica if it leads, and forwards them otherwise.
+pub struct Writer {
+    node: Arc<RaftNode>,
+    quorum: Arc<Quorum>,
+    clocks: Arc<PeerClocks>,
+    health: Arc<LocalHealth>,
+    gate: Arc<ReleaseGate>,
+    forwarder: Forwarder,
+    requests: RequestIds,
+    in_flight: Semaphore,
+    batcher: ProposalBatcher,
+    /// The latest time that was set on a proposal, as [`Time`].
+    last_stamp: AtomicI64,
 }
 
-impl Replica {
+impl Writer {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        quorum: &Arc<Quorum>,
+        clocks: &Arc<PeerClocks>,
+        health: &Arc<LocalHealth>,
+        gate: &Arc<ReleaseGate>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            quorum: quorum.clone(),
+            clocks: clocks.clone(),
+            health: health.clone(),
+            gate: gate.clone(),
+            forwarder: Forwarder::new(node),
+            requests: RequestIds::new(node.incarnation()),
+            in_flight: Semaphore::new(IN_FLIGHT),
+            batcher: ProposalBatcher::new(BATCHES),
+            last_stamp: AtomicI64::new(0),
+        }
+    }
+
     /// Applies a command. The write continues if the caller is cancelled.
     pub async fn write(self: &Arc<Self>, asked: RequestContext, command: Command) -> Result<Done, WriteError> {
-        let replica = self.clone();
+        let this = self.clone();
         let task = async move {
             tokio::select! {
-                () = replica.stopping.cancelled() => Err(Unavailable::Stopping.into()),
-                done = replica.write_now(asked, command) => done,
+                () = this.node.stopping().cancelled() => Err(Unavailable::Stopping.into()),
+                done = this.write_now(asked, command) => done,
             }
         };
-        if self.stopping.is_cancelled() {
+        if self.node.stopping().is_cancelled() {
             return Err(Unavailable::Stopping.into());
         }
         // On the caller's runtime, so that Raft's threads are woken once for a batch, and not for each write.
-        let runtime = Handle::try_current().unwrap_or_else(|_| self.handle.clone());
+        let runtime = Handle::try_current().unwrap_or_else(|_| self.node.runtime().clone());
         runtime.spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 
@@ -93,13 +123,13 @@ impl Replica {
         let deadline = begun + WRITE_TIMEOUT;
         let permit = tokio::time::timeout_at(deadline, self.in_flight.acquire()).await;
         let Ok(Ok(_permit)) = permit else {
-            let lost = self.peers.quorum.is_lost();
+            let lost = self.quorum.is_lost();
             return Err(if lost { Unavailable::NoQuorum } else { timed_out() }.into());
         };
-        if self.peers.quorum.is_removed() {
-            return Err(Unavailable::Removed(self.id).into());
+        if self.quorum.is_removed() {
+            return Err(Unavailable::Removed(self.node.id()).into());
         }
-        self.check_known(&command)?;
+        self.gate.check_known(&command)?;
         let request = self.requests.begin();
         // The leader sets the time, the deadline and the final format.
         let RequestContext { idempotency_key, origin } = asked;
@@ -125,21 +155,21 @@ impl Replica {
             }
             // Without a quorum, the proposal is not sent to the last leader: it might never answer,
             // and the outcome would be unknown for a write that can be refused now.
-            let known = self.leader();
-            let leader = hint.take().or(known).filter(|_| !self.peers.quorum.is_lost());
+            let known = self.node.leader();
+            let leader = hint.take().or(known).filter(|_| !self.quorum.is_lost());
             let attempt = match leader {
                 None => WriteAttempt::NotLeader(None),
-                Some(leader) if leader == self.id => {
+                Some(leader) if leader == self.node.id() => {
                     self.propose_here(proposal.clone(), left).await.map_err(|ReplicaStopped| Unavailable::Stopping)?
                 }
-                Some(leader) => self.forward(leader, bytes, left).await,
+                Some(leader) => self.forwarder.forward(leader, bytes, left).await,
             };
             match attempt {
                 WriteAttempt::Answer { index, outcome } => {
-                    self.applied_here(index, deadline).await.map_err(|()| timed_out())?;
+                    self.node.applied_here(index, deadline).await.map_err(|()| timed_out())?;
                     return Ok(outcome?);
                 }
-                WriteAttempt::NotLeader(other) => hint = other.filter(|other| *other != self.id),
+                WriteAttempt::NotLeader(other) => hint = other.filter(|other| *other != self.node.id()),
                 // Leadership may be about to move to another replica, which would accept the write.
                 WriteAttempt::Refused(reason) if !in_doubt && begun.elapsed() >= REFUSAL_TIMEOUT => {
                     return Err(Unavailable::Refused(reason).into());
@@ -151,26 +181,10 @@ impl Replica {
                 WriteAttempt::Unknown(_) if in_doubt => {}
                 WriteAttempt::Unknown(mixed) => return Err(Unavailable::from(mixed).into()),
             }
-            if !in_doubt && self.peers.quorum.should_give_up(begun) {
+            if !in_doubt && self.quorum.should_give_up(begun) {
                 return Err(Unavailable::NoQuorum.into());
             }
-            self.pause_before_retry(&mut backoff, known).await;
-        }
-    }
-
-    /// Waits before the next attempt, but only until there is a leader other than `tried`.
-    pub async fn pause_before_retry(&self, backoff: &mut Backoff, tried: Option<ReplicaId>) {
-        let mut changes = self.raft.server_metrics();
-        let new_leader = async {
-            while self.leader().is_none_or(|leader| Some(leader) == tried) {
-                if changes.changed().await.is_err() {
-                    std::future::pending::<()>().await;
-                }
-            }
-        };
-        tokio::select! {
-            () = backoff.pause() => {}
-            () = new_leader => {}
+            self.node.pause_before_retry(&mut backoff, known).await;
         }
     }
 
@@ -180,25 +194,25 @@ impl Replica {
         mut proposal: Proposal,
         time_limit: Duration,
     ) -> Result<WriteAttempt, ReplicaStopped> {
-        if let Some(reason) = self.refusal(&proposal.command) {
+        if let Some(reason) = self.health.refusal(&proposal.command) {
             return Ok(self.refused_here(reason));
         }
-        if let Err(Unavailable::Mixed { replica, release, command }) = self.check_known(&proposal.command) {
+        if let Err(Unavailable::Mixed { replica, release, command }) = self.gate.check_known(&proposal.command) {
             return Ok(WriteAttempt::Unknown(wire::Mixed { replica: replica.0, release, command }));
         }
         // A write that no quorum receives would have an unknown outcome.
-        if self.has_lease_expired() {
+        if self.node.has_lease_expired() {
             return Ok(WriteAttempt::NotLeader(None));
         }
-        self.settle_format(&mut proposal);
+        self.gate.settle_format(&mut proposal);
         proposal.time = self.stamp();
         proposal.deadline = proposal.time + time_limit;
         let logged = LoggedProposal(encode(&proposal).into());
         let bytes = logged.0.len();
         // Proposals that arrive while a batch is written to the disks form the next batch.
-        let raft = self.raft.clone();
-        self.writes.set_pipelined(self.timing().is_distant);
-        let write = self.writes.add(&self.handle, logged, bytes, move |batch| write_raft(raft.clone(), batch));
+        let raft = self.node.raft().clone();
+        self.batcher.set_pipelined(self.node.timing().is_distant);
+        let write = self.batcher.add(self.node.runtime(), logged, bytes, move |batch| write_raft(raft.clone(), batch));
         let error = match tokio::time::timeout(time_limit.min(ATTEMPT_TIMEOUT), write).await {
             Err(_) | Ok(None) => return Ok(WriteAttempt::InDoubt),
             Ok(Some(Err(ReplicaStopped))) => return Err(ReplicaStopped),
@@ -211,7 +225,7 @@ impl Replica {
         };
         match error {
             ClientWriteError::ForwardToLeader(to) => {
-                Ok(WriteAttempt::NotLeader(to.leader_id.map(ReplicaId).filter(|leader| *leader != self.id)))
+                Ok(WriteAttempt::NotLeader(to.leader_id.map(ReplicaId).filter(|leader| *leader != self.node.id())))
             }
             // The entry was in this replica's log and was truncated. It may be in another replica's
             // log.
@@ -221,35 +235,39 @@ impl Replica {
 
     /// Returns a refusal, if this replica leads. Only the leader may refuse a write.
     fn refused_here(&self, reason: String) -> WriteAttempt {
-        match self.leader() {
-            Some(leader) if leader == self.id => WriteAttempt::Refused(reason),
+        match self.node.leader() {
+            Some(leader) if leader == self.node.id() => WriteAttempt::Refused(reason),
             other => WriteAttempt::NotLeader(other),
         }
     }
 
-    /// Returns when this replica learns of a new leader other than `leader`.
-    pub async fn replaced(&self, leader: ReplicaId) {
-        let before = self.leader();
-        let mut changes = self.raft.server_metrics();
-        loop {
-            let now = self.leader();
-            if now.is_some_and(|now| now != leader) && now != before {
-                return;
-            }
-            if changes.changed().await.is_err() {
-                return std::future::pending().await;
-            }
-        }
+    /// Proposes the commands that a follower forwarded, all at once and in the follower's order.
+    pub async fn forwarded(&self, requests: Vec<wire::ForwardRequest>) -> Vec<wire::ForwardResponse> {
+        let attempts = requests.into_iter().map(|request| async move {
+            let time_limit = Duration::from_millis(request.timeout_ms).min(FORWARDED_TIMEOUT);
+            let proposal = match serde_json::from_slice(&request.proposal) {
+                Ok(proposal) => proposal,
+                Err(error) => {
+                    tracing::warn!(%error, "turned away a command that this release does not know");
+                    return WriteAttempt::Refused(format!(
+                        "the leader, replica {}, runs a release that does not know this change: upgrade it first",
+                        self.node.id()
+                    ));
+                }
+            };
+            // The command may have been written before Raft stopped.
+            self.propose_here(proposal, time_limit).await.unwrap_or(WriteAttempt::InDoubt)
+        });
+        join_all(attempts).await.into_iter().map(Into::into).collect()
     }
 
-    /// Waits until this replica has applied the log up to `index`.
-    pub async fn applied_here(&self, index: u64, deadline: Instant) -> Result<(), ()> {
-        let mut applied = self.feed.applied();
-        let wait = applied.wait_for(|applied| *applied >= index);
-        match tokio::time::timeout_at(deadline, wait).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) | Err(_) => Err(()),
-        }
+    /// Returns the time for a new proposal: this machine's time, limited to near the other
+    /// replicas' clocks, but never earlier than a time that this replica or an earlier leader has
+    /// already used.
+    pub fn stamp(&self) -> Time {
+        let now = self.clocks.now().max(self.node.feed().view().clock());
+        let before = self.last_stamp.fetch_max(now.0, Ordering::Relaxed);
+        now.max(Time(before))
     }
 }
 
@@ -273,121 +291,4 @@ fn timed_out() -> Unavailable {
 
 fn encode(proposal: &Proposal) -> Vec<u8> {
     serde_json::to_vec(proposal).expect("a proposal has only what JSON can express")
-}
-
-impl From<WriteAttempt> for wire::ForwardResponse {
-    fn from(attempt: WriteAttempt) -> Self {
-        use wire::forward_response::{Answer, InDoubt, Result};
-        let result = match attempt {
-            WriteAttempt::Answer { index, outcome } => {
-                let outcome = serde_json::to_vec(&outcome).expect("an outcome has only what JSON can express");
-                Result::Answer(Answer { index, outcome })
-            }
-            WriteAttempt::NotLeader(leader) => Result::NotLeader(wire::NotLeader::new(leader)),
-            WriteAttempt::Refused(reason) => Result::Refused(reason),
-            WriteAttempt::InDoubt => Result::InDoubt(InDoubt {}),
-            WriteAttempt::Unknown(mixed) => Result::Unknown(mixed),
-        };
-        Self { result: Some(result) }
-    }
-}
-
-impl TryFrom<wire::ForwardResponse> for WriteAttempt {
-    type Error = serde_json::Error;
-    fn try_from(response: wire::ForwardResponse) -> Result<Self, serde_json::Error> {
-        use wire::forward_response::Result;
-        Ok(match response.result {
-            Some(Result::Answer(answer)) => {
-                WriteAttempt::Answer { index: answer.index, outcome: serde_json::from_slice(&answer.outcome)? }
-            }
-            Some(Result::NotLeader(other)) => WriteAttempt::NotLeader(other.hint()),
-            Some(Result::Refused(reason)) => WriteAttempt::Refused(reason),
-            Some(Result::Unknown(mixed)) => WriteAttempt::Unknown(mixed),
-            Some(Result::InDoubt(_)) | None => WriteAttempt::InDoubt,
-        })
-    }
-}
-
-impl From<wire::Mixed> for Unavailable {
-    fn from(mixed: wire::Mixed) -> Self {
-        Self::Mixed { replica: ReplicaId(mixed.replica), release: mixed.release, command: mixed.command }
-    }
-}
-
-/// Assigns ids to the requests of this process, and tracks which of them are in progress.
-pub struct RequestIds {
-    incarnation: u64,
-    open: Mutex<OpenRequests>,
-}
-
-struct OpenRequests {
-    last: u64,
-    sequences: BTreeSet<u64>,
-}
-
-/// A request in progress. It is dropped when its caller has the answer.
-pub struct RequestGuard<'a> {
-    pub id: RequestId,
-    requests: &'a RequestIds,
-}
-
-impl RequestIds {
-    pub fn new(incarnation: u64) -> Self {
-        Self { incarnation, open: Mutex::new(OpenRequests { last: 0, sequences: BTreeSet::new() }) }
-    }
-
-    /// Assigns an id to a new request. All requests before the oldest one in progress count as
-    /// acknowledged.
-    pub fn begin(&self) -> RequestGuard<'_> {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        open.last += 1;
-        let sequence = open.last;
-        open.sequences.insert(sequence);
-        let acknowledged = open.sequences.first().map_or(0, |first| first - 1);
-        RequestGuard { id: RequestId { incarnation: self.incarnation, sequence, acknowledged }, requests: self }
-    }
-}
-
-impl Drop for RequestGuard<'_> {
-    fn drop(&mut self) {
-        let mut open = self.requests.open.lock().unwrap_or_else(PoisonError::into_inner);
-        open.sequences.remove(&self.id.sequence);
-    }
-}
-
-/// Increasing pauses of random length between attempts, so that many writes that wait for a new
-/// leader are not retried all at once.
-pub struct Backoff(Duration);
-
-impl Backoff {
-    const FIRST: Duration = Duration::from_millis(5);
-    const LONGEST: Duration = Duration::from_millis(200);
-
-    pub fn new() -> Self {
-        const { assert!(Self::LONGEST.as_millis() * 10 < peer_monitor::TIMEOUT.as_millis()) };
-        Self(Self::FIRST)
-    }
-
-    pub async fn pause(&mut self) {
-        tokio::time::sleep(self.0.mul_f64(rand::random_range(0.5..1.0))).await;
-        self.0 = (self.0 * 2).min(Self::LONGEST);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_request_is_acknowledged_when_all_before_it_have_their_answers() {
-        let requests = RequestIds::new(7);
-        let first = requests.begin();
-        let second = requests.begin();
-        assert_eq!((first.id.sequence, first.id.acknowledged), (1, 0));
-        drop(second);
-        assert_eq!(requests.begin().id.acknowledged, 0, "the first has no answer yet");
-        drop(first);
-        let fourth = requests.begin();
-        assert_eq!((fourth.id.sequence, fourth.id.acknowledged), (4, 3));
-    }
 }

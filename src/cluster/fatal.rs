@@ -1,0 +1,37 @@
+//! Exits the process when this replica must not continue. Tests can intercept the exit.
+
+use std::fmt::Display;
+
+/// Logs what happened and what to do, and exits the process.
+pub fn die(what: &str, error: impl Display, remedy: &str) -> ! {
+    #[cfg(any(test, feature = "testing"))]
+    crate::testing::hooks::before_exit(what, &error);
+    quorumscale_util::process::die(what, error, remedy)
+}
+
+/// Exits after a finding from which the caller can return safely, so that a test can keep the replica and inspect it.
+#[derive(Default)]
+pub struct FatalExit {
+    #[cfg(any(test, feature = "testing"))]
+    reason: std::sync::OnceLock<String>,
+}
+
+impl FatalExit {
+    /// Exits the process. Only returns if a test has asked for that.
+    pub fn exit(&self, what: &str, reason: &str, remedy: &str) {
+        #[cfg(any(test, feature = "testing"))]
+        if crate::testing::hooks::survives_fatal_errors() {
+            if self.reason.set(format!("{what}: {reason}")).is_ok() {
+                tracing::error!("{what}: {reason}; {remedy}");
+            }
+            return;
+        }
+        die(what, reason, remedy)
+    }
+
+    /// Returns the first reason for which this replica would have exited.
+    #[cfg(test)]
+    pub fn reason(&self) -> Option<&str> {
+        self.reason.get().map(String::as_str)
+    }
+}

@@ -1,0 +1,23 @@
+//! Spaces out the retries of requests to the leader.
+
+use crate::peer_monitor;
+use std::time::Duration;
+
+/// Increasing pauses of random length between attempts, so that many writes that wait for a new
+/// leader are not retried all at once.
+pub struct Backoff(Duration);
+
+impl Backoff {
+    const FIRST: Duration = Duration::from_millis(5);
+    const LONGEST: Duration = Duration::from_millis(200);
+
+    pub fn new() -> Self {
+        const { assert!(Self::LONGEST.as_millis() * 10 < peer_monitor::TIMEOUT.as_millis()) };
+        Self(Self::FIRST)
+    }
+
+    pub async fn pause(&mut self) {
+        tokio::time::sleep(self.0.mul_f64(rand::random_range(0.5..1.0))).await;
+        self.0 = (self.0 * 2).min(Self::LONGEST);
+    }
+}

@@ -1,0 +1,122 @@
+//! Reports the status of this replica.
+
+use crate::backup::ScheduledBackups;
+use crate::health::LocalHealth;
+use crate::health::clock_skew::PeerClocks;
+use crate::keys::store::KeyStore;
+use crate::raft::election_history::ElectionHistory;
+use crate::raft::node::RaftNode;
+use crate::raft::types::{RaftInstant, age};
+use crate::status::notes::Notes;
+use crate::wire;
+use openraft::ServerState;
+use openraft::async_runtime::watch::WatchReceiver;
+use quorumscale_state::{COMMAND_FORMAT, ReplicaId};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Builds the status that this replica sends to its peers.
+pub struct LocalStatus {
+    node: Arc<RaftNode>,
+    clocks: Arc<PeerClocks>,
+    keys: Arc<KeyStore>,
+    health: Arc<LocalHealth>,
+    history: Arc<ElectionHistory>,
+    notes: Arc<Notes>,
+    backups: Arc<ScheduledBackups>,
+    /// The number of streams that this replica serves.
+    clients: AtomicU64,
+    preferred_leader: Mutex<Option<ReplicaId>>,
+}
+
+impl LocalStatus {
+    pub fn new(
+        node: &Arc<RaftNode>,
+        clocks: &Arc<PeerClocks>,
+        keys: &Arc<KeyStore>,
+        health: &Arc<LocalHealth>,
+        history: &Arc<ElectionHistory>,
+        notes: &Arc<Notes>,
+        backups: &Arc<ScheduledBackups>,
+    ) -> Self {
+        Self {
+            node: node.clone(),
+            clocks: clocks.clone(),
+            keys: keys.clone(),
+            health: health.clone(),
+            history: history.clone(),
+            notes: notes.clone(),
+            backups: backups.clone(),
+            clients: AtomicU64::new(0),
+            preferred_leader: Mutex::default(),
+        }
+    }
+
+    /// Returns the status of this replica.
+    pub async fn own_status(&self, caller: ReplicaId) -> wire::StatusResponse {
+        let metrics = self.node.metrics();
+        let view = self.node.feed().view();
+        let role = match metrics.state {
+            ServerState::Leader => "leader",
+            ServerState::Candidate => "candidate",
+            ServerState::Follower => "follower",
+            ServerState::Learner | ServerState::Shutdown => "learner",
+        };
+        let quorum_heard = self.node.quorum_heard(&metrics);
+        let heartbeats = metrics.heartbeat.as_ref().filter(|_| metrics.state == ServerState::Leader);
+        let caller_age = heartbeats.and_then(|h| h.get(&caller.0).copied().flatten());
+        let peers = self.node.options().peers.iter();
+        wire::StatusResponse {
+            id: self.node.id().0,
+            version: env!("CARGO_PKG_VERSION").into(),
+            cluster_id: self.node.feed().cluster_id().unwrap_or_default(),
+            role: role.into(),
+            term: metrics.current_term,
+            leader: metrics.current_leader.unwrap_or(0),
+            applied: metrics.last_applied.map(|id| id.index),
+            committed: metrics.local_committed.map(|id| id.index),
+            clients: self.clients.load(Ordering::Relaxed),
+            initialized: self.node.raft().is_initialized().await.unwrap_or(true),
+            command_format: COMMAND_FORMAT,
+            caller_removed: self.node.feed().removed().contains(&caller),
+            knows_caller: view.replica(caller).is_some() || self.node.feed().removed().contains(&caller),
+            quorum_age_ms: quorum_heard.map(|at| u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX)),
+            caller_age_ms: caller_age.map(age_ms),
+            membership: Some(metrics.membership_config.membership().into()),
+            secret: self.keys.secrets().get(self.keys.tls().presented()).fingerprint(),
+            secrets: self.keys.secrets().all().map(|(_, secret)| secret.fingerprint()).collect(),
+            last_log: self.last_log(),
+            notes: self.notes.all(),
+            configured_peers: peers.map(|(id, a)| wire::membership::Member { id: id.0, address: a.clone() }).collect(),
+            problems: self.health.problems().into_iter().map(Into::into).collect(),
+            time_ms: self.clocks.own_ms(),
+            incarnation: self.node.incarnation(),
+            backups: self.backups.report(),
+            round_trips: self.node.links().round_trips.report(),
+            recent_elections: self.history.recent(),
+            fixed_election_timeout: self.node.options().fixed_election_timeout,
+            preferred_leader: self.preferred_leader().unwrap_or(0),
+        }
+    }
+
+    pub fn preferred_leader(&self) -> Option<u64> {
+        self.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner).map(|id| id.0)
+    }
+
+    /// Returns the id of the last entry in this replica's log.
+    fn last_log(&self) -> Option<wire::LogId> {
+        wire::to_wire(self.node.raft().data_metrics().borrow_watched().last_log.as_ref())
+    }
+
+    pub fn set_preferred_leader(&self, id: Option<ReplicaId>) {
+        *self.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner) = id;
+    }
+
+    pub fn set_clients(&self, count: u64) {
+        self.clients.store(count, Ordering::Relaxed);
+    }
+}
+
+fn age_ms(moment: RaftInstant) -> u64 {
+    u64::try_from(age(moment).as_millis()).unwrap_or(u64::MAX)
+}

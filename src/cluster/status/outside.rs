@@ -1,0 +1,79 @@
+//! Explains why a replica is not part of a cluster that may work without it, and what to do.
+
+use crate::peer_monitor::{PeerAnswers, Quorum, Reachability, TIMEOUT, removal_notice};
+use crate::raft::node::RaftNode;
+use crate::wire;
+use std::time::Duration;
+
+/// Returns the reason and the next step, or `None` if this replica is part of the cluster, as
+/// far as it knows. `answers` are those of the members. If this replica does not know any
+/// members yet, they are those of the replicas in its configuration.
+pub fn outside(node: &RaftNode, quorum: &Quorum, reach: &Reachability, answers: &PeerAnswers) -> Option<String> {
+    if quorum.is_removed() {
+        return Some(removal_notice(node));
+    }
+    let members = node.members();
+    let others = || answers.values().flatten().filter(|answer| answer.id != node.id().0);
+    match members.get(&node.id()) {
+        Some(_) if reach.cut_off().is_some() => Some(format!(
+            "replica {} does not reach its leader, and serves nobody: a warning says which port is closed",
+            node.id()
+        )),
+        Some((address, _)) if quorum.is_lost() => {
+            let leader = others().find(|answer| leads_without_us(answer))?;
+            Some(format!(
+                "replica {} leads, and does not reach replica {} at {address}: open that port to it",
+                leader.id,
+                node.id()
+            ))
+        }
+        Some(_) => None,
+        None if members.is_empty() => awaited(node, answers, others().find(|answer| answer.initialized)),
+        None => Some(format!("replica {} is no member of the cluster (any more)", node.id())),
+    }
+}
+
+/// Returns what has to happen before this replica is in a cluster. `member` is the answer of a
+/// replica that is in one.
+fn awaited(node: &RaftNode, answers: &PeerAnswers, member: Option<&wire::StatusResponse>) -> Option<String> {
+    let peers = &node.options().peers;
+    if peers.iter().all(|(id, _)| *id == node.id()) {
+        // This replica is about to start its own cluster.
+        return None;
+    }
+    // A replica that is about to start the cluster knows no members.
+    let belongs = |answer: &wire::StatusResponse| {
+        let members = answer.membership.as_ref().map_or(&[][..], |membership| &membership.members);
+        members.is_empty() || members.iter().any(|member| member.id == node.id().0)
+    };
+    let is_founder = peers.iter().any(|(id, _)| *id == node.id());
+    match member {
+        Some(member) if belongs(member) => {
+            Some(format!("replica {} waits for the leader of its cluster: look again in a few seconds", node.id()))
+        }
+        None if is_founder => {
+            let silent = peers.iter().filter(|(id, _)| answers.get(id).is_none_or(Result::is_err));
+            let silent: Vec<String> = silent.map(|(id, address)| format!("{id} ({address})")).collect();
+            Some(match silent.as_slice() {
+                [] => format!("replica {} is about to begin a cluster: look again in a few seconds", node.id()),
+                silent => format!(
+                    "replica {} waits for other replicas, to begin a cluster with them: start {}",
+                    node.id(),
+                    silent.join(", ")
+                ),
+            })
+        }
+        _ => Some(format!(
+            "replica {0} waits to be added to the cluster: run \"cluster add {0} {1}\" on a member",
+            node.id(),
+            node.options().advertise_addr
+        )),
+    }
+}
+
+/// Returns whether this is the answer of a leader that has a quorum, but whose requests the asking
+/// replica does not receive.
+fn leads_without_us(answer: &wire::StatusResponse) -> bool {
+    let is_fresh = |age: Option<u64>| age.is_some_and(|age| Duration::from_millis(age) < TIMEOUT);
+    answer.role == "leader" && is_fresh(answer.quorum_age_ms) && !is_fresh(answer.caller_age_ms)
+}

@@ -1,0 +1,162 @@
+//! Installs a snapshot on a replica that is too far behind for the leader's log.
+//!
+//! 1. The leader streams its latest snapshot file in chunks (`full_snapshot` in `peer/network.rs`).
+//! 2. [`SnapshotReceiver::install`] writes the chunks to a temporary file, verifies and syncs it, and passes it to Raft.
+//! 3. If the snapshot is newer than its state, Raft calls the state machine, which calls [`replace_state`].
+//! 4. [`write_records`] syncs a marker with the file's name, replaces the records on disk, and deletes the marker.
+//! 5. The new view is published, and subscribers get a [`Resync`](crate::FeedEvent::Resync).
+//!
+//! After a crash in step 4, [`finish_interrupted`] finds the marker on the next start and repeats the step. The file
+//! format is in [`snapshot`].
+
+use super::disk::{Batch, ColumnFamily, Disk};
+use super::record_check::RecordChecker;
+use super::snapshot::{self, SnapshotFile, Snapshots};
+use super::state_machine::{AppliedPosition, put_applied, state_of};
+use crate::blocking::blocking;
+use crate::feed::Feed;
+use crate::raft::node::RaftNode;
+use crate::raft::types::{TypeConfig, Vote};
+use crate::wire;
+use openraft::alias::SnapshotOf;
+use quorumscale_state::State;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tonic::{Status, Streaming};
+
+/// The timeout for the next part of a snapshot.
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
+/// The size in bytes of one batch of records.
+const INSTALL_BATCH: usize = 1 << 20;
+/// The key of the marker.
+const INSTALLING: &[u8] = b"installing";
+
+/// Receives snapshots from the leader.
+pub struct SnapshotReceiver {
+    node: Arc<RaftNode>,
+    snapshots: Snapshots,
+    /// Only one snapshot is received at a time. A second sender could only be a leader that has been replaced.
+    installing: Semaphore,
+}
+
+impl SnapshotReceiver {
+    pub fn new(node: &Arc<RaftNode>, snapshots: &Snapshots) -> Self {
+        Self { node: node.clone(), snapshots: snapshots.clone(), installing: Semaphore::new(1) }
+    }
+
+    /// Receives a snapshot and waits until Raft has installed or discarded it. Returns this replica's vote.
+    pub async fn install(&self, chunks: Streaming<wire::SnapshotChunk>) -> Result<Vote, Status> {
+        let busy = |_| Status::resource_exhausted("another snapshot is being installed");
+        let _permit = self.installing.try_acquire().map_err(busy)?;
+        let (vote, file) = receive(&self.snapshots, chunks).await?;
+        let path = file.path().to_owned();
+        let answer = self.node.raft().install_full_snapshot(vote, SnapshotOf::<TypeConfig, _>::from(file)).await;
+        // If the snapshot was installed, its file was renamed, and this fails. Otherwise the file is useless.
+        let _ = std::fs::remove_file(path);
+        Ok(answer.map_err(|_| Status::unavailable("this replica is stopping"))?.vote)
+    }
+
+    #[cfg(test)]
+    pub fn files(&self) -> &Snapshots {
+        &self.snapshots
+    }
+}
+
+/// Receives a snapshot into a file, checks it, and syncs it to the disk.
+async fn receive(
+    snapshots: &Snapshots,
+    mut chunks: Streaming<wire::SnapshotChunk>,
+) -> Result<(Vote, SnapshotFile), Status> {
+    use wire::snapshot_chunk::Part;
+    let failed = |e: std::io::Error| Status::internal(format!("cannot take the snapshot: {e}"));
+    let Some(Part::Start(start)) = next_part(&mut chunks).await? else {
+        return Err(Status::invalid_argument("a snapshot does not begin with its start"));
+    };
+    let vote = wire::vote(start.vote.as_ref())?;
+    let mut incoming = snapshots.receive(start.size).map_err(failed)?;
+    while let Some(part) = next_part(&mut chunks).await? {
+        let Part::Data(bytes) = part else {
+            return Err(Status::invalid_argument("a snapshot begins twice"));
+        };
+        incoming = blocking(move || incoming.write(&bytes).map(|()| incoming)).await.map_err(failed)?;
+    }
+    let file = blocking(|| incoming.finish()).await.map_err(failed)?;
+    Ok((vote, file))
+}
+
+async fn next_part(chunks: &mut Streaming<wire::SnapshotChunk>) -> Result<Option<wire::snapshot_chunk::Part>, Status> {
+    let late = |_| Status::deadline_exceeded("the next part of the snapshot did not come");
+    let chunk = tokio::time::timeout(CHUNK_TIMEOUT, chunks.message()).await.map_err(late)??;
+    let missing = || Status::invalid_argument("a part of the snapshot is empty");
+    chunk.map(|chunk| chunk.part.ok_or_else(missing)).transpose()
+}
+
+/// Makes a received snapshot the current one, and replaces the records and the published view with its contents.
+pub(super) fn replace_state(
+    disk: &Disk,
+    snapshots: &Snapshots,
+    feed: &Feed,
+    record_checker: &RecordChecker,
+    received: SnapshotFile,
+) -> io::Result<(State, AppliedPosition)> {
+    let adopted = snapshots.adopt(received)?;
+    // A scrub must not compare the new records on disk with the old view.
+    let result = record_checker.exclusively(|| {
+        let (state, applied) = write_records(disk, &adopted)?;
+        feed.replace(applied.index(), Arc::new(state.clone()), applied.removed.clone());
+        io::Result::Ok((state, applied))
+    })?;
+    snapshots.set_current(adopted);
+    Ok(result)
+}
+
+/// Repeats an installation that a crash interrupted, if there is one.
+pub(super) fn finish_interrupted(disk: &Disk, snapshots: &Snapshots) -> io::Result<()> {
+    let Some(name) = disk.get(ColumnFamily::StateMeta, INSTALLING)? else { return Ok(()) };
+    let name = String::from_utf8(name).map_err(io::Error::other)?;
+    tracing::info!("finishing the installation of snapshot {name}");
+    write_records(disk, &snapshots.named(&name)?).map(drop)
+}
+
+/// Replaces all records with those of a snapshot. The snapshot is read completely and checked
+/// before anything is changed. If the installation is interrupted after that, the marker makes the
+/// next start repeat it.
+pub(super) fn write_records(disk: &Disk, file: &SnapshotFile) -> io::Result<(State, AppliedPosition)> {
+    let mut rows = snapshot::Rows::open(file)?;
+    let state = state_of(&mut rows).map_err(io::Error::other)?;
+    let applied = rows.finish()?;
+
+    let mut batch = disk.batch();
+    batch.put(ColumnFamily::StateMeta, INSTALLING, file_name(file.path())?.as_bytes());
+    batch.write();
+    disk.sync();
+
+    let mut batch = disk.batch();
+    delete_all(disk, &mut batch)?;
+    for row in state.rows() {
+        batch.put(ColumnFamily::State, &row.key, row.value.as_deref().unwrap_or_default());
+        if batch.bytes() >= INSTALL_BATCH {
+            std::mem::replace(&mut batch, disk.batch()).write();
+        }
+    }
+    put_applied(&mut batch, &applied, &state);
+    batch.delete(ColumnFamily::StateMeta, INSTALLING);
+    batch.write();
+    disk.sync();
+    Ok((state, applied))
+}
+
+fn delete_all(disk: &Disk, batch: &mut Batch<'_>) -> io::Result<()> {
+    if let Some((last, _)) = disk.last(ColumnFamily::State)? {
+        batch.delete_range(ColumnFamily::State, &[], &last);
+        batch.delete(ColumnFamily::State, &last);
+    }
+    Ok(())
+}
+
+fn file_name(path: &Path) -> io::Result<&str> {
+    path.file_name().and_then(|name| name.to_str()).ok_or_else(|| io::Error::other("a snapshot has no file name"))
+}

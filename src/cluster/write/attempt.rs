@@ -1,0 +1,60 @@
+//! The outcome of one attempt to write, and its form between replicas.
+
+use crate::{Unavailable, wire};
+use quorumscale_state::{Outcome, ReplicaId};
+
+/// The outcome of one attempt.
+pub enum WriteAttempt {
+    Answer {
+        index: u64,
+        outcome: Outcome,
+    },
+    /// Nothing was written, because another replica leads, or none.
+    NotLeader(Option<ReplicaId>),
+    /// Nothing was written, because the leader refuses writes for this reason.
+    Refused(String),
+    /// The command may have been written, or may still be. Only a retry with the same request id is
+    /// safe.
+    InDoubt,
+    /// Nothing was written, because some member's release does not know the command.
+    Unknown(wire::Mixed),
+}
+
+impl From<WriteAttempt> for wire::ForwardResponse {
+    fn from(attempt: WriteAttempt) -> Self {
+        use wire::forward_response::{Answer, InDoubt, Result};
+        let result = match attempt {
+            WriteAttempt::Answer { index, outcome } => {
+                let outcome = serde_json::to_vec(&outcome).expect("an outcome has only what JSON can express");
+                Result::Answer(Answer { index, outcome })
+            }
+            WriteAttempt::NotLeader(leader) => Result::NotLeader(wire::NotLeader::new(leader)),
+            WriteAttempt::Refused(reason) => Result::Refused(reason),
+            WriteAttempt::InDoubt => Result::InDoubt(InDoubt {}),
+            WriteAttempt::Unknown(mixed) => Result::Unknown(mixed),
+        };
+        Self { result: Some(result) }
+    }
+}
+
+impl TryFrom<wire::ForwardResponse> for WriteAttempt {
+    type Error = serde_json::Error;
+    fn try_from(response: wire::ForwardResponse) -> Result<Self, serde_json::Error> {
+        use wire::forward_response::Result;
+        Ok(match response.result {
+            Some(Result::Answer(answer)) => {
+                WriteAttempt::Answer { index: answer.index, outcome: serde_json::from_slice(&answer.outcome)? }
+            }
+            Some(Result::NotLeader(other)) => WriteAttempt::NotLeader(other.hint()),
+            Some(Result::Refused(reason)) => WriteAttempt::Refused(reason),
+            Some(Result::Unknown(mixed)) => WriteAttempt::Unknown(mixed),
+            Some(Result::InDoubt(_)) | None => WriteAttempt::InDoubt,
+        })
+    }
+}
+
+impl From<wire::Mixed> for Unavailable {
+    fn from(mixed: wire::Mixed) -> Self {
+        Self::Mixed { replica: ReplicaId(mixed.replica), release: mixed.release, command: mixed.command }
+    }
+}
