@@ -37,8 +37,6 @@ mod raft;
 mod read;
 pub mod recover;
 mod replica;
-#[cfg(test)]
-mod sim;
 mod status;
 mod store;
 #[cfg(any(test, feature = "testing"))]
@@ -119,12 +117,6 @@ impl Cluster {
     pub async fn start(options: Options) -> Result<Self, StartError> {
         let replica = replica::start::start(options).await?;
         Ok(Self { replica: Arc::new(RunningReplica::new(replica)) })
-    }
-
-    /// Returns a handle to a replica that a simulation runs.
-    #[cfg(any(test, feature = "testing"))]
-    fn of(replica: Arc<Replica>) -> Self {
-        Self { replica: Arc::new(RunningReplica::new(replica)) }
     }
 
     /// Returns this replica's number.

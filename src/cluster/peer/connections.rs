@@ -35,16 +35,16 @@ const LINKS: usize = 256;
 /// A client for one replica.
 pub type MemberClient = PeerClient<InterceptedService<Transport, Sender>>;
 
-#[cfg(not(test))]
+#[cfg(not(any(test, feature = "testing")))]
 type Transport = Channel;
-#[cfg(test)]
-type Transport = crate::sim::wire::Transport;
+#[cfg(any(test, feature = "testing"))]
+type Transport = crate::testing::network::Transport;
 
 /// How connections are made.
 enum Dialer {
     Tls(PeerTls),
-    #[cfg(test)]
-    Simulated(crate::sim::wire::Dialer),
+    #[cfg(any(test, feature = "testing"))]
+    Simulated(Box<dyn crate::testing::Dialer>),
 }
 
 /// The purpose of a connection. Each purpose has its own connection, so that a snapshot or many log
@@ -101,8 +101,8 @@ impl PeerConnections {
     }
 
     /// Uses a simulated network.
-    #[cfg(test)]
-    pub fn simulated(own: ReplicaId, dialer: crate::sim::wire::Dialer, feed: Arc<Feed>) -> Self {
+    #[cfg(any(test, feature = "testing"))]
+    pub fn simulated(own: ReplicaId, dialer: Box<dyn crate::testing::Dialer>, feed: Arc<Feed>) -> Self {
         Self::over(Dialer::Simulated(dialer), own, PathBuf::from("secret"), feed)
     }
 
@@ -166,15 +166,16 @@ impl PeerConnections {
 
     fn connect(&self, peer: Peer) -> Transport {
         match &self.dialer {
-            #[cfg(not(test))]
+            #[cfg(not(any(test, feature = "testing")))]
             Dialer::Tls(tls) => self.connect_over(tls.clone(), peer),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Dialer::Tls(tls) => Transport::Real(self.connect_over(tls.clone(), peer)),
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             Dialer::Simulated(dialer) => {
                 let (problems, secret_path) = (self.problems.clone(), self.secret_path.clone());
                 let (target, address) = peer.clone();
-                dialer.dial(target, address, move |error| note(&problems, &peer, &secret_path, error))
+                let observer = move |error: Option<&io::Error>| note(&problems, &peer, &secret_path, error);
+                Transport::Simulated(dialer.dial(target, &address, Arc::new(observer)))
             }
         }
     }

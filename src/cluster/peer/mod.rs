@@ -20,11 +20,11 @@ mod voter_logs;
 pub use connections::{ConnectError, ConnectProblem, ConnectionPurpose, MemberClient, PeerConnections, never_sent};
 pub use identity::Checker;
 pub use listen::Listener;
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 pub use listen::{PeerInfo, service};
 pub use network::RaftNetwork;
 pub use server::PeerService;
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 pub use tls::certificate;
 pub use tls::{PeerTls, authority_pin};
 

@@ -214,7 +214,7 @@ fn issue(
 }
 
 /// Issues a certificate like the one that this replica uses.
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 pub fn certificate(secret: &Secret, id: ReplicaId) -> CertificateDer<'static> {
     let (_, issuer) = authority(secret).unwrap();
     issue(&issuer, id).unwrap().0

@@ -119,11 +119,11 @@ impl SimDisk {
     }
 
     /// Returns the current content, including writes that are not synced.
-    pub fn tables(&self) -> Tables {
+    pub(crate) fn tables(&self) -> Tables {
         self.lock().written.clone()
     }
 
-    pub fn write(&self, mut ops: Vec<Op>) {
+    pub(crate) fn write(&self, mut ops: Vec<Op>) {
         let mut inner = self.lock();
         if inner.fault == Fault::AppliedApart
             && let Some(at) = ops.iter().position(is_applied)
@@ -134,19 +134,19 @@ impl SimDisk {
         inner.append(ops);
     }
 
-    pub fn sync(&self) {
+    pub(crate) fn sync(&self) {
         let begun = self.begin_sync();
         self.finish_sync(begun);
     }
 
     /// Starts a sync of everything that is written by now.
-    pub fn begin_sync(&self) -> Sync {
+    pub(crate) fn begin_sync(&self) -> Sync {
         let inner = self.lock();
         Sync { covers: inner.written.clone(), batches: inner.forgotten + inner.log.len() }
     }
 
     /// Finishes a sync: a power failure no longer affects the data that it covers.
-    pub fn finish_sync(&self, sync: Sync) {
+    pub(crate) fn finish_sync(&self, sync: Sync) {
         let mut inner = self.lock();
         // A sync that started later may have finished earlier.
         if inner.fault == Fault::NoSync || sync.batches < inner.forgotten {
@@ -159,7 +159,7 @@ impl SimDisk {
     }
 
     /// Returns how long the next sync takes.
-    pub fn sync_takes(&self) -> Duration {
+    pub(crate) fn sync_takes(&self) -> Duration {
         let mut inner = self.lock();
         inner.syncs += 1;
         if inner.syncs.is_multiple_of(STALL_INTERVAL) { inner.stall } else { inner.usual }

@@ -22,7 +22,7 @@ use samples::Sample;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Returns the directory with the files of all versions.
 fn root() -> PathBuf {

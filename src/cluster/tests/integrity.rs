@@ -428,7 +428,7 @@ async fn a_wiped_member_that_is_not_among_the_first_peers_is_not_filled_by_the_l
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3, 4]).await;
     replicas.at(1).add(ReplicaId(4), replicas.address(4)).await.unwrap();
-    let up = super::handover::record(4, replicas.at(4).incarnation(), "test", quorumscale_state::COMMAND_FORMAT);
+    let up = record(4, replicas.at(4).incarnation(), "test", quorumscale_state::COMMAND_FORMAT);
     replicas.at(4).write(up).await.unwrap();
     replicas.stop(4).await;
     std::fs::remove_dir_all(replicas.data_dir(4)).unwrap();

@@ -3,8 +3,8 @@
 //!
 //! Three or five replicas run in one thread, with the real Raft, store, state machine, proposer,
 //! reads, membership, leases, sessions and streams, and with gRPC's encoding. The layers below are
-//! simulated: the time and the random bytes of the operating system ([`host`]), the disk
-//! ([`disk`]), and the network between replicas (`net`, with the two ends of a call in [`wire`]). A
+//! simulated: the time and the random bytes of the operating system (`host`), the disk
+//! (`SimDisk`), and the network between replicas (`net`, with the two ends of a call in `wire`). A
 //! `machine` has a disk, clocks and possibly a process. The `world` runs the machines in turn, and
 //! advances the time to the next event.
 //!
@@ -13,24 +13,18 @@
 //! ended, all replicas must become equal and healthy, and the `history` of the clients' requests
 //! and answers is checked. `wrong_histories` tests that this check finds errors. The `runner`
 //! starts the simulations, each in its own process. A third of them have replicas in two or three regions.
+#![cfg(test)]
 
-#[cfg(any())]
 mod clients;
-#[cfg(any())]
 mod history;
-pub mod host;
-#[cfg(any())]
+mod host;
 mod machine;
-#[cfg(any())]
 mod nemesis;
 mod net;
-#[cfg(any())]
 mod reference;
-#[cfg(any())]
 mod runner;
+mod scheduled_work;
 mod trace;
-pub mod wire;
-#[cfg(any())]
+mod wire;
 mod world;
-#[cfg(any())]
 mod wrong_histories;

@@ -1,13 +1,12 @@
 //! Tests replicas in different regions. Time is simulated, so these tests can assert on durations.
 
 use super::{Plan, World};
-use crate::sim::nemesis::Fault;
-use crate::sim::net::{Distance, MS, MachineId, Presence, Weather};
-use crate::sim::runner::isolated;
-use crate::store::simulated;
-use crate::tests::user;
-use crate::{Cluster, ClusterStatus, Options};
+use crate::nemesis::Fault;
+use crate::net::{Distance, MS, MachineId, Presence, Weather};
+use crate::runner::isolated;
 use futures::future::join_all;
+use quorumscale_cluster::testing::{DiskFault, SimulatedReplica, user};
+use quorumscale_cluster::{Cluster, ClusterStatus, Options};
 use quorumscale_state::ReplicaId;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -156,17 +155,17 @@ scenario! { fn leader_that_cannot_receive_is_replaced() {
         let (deaf, follower) = (regions.leader(), regions.follower());
         regions.world.inflict(Fault::Cut(1, (1..=3).map(|from| (from, deaf)).collect()));
         regions.write(follower, "alice".into());
-        assert_ne!(regions.cluster(follower).replica.leader(), Some(ReplicaId(deaf)));
+        assert_ne!(regions.replica(follower).progress().leader, Some(ReplicaId(deaf)));
     }
 }}
 
 scenario! { fn only_a_quorum_confirms_a_read() {
     let mut regions = Regions::start(5, exact(160));
     let (leader, witness) = (regions.leader(), regions.follower());
-    let vote = regions.cluster(leader).replica.metrics().vote;
+    let term = regions.replica(leader).progress().term;
     let confirms = |regions: &mut Regions| {
-        let witness = Some(ReplicaId(witness));
-        regions.run(leader, |cluster| async move { cluster.replica.confirm_leadership(vote, witness).await })
+        let replica = regions.replica(leader);
+        regions.run(leader, |_| replica.confirm_leadership(term, Some(ReplicaId(witness))))
     };
     assert!(confirms(&mut regions));
 
@@ -194,7 +193,7 @@ scenario! { fn replica_joins_from_a_snapshot_at_300_ms() {
     });
     regions.wait(5);
     assert_eq!(regions.cluster(4).view().users().count(), 100);
-    assert!(regions.cluster(4).replica.metrics().snapshot.is_some());
+    assert!(regions.replica(4).progress().snapshot > 0);
     assert_eq!(regions.term(), term);
 }}
 
@@ -228,7 +227,7 @@ impl Regions {
     fn start_with(voters: u64, distance: Distance, configure: fn(&mut Options)) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let seed = std::env::var("SIM_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
-        let plan = Plan { seed, fault: disk::Fault::None, dir: dir.path().into(), print: false };
+        let plan = Plan { seed, fault: DiskFault::None, dir: dir.path().into(), print: false };
         let world = World { voters: (1..=voters).collect(), configure, ..World::new(plan) };
         let mut regions = Self { world, _dir: dir };
         regions.set_all(distance);
@@ -259,6 +258,10 @@ impl Regions {
         }
     }
 
+    fn replica(&self, id: MachineId) -> SimulatedReplica {
+        self.world.machines[&id].up().replica.expect("the replica runs")
+    }
+
     fn cluster(&self, id: MachineId) -> Cluster {
         self.world.machines[&id].up().edges.expect("the replica serves clients").cluster
     }
@@ -276,7 +279,7 @@ impl Regions {
     }
 
     fn term(&self) -> u64 {
-        self.running().map(|cluster| cluster.replica.metrics().current_term).max().expect("a replica")
+        self.running().map(|cluster| self.replica(cluster.id().0).progress().term).max().expect("a replica")
     }
 
     fn prefer(&self, id: MachineId) {

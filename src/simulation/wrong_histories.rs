@@ -5,7 +5,7 @@
 use super::clients::{Answer, Ask};
 use super::history::{self, Count, Operation};
 use super::reference::{Logged, Reference, Violation};
-use crate::tests::user;
+use quorumscale_cluster::testing::user;
 use quorumscale_state::{
     COMMAND_FORMAT, Command, Done, NodeId, Outcome, Owner, Proposal, Refused, Registration, RequestId, SecretHash,
     ServerKeys, Time, UserId,
@@ -32,7 +32,7 @@ impl Story {
             previous_cluster_ids: Vec::new(),
         };
         let mut story = Self::default();
-        story.log(Command::Bootstrap { settings: crate::tests::settings(), keys }).expect("set up");
+        story.log(Command::Bootstrap { settings: quorumscale_cluster::testing::settings(), keys }).expect("set up");
         story
     }
 

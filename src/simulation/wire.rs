@@ -2,13 +2,12 @@
 //! Messages are encoded, checked and decoded as in production.
 
 use super::net::{CallId, Lane, MachineId, Net, What};
-use crate::peer::{Checker, PeerInfo, PeerService};
-use crate::wire::peer_server::PeerServer;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::body::Frame;
+use quorumscale_cluster::testing::{self, CallResult, ConnectObserver, Connection, Credentials, SimulatedReplica};
 use quorumscale_state::ReplicaId;
 use std::io;
 use std::pin::Pin;
@@ -17,30 +16,15 @@ use std::task::{Context, Poll};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::AbortHandle;
 use tonic::body::Body;
-use tonic::service::interceptor::InterceptedService;
-use tonic::transport::Channel;
-use tower::Service;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
-type Answer = Result<http::Response<Body>, BoxError>;
-
-/// A callback for the result of an attempt to connect.
-pub type Note = Arc<dyn Fn(Option<&io::Error>) + Send + Sync>;
-
-/// A connection with a real socket, or a simulated one.
-#[derive(Clone)]
-pub enum Transport {
-    Real(Channel),
-    Simulated(Line),
-}
 
 /// A simulated connection to one replica.
-#[derive(Clone)]
-pub struct Line {
+struct Line {
     net: Net,
     from: MachineId,
     to: MachineId,
-    note: Note,
+    note: ConnectObserver,
 }
 
 /// Creates the connections of one machine.
@@ -49,41 +33,16 @@ pub struct Dialer {
     pub from: MachineId,
 }
 
-impl Dialer {
+impl testing::Dialer for Dialer {
     /// Connects to a replica. Addresses have the form `rN:1`, where N is the number of the machine.
-    pub fn dial(
-        &self,
-        target: ReplicaId,
-        address: String,
-        note: impl Fn(Option<&io::Error>) + Send + Sync + 'static,
-    ) -> Transport {
+    fn dial(&self, target: ReplicaId, address: &str, observer: ConnectObserver) -> Arc<dyn Connection> {
         let to = address.trim_start_matches('r').trim_end_matches(":1").parse().unwrap_or(target.0);
-        Transport::Simulated(Line { net: self.net.clone(), from: self.from, to, note: Arc::new(note) })
+        Arc::new(Line { net: self.net.clone(), from: self.from, to, note: observer })
     }
 }
 
-impl Service<http::Request<Body>> for Transport {
-    type Response = http::Response<Body>;
-    type Error = BoxError;
-    type Future = BoxFuture<'static, Answer>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
-        match self {
-            Self::Real(channel) => channel.poll_ready(context).map_err(Into::into),
-            Self::Simulated(_) => Poll::Ready(Ok(())),
-        }
-    }
-
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        match self {
-            Self::Real(channel) => channel.call(request).map(|answer| answer.map_err(Into::into)).boxed(),
-            Self::Simulated(line) => line.call(request).boxed(),
-        }
-    }
-}
-
-impl Line {
-    fn call(&self, request: http::Request<Body>) -> impl Future<Output = Answer> + use<> {
+impl Connection for Line {
+    fn call(&self, request: http::Request<Body>) -> BoxFuture<'static, CallResult> {
         let (parts, body) = request.into_parts();
         let (head, answered) = oneshot::channel();
         let (frames, arriving) = mpsc::unbounded_channel();
@@ -95,6 +54,7 @@ impl Line {
             let parts = answered.await.unwrap_or_else(|_| Err(broken().into()))?;
             Ok(http::Response::from_parts(parts, Body::new(Arriving { frames: arriving, _open: Some(open) })))
         }
+        .boxed()
     }
 }
 
@@ -132,7 +92,7 @@ impl Drop for Open {
 pub struct ClientEnd {
     pub head: Option<oneshot::Sender<Result<http::response::Parts, BoxError>>>,
     pub body: mpsc::UnboundedSender<Result<Frame<Bytes>, tonic::Status>>,
-    pub note: Note,
+    pub note: ConnectObserver,
 }
 
 impl ClientEnd {
@@ -187,27 +147,21 @@ impl hyper::body::Body for Arriving {
 /// The port on which a replica receives calls of its peers.
 #[derive(Clone)]
 pub struct Port {
-    pub service: InterceptedService<PeerServer<PeerService>, Checker>,
+    pub replica: SimulatedReplica,
     pub net: Net,
     pub runtime: tokio::runtime::Handle,
 }
 
 impl Port {
-    /// Accepts a call from a peer with this certificate.
-    pub fn accept(&self, call: CallId, mut parts: http::request::Parts, peer: PeerInfo) -> ServerEnd {
+    /// Accepts a call from the peer with these credentials.
+    pub fn accept(&self, call: CallId, parts: http::request::Parts, caller: Credentials) -> ServerEnd {
         let (body, frames) = mpsc::unbounded_channel();
-        parts.extensions.insert(peer);
         let request = http::Request::from_parts(parts, Body::new(Arriving { frames, _open: None }));
-        let (mut service, net) = (self.service.clone(), self.net.clone());
+        let (replica, net) = (self.replica.clone(), self.net.clone());
         let task = self.runtime.spawn(async move {
-            match service.call(request).await {
-                Ok(response) => {
-                    let (parts, body) = response.into_parts();
-                    net.send(call, Lane::ToClient, What::Response(Box::new(parts)));
-                    pump(net, call, Lane::ToClient, Body::new(body)).await;
-                }
-                Err(never) => match never {},
-            }
+            let (parts, body) = replica.serve(request, caller).await.into_parts();
+            net.send(call, Lane::ToClient, What::Response(Box::new(parts)));
+            pump(net, call, Lane::ToClient, body).await;
         });
         ServerEnd { body, task: task.abort_handle() }
     }

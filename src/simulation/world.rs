@@ -9,11 +9,8 @@ use super::nemesis::{Fault, Nemesis};
 use super::net::{MS, MachineId, Net, Presence, Task, Weather};
 use super::reference::{Reference, Violation};
 use super::trace::Trace;
-use crate::keys::secret::{Secret, Secrets};
-use crate::peer::{PeerInfo, PeerTls, certificate};
-use crate::replica::Replica;
-use crate::store::simulated::{self, SimDisk};
-use crate::{Cluster, Options, membership};
+use quorumscale_cluster::testing::{ClusterSecret, DiskFault, SimDisk, SimulatedReplica, settings};
+use quorumscale_cluster::{Cluster, Options};
 use quorumscale_state::ReplicaId;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -39,7 +36,7 @@ const TURNS: usize = 200_000;
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub seed: u64,
-    pub fault: disk::Fault,
+    pub fault: DiskFault,
     /// An empty directory for the files of snapshots.
     pub dir: PathBuf,
     /// Whether every event is printed.
@@ -72,7 +69,6 @@ struct World {
     trace: Trace,
     net: Net,
     nemesis: Nemesis,
-    secrets: Secrets,
     machines: BTreeMap<MachineId, Machine>,
     voters: Vec<MachineId>,
     removed: BTreeSet<MachineId>,
@@ -106,20 +102,17 @@ impl World {
     fn new(plan: Plan) -> Self {
         // This has to be first, so that all random numbers on this thread follow from the seed.
         super::host::simulate(plan.seed);
-        let secret = Secret::random_for_tests();
-        let secrets = Secrets::from(secret.clone());
+        let secret = ClusterSecret::random();
         let mut rng = StdRng::seed_from_u64(plan.seed);
         let trace = Trace::new(plan.print);
         let first = if rng.random_bool(0.3) { 5 } else { 3 };
         let voters: Vec<MachineId> = (1..=first).collect();
         let mut machines = BTreeMap::new();
         for id in 1..=5 + JOINERS {
-            let certificate = certificate(&secret, ReplicaId(id));
             let machine = Machine {
                 id,
                 disk: SimDisk::new(plan.fault),
-                tls: PeerTls::new(&secrets, ReplicaId(id)).expect("a whole secret"),
-                peer: PeerInfo { certificate: Arc::new(certificate) },
+                credentials: secret.credentials(ReplicaId(id)),
                 skew: rng.random_range(-200..200) * MS.cast_signed(),
                 drift: rng.random_range(-5000..5000),
                 process: None,
@@ -137,7 +130,6 @@ impl World {
             nemesis: Nemesis::new(StdRng::seed_from_u64(rng.random())),
             rng,
             trace,
-            secrets: secrets.clone(),
             machines,
             voters,
             removed: BTreeSet::new(),
@@ -235,10 +227,10 @@ impl World {
             any = true;
             match self.net.deliver() {
                 Task::Accept { call, from, to, parts } => {
-                    let peer = self.machines[&from].peer.clone();
+                    let caller = self.machines[&from].credentials.clone();
                     let machine = self.machines.get_mut(&to).expect("a machine of that number");
                     let Some(port) = machine.up().port else { continue };
-                    self.net.accepted(call, port.accept(call, *parts, peer));
+                    self.net.accepted(call, port.accept(call, *parts, caller));
                     self.wake(to);
                 }
                 Task::Wake(id) => self.wake(id),
@@ -289,7 +281,7 @@ impl World {
         }
         self.trace.event(self.now, || format!("replica {id} starts"));
         self.net.set_presence(id, Presence::NoProcess);
-        machine.start(self.now, &self.net, &self.secrets, options);
+        machine.start(self.now, &self.net, options);
     }
 
     fn options(&self, id: MachineId) -> Options {
@@ -301,7 +293,7 @@ impl World {
             peers: self.voters.iter().map(|id| (ReplicaId(*id), address(*id))).collect(),
             snapshot_every: 40,
             keep_log: 12,
-            ..Options::for_tests(ReplicaId(id), data_dir, crate::tests::settings())
+            ..Options::for_tests(ReplicaId(id), data_dir, settings())
         }
     }
 
@@ -364,8 +356,7 @@ impl World {
             Fault::Snapshot(id) => {
                 if let Some(replica) = self.machines[&id].up().replica {
                     let machine = self.machines.get_mut(&id).and_then(|machine| machine.process.as_mut());
-                    let snapshot = async move { drop(replica.raft.trigger().snapshot().await) };
-                    machine.expect("it is up").spawn(snapshot);
+                    machine.expect("it is up").spawn(replica.trigger_snapshot());
                 }
             }
             Fault::Join => self.join(),
@@ -464,8 +455,8 @@ impl World {
     /// Returns the members according to the replica with the highest applied index.
     fn membership(&self) -> Option<BTreeMap<ReplicaId, (String, bool)>> {
         let replicas = self.machines.values().filter_map(|machine| machine.up().replica);
-        let newest = replicas.max_by_key(|replica: &Arc<Replica>| *replica.feed.applied().borrow())?;
-        Some(membership::members(newest.metrics().membership_config.membership()))
+        let newest = replicas.max_by_key(SimulatedReplica::applied)?;
+        Some(newest.members())
     }
 
     fn clients_ask(&mut self, end: u64) {
@@ -569,18 +560,8 @@ impl World {
     fn describe(&self) -> String {
         let one = |machine: &Machine| {
             let replica = machine.up().replica?;
-            let metrics = replica.metrics();
-            let view = replica.feed.view();
-            Some(format!(
-                "replica {}: {:?} of term {}, last {:?}, applied {:?}, quorum {}, {} sessions",
-                machine.id,
-                metrics.state,
-                metrics.current_term,
-                metrics.last_log_index,
-                metrics.last_applied.map(|id| id.index),
-                replica.peers.quorum.is_there(),
-                view.sessions().count(),
-            ))
+            let (quorum, sessions) = (replica.has_quorum(), replica.view().sessions().count());
+            Some(format!("replica {}: {:?}, quorum {quorum}, {sessions} sessions", machine.id, replica.progress()))
         };
         let lines: Vec<String> = self.machines.values().filter_map(one).collect();
         format!("members {:?}; {}", self.membership().map(|m| m.into_keys().collect::<Vec<_>>()), lines.join("; "))

@@ -2,8 +2,8 @@
 
 use super::machine::{Edges, Machine};
 use super::net::MS;
-use crate::{RequestContext, Unavailable, WriteError};
 use futures::StreamExt;
+use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
 use quorumscale_netmap::{ClientActivity, StreamOptions};
 use quorumscale_state::{Command, Done, NodeId, NodeUpdate, Owner, Refused, Registration, SecretHash, State, UserId};
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
@@ -107,7 +107,7 @@ impl Knowledge {
         let write = |command| Ask::Write { key, command };
         let user = (!self.users.is_empty()).then(|| self.users[rng.random_range(0..self.users.len())]);
         match (rng.random_range(0..100), user) {
-            (0..25, _) | (_, None) => write(crate::tests::user(&format!("user{n}"))),
+            (0..25, _) | (_, None) => write(quorumscale_cluster::testing::user(&format!("user{n}"))),
             (25..40, Some(user)) => {
                 let (prefix, hash) = (format!("{n:012x}"), SecretHash::of(&format!("secret{n}")));
                 let reusable = rng.random_bool(0.3);

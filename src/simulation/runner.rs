@@ -5,13 +5,13 @@
 //! n seconds. The last two first run all seeds that have found an error before.
 
 use super::world::{self, Plan};
-use crate::store::simulated::Fault;
+use quorumscale_cluster::testing::DiskFault;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-const CHILD: &str = "cluster::sim::runner::one_seed";
+const CHILD: &str = "runner::one_seed";
 /// How many new seeds a plain `cargo test` runs.
 const FRESH: u64 = 2;
 /// The timeout of a run. Only an endless loop takes this long.
@@ -27,9 +27,9 @@ const TO_FIND: u64 = 40;
 fn one_seed() {
     let seed = number("SIM_SEED").expect("SIM_SEED says which seed");
     let fault = match std::env::var("SIM_FAULT").as_deref() {
-        Ok("no sync") => Fault::NoSync,
-        Ok("applied apart") => Fault::AppliedApart,
-        _ => Fault::None,
+        Ok("no sync") => DiskFault::NoSync,
+        Ok("applied apart") => DiskFault::AppliedApart,
+        _ => DiskFault::None,
     };
     let own_dir = tempfile::tempdir().unwrap();
     let dir = std::env::var("SIM_DIR").map_or_else(|_| own_dir.path().to_owned(), Into::into);

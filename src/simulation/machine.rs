@@ -5,13 +5,9 @@
 use super::host;
 use super::net::{MS, MachineId, Net};
 use super::wire::{Dialer, Port};
-use crate::keys::secret::Secrets;
-use crate::peer::{Checker, PeerConnections, PeerInfo, PeerService, PeerTls, service};
-use crate::replica::Replica;
-use crate::server::leader_tasks;
-use crate::store::simulated::SimDisk;
-use crate::store::{Disk, Store};
-use crate::{Cluster, Options, start};
+use quorumscale::server::leader_tasks;
+use quorumscale_cluster::testing::{Credentials, SimDisk, SimulatedReplica};
+use quorumscale_cluster::{Cluster, Options, StartError};
 use quorumscale_dns::DnsSettings;
 use quorumscale_netmap::{Environment, Hub};
 use quorumscale_state::testing::replica;
@@ -34,8 +30,7 @@ pub const OFFLINE_GRACE: Duration = Duration::from_secs(5);
 pub struct Machine {
     pub id: MachineId,
     pub disk: SimDisk,
-    pub peer: PeerInfo,
-    pub tls: PeerTls,
+    pub credentials: Credentials,
     /// The error of the machine's clock in nanoseconds.
     pub skew: i64,
     /// By how many parts per million the machine's clock is too fast.
@@ -64,11 +59,10 @@ type Slot = Arc<Mutex<Up>>;
 /// The parts of a process that are available. They are added while the process starts.
 #[derive(Clone, Default)]
 pub struct Up {
-    pub replica: Option<Arc<Replica>>,
+    pub replica: Option<SimulatedReplica>,
     pub port: Option<Port>,
     /// Present once the replica serves clients.
     pub edges: Option<Edges>,
-    store: Option<Arc<Store>>,
 }
 
 /// The parts that serve clients.
@@ -92,15 +86,15 @@ impl Machine {
     }
 
     /// Starts a process.
-    pub fn start(&mut self, now: u64, net: &Net, secrets: &Secrets, options: Options) {
+    pub fn start(&mut self, now: u64, net: &Net, options: Options) {
         let (monotonic, real) = self.clocks(now);
         host::set_clocks(monotonic, real);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let slot = Slot::default();
-        let (disk, net, keys) = (self.disk.clone(), net.clone(), (secrets.clone(), self.tls.clone()));
+        let (disk, net, credentials) = (self.disk.clone(), net.clone(), self.credentials.clone());
         let up = slot.clone();
         runtime.spawn(async move {
-            if let Err(error) = boot(disk, net, keys, options, up).await {
+            if let Err(error) = boot(disk, net, credentials, options, up).await {
                 host::note_stop(&error.to_string());
             }
         });
@@ -164,27 +158,16 @@ impl Edges {
 }
 
 /// Does the same as `server::run`, without sockets.
-async fn boot(
-    disk: SimDisk,
-    net: Net,
-    keys: (Secrets, PeerTls),
-    options: Options,
-    up: Slot,
-) -> Result<(), crate::StartError> {
-    let id = options.id;
-    let (store, machine, feed) = Store::on(Disk::simulated(disk), &options.data_dir, id)?;
-    let links = Arc::new(PeerConnections::simulated(id, Dialer { net: net.clone(), from: id.0 }, feed.clone()));
-    let replica = start::build(options, keys, links, (&store, machine, feed.clone())).await?;
-    let service = service(PeerService::new(&replica), Checker { own: id, feed });
-    let port = Port { service, net, runtime: tokio::runtime::Handle::current() };
+async fn boot(disk: SimDisk, net: Net, credentials: Credentials, options: Options, up: Slot) -> Result<(), StartError> {
+    let dialer = Box::new(Dialer { net: net.clone(), from: options.id.0 });
+    let replica = SimulatedReplica::build(options, credentials, disk, dialer).await?;
+    let port = Port { replica: replica.clone(), net, runtime: tokio::runtime::Handle::current() };
     {
         let mut up = up.lock().unwrap_or_else(PoisonError::into_inner);
         up.replica = Some(replica.clone());
         up.port = Some(port);
-        up.store = Some(Arc::new(store));
     }
-    start::run(&replica).await?;
-    let cluster = Cluster::of(replica);
+    let cluster = replica.run().await?;
     let (derp_map, derp_maps) = watch::channel(Arc::default());
     let (dns, all_dns) = watch::channel(Arc::default());
     let hub = Hub::start(Environment {

@@ -3,10 +3,7 @@
 
 use super::machine::Machine;
 use super::net::MachineId;
-use crate::store::simulated::News;
-use crate::wire;
-use openraft::ServerState;
-use prost::Message;
+use quorumscale_cluster::testing::{LogChange, RaftProgress, decode_applied_index, decode_command};
 use quorumscale_state::{Outcome, Proposal, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -68,28 +65,28 @@ impl Reference {
         let mirror = self.mirrors.entry(machine.id).or_default();
         for news in machine.disk.take_news() {
             match news {
-                News::Entry(index, bytes) => drop(mirror.insert(index, bytes)),
+                LogChange::Entry(index, bytes) => drop(mirror.insert(index, bytes)),
                 // Entries up to this index that the machine has not applied are covered by the
                 // snapshot.
-                News::Installed(applied) => *mirror = mirror.split_off(&(installed(&applied)? + 1)),
+                LogChange::Installed(applied) => *mirror = mirror.split_off(&(installed(&applied)? + 1)),
             }
         }
         let Some(replica) = machine.up().replica else { return Ok(()) };
-        let applied = *replica.feed.applied().borrow();
+        let applied = replica.applied();
         let before = machine.process.as_mut().and_then(|process| process.applied.replace(applied));
         if before.is_some_and(|before| applied < before) {
             return Err(format!("replica {} went back from {before:?} to {applied}", machine.id));
         }
-        self.check_raft(machine, &replica.metrics())?;
+        self.check_raft(machine, replica.progress())?;
         if before == Some(applied) {
             return Ok(());
         }
         self.take(machine.id, before.unwrap_or(applied), applied)?;
         self.looks += 1;
         if before.is_none() || self.looks.is_multiple_of(HASHED) {
-            let hash = replica.feed.view().hash();
+            let hash = replica.view().hash();
             if hash != self.hash(applied) {
-                let differs = self.differences(&replica.feed.view(), applied);
+                let differs = self.differences(&replica.view(), applied);
                 return Err(format!(
                     "replica {} has another state at {applied} than what was committed leads to: {differs}",
                     machine.id
@@ -129,13 +126,11 @@ impl Reference {
     }
 
     fn commit(&mut self, index: u64, bytes: Arc<[u8]>) -> Result<(), Violation> {
-        let entry = wire::Entry::decode(&*bytes).map_err(|e| format!("entry {index}: {e}"))?;
+        let proposal = decode_command(&bytes).map_err(|e| format!("entry {index}: {e}"))?;
         self.entries.insert(index, bytes);
-        if entry.kind != i32::from(wire::entry::Kind::Command) {
-            return Ok(());
+        if let Some(proposal) = proposal {
+            drop(self.log(index, proposal));
         }
-        let proposal: Proposal = serde_json::from_slice(&entry.payload).map_err(|e| format!("entry {index}: {e}"))?;
-        drop(self.log(index, proposal));
         Ok(())
     }
 
@@ -148,32 +143,29 @@ impl Reference {
         outcome
     }
 
-    fn check_raft(&mut self, machine: &Machine, metrics: &crate::replica::Metrics) -> Result<(), Violation> {
+    fn check_raft(&mut self, machine: &Machine, progress: RaftProgress) -> Result<(), Violation> {
         let id = machine.id;
-        let index = |log_id: Option<crate::raft::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
-        let (applied, committed) = (index(metrics.last_applied), index(metrics.local_committed));
+        let RaftProgress { term, applied, committed, snapshot, last_log: last, .. } = progress;
         // A snapshot is applied before the committed index is updated.
-        if applied > committed.max(index(metrics.snapshot)) {
+        if applied > committed.max(snapshot) {
             return Err(format!("replica {id} has applied {applied}, and committed only {committed}"));
         }
         let seen = self.seen.entry(id).or_default();
         if seen.start != machine.starts {
             *seen = Seen { start: machine.starts, ..Seen::default() };
         }
-        if metrics.current_term < seen.term || committed < seen.committed {
+        if term < seen.term || committed < seen.committed {
             return Err(format!(
-                "replica {id} went back: term {} after {}, committed {committed} after {}",
-                metrics.current_term, seen.term, seen.committed
+                "replica {id} went back: term {term} after {}, committed {committed} after {}",
+                seen.term, seen.committed
             ));
         }
-        (seen.term, seen.committed) = (metrics.current_term, committed);
-        let leads = (metrics.state == ServerState::Leader).then_some(metrics.current_term);
+        (seen.term, seen.committed) = (term, committed);
+        let leads = progress.leads.then_some(term);
         let begins = leads.is_some() && leads != seen.leads;
         seen.leads = leads;
-        let last = metrics.last_log_index.unwrap_or(0);
         // A leader that was already replaced may still be elected by old votes.
-        let newest =
-            self.seen.iter().filter(|(other, _)| **other != id).all(|(_, seen)| seen.term <= metrics.current_term);
+        let newest = self.seen.iter().filter(|(other, _)| **other != id).all(|(_, seen)| seen.term <= term);
         if begins && newest && last < self.applied() {
             return Err(format!("replica {id} leads with a log that ends at {last}; {} is committed", self.applied()));
         }
@@ -182,6 +174,5 @@ impl Reference {
 }
 
 fn installed(applied: &[u8]) -> Result<u64, Violation> {
-    let applied = wire::Applied::decode(applied).map_err(|e| format!("a record of what is applied: {e}"))?;
-    Ok(applied.last.map_or(0, |last| last.index))
+    decode_applied_index(applied).map_err(|e| format!("the record of the applied position: {e}"))
 }

@@ -29,10 +29,11 @@ thread_local! {
 pub fn simulate(seed: u64) {
     RANDOM.set(seed);
     SIMULATED.set(true);
+    quorumscale_cluster::testing::simulate_on_this_thread(stop_replica);
 }
 
 /// Returns whether this thread runs a simulation.
-pub fn is_simulated() -> bool {
+fn is_simulated() -> bool {
     SIMULATED.get()
 }
 
@@ -57,11 +58,9 @@ pub async fn idle() -> Option<u32> {
 }
 
 /// Simulates the end of a process: stores the reason, and stops the replica that runs.
-pub fn stop_replica(why: &str) {
-    if is_simulated() {
-        note_stop(why);
-        panic!("the replica stops: {why}");
-    }
+fn stop_replica(why: &str) -> ! {
+    note_stop(why);
+    panic!("the replica stops: {why}");
 }
 
 /// Stores the first reason why a replica stopped by itself.
