@@ -19,6 +19,7 @@ use crate::{MembershipError, RequestContext, Unavailable};
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{BasicNode, ChangeMembers, ServerState};
 use quorumscale_state::{Command, ReplicaId};
+use quorumscale_util::request_id::TraceId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,17 +93,22 @@ impl MembershipChanges {
         if self.node.stopping().is_cancelled() {
             return Err(Unavailable::Stopping.into());
         }
-        let this = self.clone();
+        // A spawned task does not inherit the ID.
+        let (this, trace) = (self.clone(), TraceId::current());
         let task = async move {
             tokio::select! {
                 () = this.node.stopping().cancelled() => Err(Unavailable::Stopping.into()),
-                changed = this.change_somewhere(change) => changed,
+                changed = this.change_somewhere(change, trace) => changed,
             }
         };
         self.node.runtime().spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 
-    async fn change_somewhere(&self, change: MembershipChange) -> Result<ReplicaId, MembershipError> {
+    async fn change_somewhere(
+        &self,
+        change: MembershipChange,
+        trace: Option<TraceId>,
+    ) -> Result<ReplicaId, MembershipError> {
         let begun = Instant::now();
         let mut backoff = Backoff::new();
         while begun.elapsed() < LEADER_TIMEOUT {
@@ -116,7 +122,7 @@ impl MembershipChanges {
                 let step = if leaving { MembershipChange::Transfer(None) } else { change.clone() };
                 let changed = match leader == self.node.id() {
                     true => self.change_here(step).await,
-                    false => self.change_at(leader, step).await,
+                    false => self.change_at(leader, step, trace).await,
                 };
                 match changed.map_err(MembershipError::refused)? {
                     Ok(id) if !leaving => return Ok(id),
@@ -131,11 +137,20 @@ impl MembershipChanges {
         Err(Unavailable::NoQuorum.into())
     }
 
-    async fn change_at(&self, leader: ReplicaId, change: MembershipChange) -> MembershipOutcome {
+    async fn change_at(
+        &self,
+        leader: ReplicaId,
+        change: MembershipChange,
+        trace: Option<TraceId>,
+    ) -> MembershipOutcome {
         use wire::membership_response::Result;
         let Some(address) = self.node.address(leader) else { return Ok(Err(None)) };
         let mut client = self.node.links().client(leader, &address, ConnectionPurpose::Calls);
-        let call = client.membership(wire::MembershipRequest { change: Some(change.into()) });
+        if let Some(request_id) = trace {
+            tracing::debug!(%request_id, leader = leader.0, "forwarding a membership change");
+        }
+        let trace_id = trace.map_or(0, TraceId::to_wire);
+        let call = client.membership(wire::MembershipRequest { change: Some(change.into()), trace_id });
         let unknown = |reason: &str| Refusal::NoResponse { leader, reason: reason.to_owned() };
         match tokio::time::timeout(CHANGE_TIMEOUT, call).await {
             Ok(Ok(response)) => {
@@ -214,7 +229,7 @@ impl MembershipChanges {
         // Asks the member at this replica's own old address last: nothing answers there, or it is
         // the leader that this process is a copy of.
         for id in members.keys().filter(|id| **id != self.node.id()).chain([&self.node.id()]) {
-            match self.change_at(*id, change.clone()).await {
+            match self.change_at(*id, change.clone(), None).await {
                 Ok(Ok(_)) => {
                     tracing::info!("the peers of replica {} know its new address", self.node.id());
                     return;

@@ -23,7 +23,7 @@ pub use listen::Listener;
 #[cfg(any(test, feature = "testing"))]
 pub use listen::{PeerInfo, service};
 pub use network::RaftNetwork;
-pub use server::PeerService;
+pub use server::{PeerService, forwarded_span};
 #[cfg(any(test, feature = "testing"))]
 pub use tls::certificate;
 pub use tls::{PeerTls, authority_pin};

@@ -8,8 +8,10 @@ use futures::StreamExt;
 use futures::stream::BoxStream;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use quorumscale_state::ReplicaId;
+use quorumscale_util::request_id::TraceId;
 use std::sync::{Arc, Weak};
 use tonic::{Request, Response, Status, Streaming};
+use tracing::{Instrument, Span};
 
 /// The gRPC service. It has a weak reference to the replica, so that a connection that stays open
 /// does not keep a stopped replica in memory.
@@ -36,6 +38,12 @@ impl PeerService {
 /// Returns the replica that makes a call.
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
     request.extensions().get::<Caller>().copied().ok_or_else(|| Status::internal("no caller"))
+}
+
+/// Returns the span for work that a peer forwarded for an HTTP request. Unless debug logging is enabled, the span is
+/// disabled, and nothing is allocated or formatted.
+pub fn forwarded_span(trace_id: u64) -> Span {
+    TraceId::from_wire(trace_id).map_or_else(Span::none, |request_id| tracing::debug_span!("request", %request_id))
 }
 
 fn stopping() -> Status {
@@ -166,9 +174,15 @@ impl peer_server::Peer for PeerService {
         request: Request<wire::MembershipRequest>,
     ) -> Result<Response<wire::MembershipResponse>, Status> {
         use wire::membership_response::Result;
-        let change = request.into_inner().change.ok_or_else(|| Status::invalid_argument("change is missing"))?;
+        let wire::MembershipRequest { change, trace_id } = request.into_inner();
+        let change = change.ok_or_else(|| Status::invalid_argument("change is missing"))?;
+        let replica = self.replica()?;
+        let handle = async {
+            tracing::debug!(replica = replica.node.id().0, "handling a forwarded membership change");
+            replica.membership.change_here(change.into()).await
+        };
         let mut code = ErrorCode::Unspecified;
-        let result = match self.replica()?.membership.change_here(change.into()).await {
+        let result = match handle.instrument(forwarded_span(trace_id)).await {
             Ok(Ok(id)) => Result::Done(id.0),
             Ok(Err(leader)) => Result::NotLeader(wire::NotLeader::new(leader)),
             Err(refusal) => {

@@ -5,6 +5,7 @@ mod fuzz;
 mod golden;
 mod handover;
 mod integrity;
+mod request_ids;
 
 use super::*;
 pub use crate::testing::{TIMEOUT, TestReplicas, create, eventually, record, settings, user};

@@ -8,6 +8,7 @@ use crate::write::attempt::WriteAttempt;
 use futures::future::join_all;
 use quorumscale_state::ReplicaId;
 use quorumscale_util::batcher::{BatchLimits, Batcher};
+use quorumscale_util::request_id::TraceId;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tonic::{Code, Status};
@@ -42,10 +43,20 @@ impl Forwarder {
     }
 
     /// Forwards a proposal to the leader once. Commands that come at the same time share a message.
-    pub async fn forward(&self, leader: ReplicaId, proposal: &[u8], left: Duration) -> WriteAttempt {
+    pub async fn forward(
+        &self,
+        leader: ReplicaId,
+        proposal: &[u8],
+        left: Duration,
+        trace: Option<TraceId>,
+    ) -> WriteAttempt {
         let Some(address) = self.node.address(leader) else { return WriteAttempt::NotLeader(None) };
         let timeout_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
-        let request = wire::ForwardRequest { proposal: proposal.to_vec(), timeout_ms };
+        if let Some(request_id) = trace {
+            tracing::debug!(%request_id, leader = leader.0, "forwarding a write");
+        }
+        let trace_id = trace.map_or(0, TraceId::to_wire);
+        let request = wire::ForwardRequest { proposal: proposal.to_vec(), timeout_ms, trace_id };
         let to_leader = self.batcher_for(leader);
         to_leader.set_pipelined(self.node.timing().is_distant);
         let links = self.node.links().clone();

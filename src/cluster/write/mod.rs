@@ -25,12 +25,14 @@ use openraft::errors::ClientWriteError;
 use openraft::raft::WriteResult;
 use quorumscale_state::{Command, Done, Proposal, ReplicaId, Time};
 use quorumscale_util::batcher::{BatchLimits, Batcher};
+use quorumscale_util::request_id::TraceId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
+use tracing::Instrument;
 
 /// How many writes one replica has in progress at a time; further ones wait. This limits how many
 /// outcomes the state has to remember for this replica.
@@ -102,11 +104,12 @@ impl Writer {
 
     /// Applies a command. The write continues if the caller is cancelled.
     pub async fn write(self: &Arc<Self>, asked: RequestContext, command: Command) -> Result<Done, WriteError> {
-        let this = self.clone();
+        // A spawned task does not inherit the ID.
+        let (this, trace) = (self.clone(), TraceId::current());
         let task = async move {
             tokio::select! {
                 () = this.node.stopping().cancelled() => Err(Unavailable::Stopping.into()),
-                done = this.write_now(asked, command) => done,
+                done = this.write_now(asked, command, trace) => done,
             }
         };
         if self.node.stopping().is_cancelled() {
@@ -117,7 +120,12 @@ impl Writer {
         runtime.spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
     }
 
-    async fn write_now(&self, asked: RequestContext, command: Command) -> Result<Done, WriteError> {
+    async fn write_now(
+        &self,
+        asked: RequestContext,
+        command: Command,
+        trace: Option<TraceId>,
+    ) -> Result<Done, WriteError> {
         let _measured = METERS.write();
         let begun = Instant::now();
         let deadline = begun + WRITE_TIMEOUT;
@@ -139,11 +147,17 @@ impl Writer {
         if bytes.len() > PROPOSAL_LIMIT {
             return Err(Unavailable::TooLarge(bytes.len()).into());
         }
-        self.settle(&proposal, &bytes, begun).await
+        self.settle(&proposal, &bytes, begun, trace).await
     }
 
     /// Retries a proposal until it has an outcome, or until further attempts are pointless.
-    async fn settle(&self, proposal: &Proposal, bytes: &[u8], begun: Instant) -> Result<Done, WriteError> {
+    async fn settle(
+        &self,
+        proposal: &Proposal,
+        bytes: &[u8],
+        begun: Instant,
+        trace: Option<TraceId>,
+    ) -> Result<Done, WriteError> {
         let deadline = begun + WRITE_TIMEOUT;
         let mut in_doubt = false;
         let mut hint = None;
@@ -162,7 +176,7 @@ impl Writer {
                 Some(leader) if leader == self.node.id() => {
                     self.propose_here(proposal.clone(), left).await.map_err(|ReplicaStopped| Unavailable::Stopping)?
                 }
-                Some(leader) => self.forwarder.forward(leader, bytes, left).await,
+                Some(leader) => self.forwarder.forward(leader, bytes, left, trace).await,
             };
             match attempt {
                 WriteAttempt::Answer { index, outcome } => {
@@ -243,22 +257,30 @@ impl Writer {
 
     /// Proposes the commands that a follower forwarded, all at once and in the follower's order.
     pub async fn forwarded(&self, requests: Vec<wire::ForwardRequest>) -> Vec<wire::ForwardResponse> {
-        let attempts = requests.into_iter().map(|request| async move {
-            let time_limit = Duration::from_millis(request.timeout_ms).min(FORWARDED_TIMEOUT);
-            let proposal = match serde_json::from_slice(&request.proposal) {
-                Ok(proposal) => proposal,
-                Err(error) => {
-                    tracing::warn!(%error, "turned away a command that this release does not know");
-                    return WriteAttempt::Refused(format!(
-                        "the leader, replica {}, runs a release that does not know this change: upgrade it first",
-                        self.node.id()
-                    ));
-                }
-            };
-            // The command may have been written before Raft stopped.
-            self.propose_here(proposal, time_limit).await.unwrap_or(WriteAttempt::InDoubt)
+        let attempts = requests.into_iter().map(|request| {
+            let span = crate::peer::forwarded_span(request.trace_id);
+            self.propose_forwarded(request).instrument(span)
         });
         join_all(attempts).await.into_iter().map(Into::into).collect()
+    }
+
+    async fn propose_forwarded(&self, request: wire::ForwardRequest) -> WriteAttempt {
+        if request.trace_id != 0 {
+            tracing::debug!(replica = self.node.id().0, "handling a forwarded write");
+        }
+        let time_limit = Duration::from_millis(request.timeout_ms).min(FORWARDED_TIMEOUT);
+        let proposal = match serde_json::from_slice(&request.proposal) {
+            Ok(proposal) => proposal,
+            Err(error) => {
+                tracing::warn!(%error, "turned away a command that this release does not know");
+                return WriteAttempt::Refused(format!(
+                    "the leader, replica {}, runs a release that does not know this change: upgrade it first",
+                    self.node.id()
+                ));
+            }
+        };
+        // The command may have been written before Raft stopped.
+        self.propose_here(proposal, time_limit).await.unwrap_or(WriteAttempt::InDoubt)
     }
 
     /// Returns the time for a new proposal: this machine's time, limited to near the other

@@ -581,7 +581,7 @@ pub fn messages() -> Vec<Sample> {
     let appended = |result| AppendResponse { result: Some(result) };
     let forwarded = |result| ForwardResponse { result: Some(result) };
     let outcome = br#"{"Ok":{"Node":4}}"#.to_vec();
-    let change = |change| MembershipRequest { change: Some(change) };
+    let change = |change| MembershipRequest { change: Some(change), ..Default::default() };
     let add = || membership_request::Add { id: 4, address: "replica4.example.net:7946".into(), ..Default::default() };
     let changed = |result| MembershipResponse { result: Some(result), ..Default::default() };
     let kind = digest_response::Kind { name: "users".into(), records: 3, hash: vec![9; 32] };
@@ -648,7 +648,9 @@ pub fn messages() -> Vec<Sample> {
         sample("forward_request", ForwardRequest { proposal: command.clone(), timeout_ms: 9000, ..Default::default() }),
         sample(
             "forward_many_request",
-            ForwardManyRequest { requests: vec![ForwardRequest { proposal: command.clone(), timeout_ms: 9000 }] },
+            ForwardManyRequest {
+                requests: vec![ForwardRequest { proposal: command.clone(), timeout_ms: 9000, ..Default::default() }],
+            },
         ),
         sample(
             "forward_many_response",
