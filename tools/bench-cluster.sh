@@ -1,5 +1,5 @@
-# Fresh replicas for measurements (three, or REPLICAS), on loopback addresses of their own, so that those of `make up` may run
-# beside them; sourced, not run. A cluster is a directory.
+# Manages a fresh cluster of REPLICAS (default 3) replicas for benchmarks. It uses separate loopback addresses, so it
+# can run alongside `make up`. Each cluster is identified by its directory. Source this file; don't run it.
 # shellcheck shell=bash disable=SC2034
 
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -14,7 +14,7 @@ bench_servers=$(seq -s , -f 'http://127.0.77.%g:8080' "$replicas")
 config() { printf '%s/node%s.yaml' "$1" "$2"; }
 server() { "$binary" -c "$(config "$1" "$2")" "${@:3}"; }
 
-# fresh_cluster DIR: healthy, with the user 1.
+# fresh_cluster DIR: starts an empty cluster, waits until it is healthy, and creates user 1.
 fresh_cluster() {
   stop "$1"
   rm -rf "$1"
@@ -24,7 +24,7 @@ fresh_cluster() {
   server "$1" 1 users create bench >/dev/null
 }
 
-# Replicas like the first one of `make up`, at other addresses and with other directories.
+# Derives each replica's configuration from cluster/node1.yaml, changing the addresses and directories.
 make_cluster() {
   local replica secret peers=
   umask 077
@@ -47,10 +47,10 @@ start() {
   done
 }
 
-# is_ours PID DIR: not a process that got an old number.
+# is_ours PID DIR: succeeds if the process is a replica of this cluster. PIDs can be reused.
 is_ours() {
   local command
-  # It may end while it is being looked at.
+  # The process can exit at any moment.
   { command=$(tr '\0' ' ' <"/proc/$1/cmdline"); } 2>/dev/null || return 1
   [[ $command == "$binary serve -c $2/"* ]]
 }
@@ -78,7 +78,7 @@ wait_until_healthy() {
     until server "$1" "$replica" health >/dev/null 2>&1; do
       if [ "$SECONDS" -ge "$deadline" ]; then
         tail -n 15 "$1/node$replica/log" >&2
-        die "replica $replica is not healthy within $healthy_within s"
+        die "replica $replica did not become healthy within $healthy_within s"
       fi
       sleep 0.2
     done

@@ -1,13 +1,13 @@
-# Shared by the scripts of this project; sourced, not run.
+# Helpers shared by the project's scripts. Source this file; don't run it.
 # shellcheck shell=bash disable=SC2034
 set -Eeuo pipefail
 
-# What a script ends with when it has said why.
+# The exit status of a script that has already printed its error.
 explained=3
 
-# No script ends without a reason: `set -e` alone would.
+# Reports the command that failed, because `set -e` exits silently.
 explain() {
-  # Where `set -e` does not hold, the script goes on; and a script that this one called may have said why.
+  # Ignore failures while `set -e` is off, and don't repeat an error that a called script already printed.
   [[ $- == *e* ]] || return 0
   [ "$1" -eq "$explained" ] || printf 'error: %s, line %s: "%s" ended with status %s\n' "${0#"$root/"}" "$2" "$3" "$1" >&2
   exit "$explained"
@@ -16,20 +16,20 @@ trap 'explain "$?" "$LINENO" "$BASH_COMMAND"' ERR
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
-# Where builds are kept: cargo's own setting, else target/.
+# Cargo's target directory.
 target_dir=${CARGO_TARGET_DIR:-$root/target}
 case $target_dir in /*) ;; *) target_dir=$root/$target_dir ;; esac
 
-# What is worth keeping beyond one clone of the project.
+# Downloads and builds that all clones share.
 cache_dir=${QUORUMSCALE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/quorumscale}
 
-# The server, wherever it was built.
+# tools/build copies the server here, regardless of the target directory.
 binary=$root/target/release/quorumscale
 
-# Three replicas on one machine share its processors: the threads that each has for its clients.
+# Worker threads per replica when three replicas share this machine's cores.
 threads_each=$((($(nproc) + 2) / 3))
 
-# To standard error, so that a script's output stays what it was asked for.
+# Prints to standard error, so that standard output contains only the script's result.
 say() { printf '%s\n' "$*" >&2; }
 
 die() {
@@ -47,29 +47,30 @@ export_commit() {
   export QUORUMSCALE_COMMIT QUORUMSCALE_BUILD_TIME
 }
 
-# attached COMMAND...: nothing of it goes on when this script is ended. Compilers would compete with the next attempt.
+# attached COMMAND...: runs a command and kills its process group if this script is terminated. Otherwise, leftover
+# compilers would compete with the next build.
 attached() {
   local leader status=0
   setsid "$@" &
   leader=$!
-  # shellcheck disable=SC2064 # this one
+  # shellcheck disable=SC2064 # expand $leader now
   trap "kill -- -$leader 2>/dev/null; exit $explained" HUP INT TERM
   wait "$leader" || status=$?
   trap - HUP INT TERM
   [ "$status" -eq 0 ] || explain "$status" "${BASH_LINENO[0]}" "$*"
 }
 
-# apt_install PACKAGE...: the only thing that ever needs root here.
+# apt_install PACKAGE...: installs Debian packages, with sudo if necessary.
 apt_install() {
   local as_root=()
   if [ "$(id -u)" -ne 0 ]; then
     have sudo || die "not installed: $*. Install them as root (apt-get install $*), then try again."
     as_root=(sudo)
   fi
-  have apt-get || die "not installed: $*. These are Debian's names for them; this system has no apt-get."
+  have apt-get || die "not installed: $*. These are Debian package names, but this system has no apt-get."
   say "installing: $*"
   local install=("${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "$@")
-  # The package lists may never have been fetched, or be too old.
+  # On failure, update the package lists, which may be missing or stale, and retry.
   "${install[@]}" >&2 || { "${as_root[@]}" apt-get update -q >&2 && "${install[@]}" >&2; } ||
     die "apt-get could not install: $*"
 }
@@ -84,13 +85,13 @@ install_console_checks() {
   cp "$checks/package-lock.json" "$checks/node_modules/.installed"
 }
 
-# wait_for_exit PID: until a process that ends has ended. It loses its command line first, and its files, with its lock on
-# the database, some time later: the next one could not open it.
+# wait_for_exit PID: waits until a terminating process has released its files. Its command line disappears earlier than
+# its database lock, which would keep the next process from starting.
 wait_for_exit() {
   local stat tries
   for ((tries = 0; tries < 500; tries++)); do
     stat=$(cat "/proc/$1/stat" 2>/dev/null) || return 0
-    # A zombie has no files; what has a command line again is another process.
+    # A zombie has no open files. A process with a command line has reused the PID.
     [[ ${stat##*) } == Z* || -n $({ tr -d '\0' <"/proc/$1/cmdline"; } 2>/dev/null) ]] && return 0
     sleep 0.01
   done

@@ -1,26 +1,26 @@
-# What packages, archives and images have in common; sourced, not run. QUORUMSCALE_BINARY is another binary than
-# target/release/quorumscale, ARCHITECTURE the processor that it is for, by Debian's name, and QUORUMSCALE_HOST_BINARY
-# one that runs here, if that one does not.
+# Helpers shared by tools/deb, tools/archive and tools/image. Source this file; don't run it.
+#
+# QUORUMSCALE_BINARY overrides target/release/quorumscale, and ARCHITECTURE is that binary's Debian architecture. When
+# cross-compiling, set QUORUMSCALE_HOST_BINARY to a binary that runs on this machine.
 # shellcheck shell=bash disable=SC2034
 
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 server=${QUORUMSCALE_BINARY:-$binary}
 host_server=${QUORUMSCALE_HOST_BINARY:-$server}
-[ -x "$server" ] || die "there is no $server: run \"make build\" first"
+[ -x "$server" ] || die "$server does not exist: run \"make build\" first"
 [ "$(uname -m)" = aarch64 ] && host_architecture=arm64 || host_architecture=amd64
 architecture=${ARCHITECTURE:-$host_architecture}
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$root/Cargo.toml" | head -n 1)
 
-# What decides about times in archives: the same commit makes the same files.
+# Use the commit time for timestamps, so that archives are reproducible.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$root" log -1 --format=%ct 2>/dev/null || date +%s)}
 export SOURCE_DATE_EPOCH
 
-# Debian's name of a processor: the compiler's.
+# Maps Debian architectures to GNU triples.
 declare -A triples=([amd64]=x86_64-linux-gnu [arm64]=aarch64-linux-gnu)
 
-# strip_program TO: the server without what only debuggers need. The names of functions stay: profiles have nothing else
-# to say (/debug/pprof/).
+# strip_program TO: copies the server without debug information. Function names are kept for profiles (/debug/pprof/).
 strip_program() {
   local strip=${triples[$architecture]}-strip
   have "$strip" || strip="strip"
@@ -30,7 +30,7 @@ strip_program() {
   chmod 755 "$1"
 }
 
-# stage TREE: everything that is installed, where it is installed.
+# stage TREE: copies all installed files to their paths under TREE.
 stage() {
   local tree=$1 name names
   put() { install -D -m "$1" "$2" "$tree/$3"; }
@@ -44,7 +44,7 @@ stage() {
   put 644 "$root/packaging/grafana/quorumscale.json" usr/share/quorumscale/grafana-dashboard.json
   put 644 "$root/packaging/monitoring/alerts.yaml" usr/share/quorumscale/prometheus-alerts.yaml
 
-  # Pages and completions are for the name that the program is called by.
+  # The generated man pages and completions depend on the name that the binary is invoked with.
   names=$(mktemp -d)
   for name in quorumscale headscale; do ln -s "$(realpath "$host_server")" "$names/$name"; done
   "$names/quorumscale" generate man "$tree/usr/share/man/man1" >/dev/null
@@ -59,13 +59,13 @@ stage() {
   rm -rf "$names"
 }
 
-# needed_glibc PROGRAM: the oldest C library that it runs with.
+# needed_glibc PROGRAM: prints the minimum glibc version that the program requires.
 needed_glibc() {
   have readelf || apt_install binutils
   readelf --wide --version-info "$1" | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1 | sed 's/GLIBC_//'
 }
 
-# pack TREE: a tar archive of it to standard output, the same each time.
+# pack DIRECTORY PATH...: writes a reproducible tar archive to standard output.
 pack() {
   tar -C "$1" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -c "${@:2}"
 }

@@ -1,10 +1,11 @@
-# A Debian system in the directory $system, with a network of its own, for tests that install something; sourced, not run. Needs root.
+# Manages a Debian chroot in $system with its own network namespace, for installation tests. Requires root. Source this
+# file; don't run it.
 # shellcheck shell=bash disable=SC2154
 
-[ "$(id -u)" -eq 0 ] || die "a system of its own needs root"
+[ "$(id -u)" -eq 0 ] || die "run this as root: it creates a chroot"
 
-# base_system: prints the path of an archive of Debian's smallest system, which is made once. It is the release that this machine has,
-# from where its packages come, so that what is built here runs there.
+# base_system: prints the path of a cached archive of a minimal Debian system. It uses the host's release and mirror, so
+# that binaries built on the host run in it.
 base_system() {
   local suite base work from
   suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
@@ -16,7 +17,7 @@ base_system() {
       apt-get update -q >&2
       from=$(mirror "$suite")
     fi
-    say "making a system of $suite, once"
+    say "bootstrapping Debian $suite (first run only)"
     mkdir -p "$cache_dir"
     work=$(mktemp -d "$cache_dir/base.XXXXXX")
     debootstrap --variant=minbase "$suite" "$work/system" "$from" >"$work/log" 2>&1 || {
@@ -44,18 +45,18 @@ make_system() {
   tar -C "$system" -xf "$base"
   mount -t proc proc "$system/proc"
   mount --bind /dev "$system/dev"
-  # Its network lasts as long as a process is in it.
+  # This process keeps the network namespace alive.
   unshare --net sh -c 'ip link set lo up && exec sleep infinity' >/dev/null 2>&1 &
   holder=$!
   until [ "$(readlink "/proc/$holder/ns/net")" != "$(readlink /proc/self/ns/net)" ]; do sleep 0.1; done
 }
 
-# Without the network of this machine: the server has its usual ports to itself.
+# Runs a command in the chroot and its network namespace, where the server's default ports are free.
 inside() { nsenter_net chroot "$system" /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C "$@"; }
 
 nsenter_net() { nsenter --net="/proc/$holder/ns/net" "$@"; }
 
-# system_processes: the ids of all that runs in it.
+# system_processes: prints the PIDs of all processes in the chroot.
 system_processes() {
   local process
   for process in /proc/[0-9]*; do
@@ -63,7 +64,7 @@ system_processes() {
   done
 }
 
-# remove_system: with what still runs in it. What is still mounted stays, since it would be deleted, too.
+# remove_system: kills the chroot's processes and deletes it, unless /dev or /proc is still mounted in it.
 remove_system() {
   local tries
   [ -z "${holder:-}" ] || kill "$holder"
