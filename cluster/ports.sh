@@ -1,8 +1,8 @@
-# Who has a port; sourced, not run. Reads /proc, because neither ss nor lsof
-# is on every machine.
+# Finds the process that is using a port. Reads /proc, because ss and lsof are not always installed. Source this file;
+# don't run it.
 # shellcheck shell=bash
 
-# port_taken tcp|udp ADDRESS PORT: prints who has it, if anyone has.
+# port_taken tcp|udp ADDRESS PORT: prints the port's owner, or fails if the port is free.
 port_taken() {
   local inode owner
   inode=$(socket_inode "$1" "$2" "$3") || return 1
@@ -10,16 +10,15 @@ port_taken() {
   printf '%s\n' "$owner"
 }
 
-# socket_inode tcp|udp ADDRESS PORT: of the socket that is bound to this
-# address, or to all addresses.
+# socket_inode tcp|udp ADDRESS PORT: prints the inode of the socket bound to this address or to the wildcard address.
 socket_inode() {
   local protocol=$1 a b c d
   IFS=. read -r a b c d <<<"$2"
-  # The kernel prints addresses as it holds them: little-endian words.
+  # The kernel prints addresses as little-endian words.
   local v4 port
   v4=$(printf '%02X%02X%02X%02X' "$d" "$c" "$b" "$a")
   port=$(printf '%04X' "$3")
-  # In /proc/net/tcp state 0A is a listener; a bound UDP socket has 07.
+  # Listening TCP sockets are in state 0A, and bound UDP sockets in state 07.
   local state=0A
   [ "$protocol" = udp ] && state=07
   cat "/proc/net/$protocol" "/proc/net/${protocol}6" 2>/dev/null | awk \
@@ -29,7 +28,7 @@ socket_inode() {
     END { exit !found }'
 }
 
-# socket_owner INODE: its process; of other users' processes only root sees it.
+# socket_owner INODE: prints the process that owns the socket. Only root can inspect other users' processes.
 socket_owner() {
   local descriptor pid
   descriptor=$(find /proc/[0-9]*/fd -maxdepth 1 -lname "socket:\[$1\]" 2>/dev/null | head -n 1) || true
