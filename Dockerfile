@@ -1,23 +1,22 @@
-# Two images of the same kind; releases have a third, which needs no Docker to be made (tools/image). This packs a
-# binary that was built before (target/release/quorumscale), which takes seconds:
+# Builds the container image in one of two ways. (Release images come from tools/image, which does not need Docker.) To
+# package an existing binary (target/release/quorumscale), which takes seconds:
 #
 #   docker build --target prebuilt -t quorumscale .
 #
-# and this builds it from source:
+# To build from source:
 #
 #   docker build -t quorumscale --build-arg QUORUMSCALE_COMMIT="$(git rev-parse HEAD)" .
 #
-# (the commit is for "quorumscale version" alone, and may be left out).
+# The commit is optional. It is only used by "quorumscale version".
 #
-# The server runs as a user without rights, needs no capability, and writes below
-# /var/lib/quorumscale and /run/quorumscale alone: everything else can be read-only
-# (docker-compose.yml).
+# The server runs as an unprivileged user, needs no capabilities, and writes only to /var/lib/quorumscale and
+# /run/quorumscale. Everything else can be read-only (see docker-compose.yml).
 #
-# BASE may be any image of Debian 12 or newer, or of an Ubuntu that is as new.
+# BASE can be any image of Debian 12 or later, or of an equally recent Ubuntu.
 ARG BASE=debian:bookworm-slim
 
 FROM ${BASE} AS runtime
-# A volume that is empty takes over these owners.
+# An empty volume inherits the ownership of these directories.
 RUN install -d -m 700 -o 65532 -g 65532 /var/lib/quorumscale /run/quorumscale /etc/quorumscale /etc/quorumscale/cluster
 USER 65532:65532
 VOLUME /var/lib/quorumscale
@@ -31,7 +30,7 @@ COPY target/release/quorumscale /usr/local/bin/quorumscale
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-# The repository itself is not sent to docker.
+# The build context does not include .git, so the commit has to be passed in.
 ARG QUORUMSCALE_COMMIT=
 ARG QUORUMSCALE_BUILD_TIME=
 RUN cargo build --profile dist --locked

@@ -1,20 +1,20 @@
-# Three replicas as containers, on the addresses and ports that "make up" uses:
+# Runs three replicas in containers, on the same addresses and ports as "make up":
 #
 #   docker-compose up -d
 #   docker-compose exec node1 quorumscale cluster status
 #
-# The image is built from source on first use; to use that of a release instead:
+# The image is built from source on first use. To use a release image instead:
 #
 #   docker load -i quorumscale-VERSION-image-amd64.tar.gz
 #
-# or a binary that is in target/release already:
+# To use an existing binary in target/release:
 #
 #   docker build --target prebuilt -t quorumscale .
 #
 # Works with docker-compose 1.29 and with docker compose v2.
 
-# A container may do nothing but listen, dial, and write its data: no capability, no
-# way to get one, nothing of the system to be changed.
+# The containers only need to use the network and write their data. They have no capabilities, cannot gain privileges,
+# and run on a read-only root file system.
 x-confined: &confined
   image: quorumscale
   build: .
@@ -24,13 +24,13 @@ x-confined: &confined
 
 x-replica: &replica
   <<: *confined
-  # The administrators' socket, and what a profile writes (/debug/pprof/).
+  # For the admin socket and for the profiler's temporary files (/debug/pprof/).
   tmpfs: ["/run/quorumscale:uid=65532,gid=65532,mode=0700,size=64k", "/tmp:size=64m"]
   depends_on:
     secret:
       condition: service_completed_successfully
   restart: unless-stopped
-  # The first start forms the cluster, for which all three have to be there.
+  # The first start forms the cluster, which requires all three replicas.
   healthcheck:
     test: ["CMD", "quorumscale", "health"]
     interval: 2s
@@ -40,7 +40,7 @@ x-replica: &replica
   stop_grace_period: 20s
 
 services:
-  # Makes the secret that all replicas share, once.
+  # Generates the shared cluster secret on the first run.
   secret:
     <<: *confined
     network_mode: none

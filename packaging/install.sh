@@ -1,11 +1,11 @@
 #!/bin/sh
-# Installs Quorumscale on this machine, or its newer release over an older one, as root:
+# Installs or upgrades Quorumscale. Run it as root:
 #
 #   sh install.sh [DIRECTORY | URL]
 #
-# DIRECTORY or URL is where the files of a release are, beside this one. Without it, that is where this script is, or
-# where it was published. Configuration and data stay as they are. With --archive, the archive for all distributions is
-# used on Debian, too.
+# DIRECTORY or URL is the location of the release files. It defaults to this script's directory, or else to the URL
+# where the release was published. Existing configuration and data are kept. --archive installs the generic Linux
+# archive even on Debian.
 set -eu
 
 published_at=''
@@ -68,7 +68,7 @@ beside_this_script() {
   [ -f "$0" ] && [ -f "$directory/SHA256SUMS" ] && printf '%s\n' "$directory"
 }
 
-# get FILE: from the release into $work.
+# get FILE: copies or downloads a release file into $work.
 get() {
   case $from in
     https://* | http://127.0.0.1[:/]* | http://localhost[:/]*)
@@ -85,7 +85,7 @@ get() {
   esac
 }
 
-# pick PATTERN: fetches the release's file of such a name, and checks it.
+# pick PATTERN: fetches the release file that matches PATTERN and verifies its checksum.
 pick() {
   file=$(sed -n "s/^[0-9a-f]\{64\} [ *]\($1\)\$/\1/p" "$work/SHA256SUMS")
   [ -n "$file" ] || fail "this release has no file for this machine ($architecture) in $from"
@@ -96,7 +96,7 @@ pick() {
     fail "$file is damaged: its checksum is not the one in SHA256SUMS. Nothing was installed; fetch it again."
 }
 
-# A configuration that was edited stays, without a question.
+# Installs the Debian package. Keeps a modified configuration file without prompting.
 install_package() {
   chmod 755 "$work"
   if have apt-get; then
@@ -119,14 +119,14 @@ install_archive() {
   fi
   (cd "$tree" && find usr -type f -o -type l) | while read -r path; do
     mkdir -p "/${path%/*}"
-    # A program that runs keeps its file; the new one takes the name.
+    # Copy and rename, because a running binary cannot be overwritten.
     cp -P "$tree/$path" "/$path.new"
     mv "/$path.new" "/$path"
   done
   [ -e /usr/bin/headscale ] || ln -s quorumscale /usr/bin/headscale
   mkdir -p /etc/quorumscale /var/lib/quorumscale
   [ -e /etc/quorumscale/config.yaml ] || cp "$tree/etc/quorumscale/config.yaml" /etc/quorumscale/config.yaml
-  # The configuration may name secrets; members of the group are administrators.
+  # The configuration can contain secrets. Members of the group are administrators.
   chown root:quorumscale /etc/quorumscale /etc/quorumscale/config.yaml
   chmod 750 /etc/quorumscale
   chmod 640 /etc/quorumscale/config.yaml
