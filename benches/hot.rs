@@ -1,5 +1,5 @@
-//! Benchmarks of single hot paths: `make bench`. `docs/concepts/performance.md` explains what they add up
-//! to.
+//! Microbenchmarks of the hot paths. Run them with `make bench`, and see `docs/concepts/performance.md` for the
+//! results.
 
 mod tailnet;
 
@@ -15,7 +15,7 @@ fn main() {
     divan::main();
 }
 
-/// Applies a registration with a reusable key, in a tailnet with this number of nodes.
+/// Applies a registration with a reusable key to a tailnet of the given size.
 #[divan::bench(args = [100, 1_000, 10_000, 100_000], sample_count = 20, sample_size = 50)]
 fn apply_a_registration(bencher: Bencher, nodes: u64) {
     let mut tailnet = Tailnet::of(nodes);
@@ -42,8 +42,7 @@ fn render_a_change_first(bencher: Bencher, nodes: u64) {
         .bench_local_refs(|state| rendering.change(state, NodeId(2)));
 }
 
-/// Renders a changed endpoint for each further stream, which reuses the rendered and compressed
-/// message.
+/// Renders a changed endpoint for each subsequent stream, which reuses the rendered and compressed message.
 #[divan::bench(args = [1_000, 10_000, 100_000])]
 fn render_a_change_again(bencher: Bencher, nodes: u64) {
     let mut tailnet = Tailnet::of(nodes);
@@ -61,8 +60,7 @@ fn render_a_whole_map(bencher: Bencher, nodes: u64) {
     bencher.counter(BytesCount::new(bytes)).bench_local(|| rendering.whole(&tailnet.state));
 }
 
-/// Compresses JSON with the zstd settings of incremental maps. The throughput is that of the
-/// uncompressed bytes.
+/// Compresses JSON with the zstd settings for incremental maps. Throughput is measured in uncompressed bytes.
 #[divan::bench(args = [200, 2_000, 200_000])]
 fn compress_json(bencher: Bencher, bytes: usize) {
     let mut json = Vec::new();
@@ -77,7 +75,7 @@ fn compress_json(bencher: Bencher, bytes: usize) {
     bencher.counter(BytesCount::new(bytes)).bench_local(|| compress(black_box(&json)));
 }
 
-/// Encrypts a full record with ChaCha20-Poly1305. No fan-out can have a higher throughput.
+/// Encrypts a full record with ChaCha20-Poly1305. This is the upper bound on fan-out throughput.
 #[divan::bench]
 fn encrypt_a_record(bencher: Bencher) {
     let mut records = Records::default();
@@ -91,8 +89,8 @@ fn noise_handshake(bencher: Bencher) {
     bencher.bench_local(|| handshake(black_box(&server), black_box(&machine)));
 }
 
-/// Appends one log entry to a file and syncs it. No single write can be faster. The file is in the
-/// directory for temporary files: set `TMPDIR` to a directory on the disk to be measured.
+/// Appends one log entry to a file and syncs it. This is the lower bound on write latency. Set `TMPDIR` to choose the
+/// disk to measure.
 #[divan::bench(args = [512, 65_536], sample_count = 50, sample_size = 4)]
 fn append_and_sync(bencher: Bencher, bytes: usize) {
     let mut file = tempfile::tempfile().expect("a temporary file");

@@ -1,11 +1,10 @@
-//! The cost of a join, a route approval and a policy change, by the number of nodes and the size of
-//! the policy. `make bench` runs it; the table in `docs/concepts/performance.md` has its results.
+//! Measures how the cost of a join, a route approval and a policy change grows with the number of nodes and the size of
+//! the policy. Run it with `make bench`, and see `docs/concepts/performance.md` for the results.
 //!
-//! Each event is measured in two parts. The column "applied" is the time until the policy in force
-//! includes the event. The column "told" is the time to find the nodes that need a message and the
-//! peers that each message is about, when every node has a stream on this replica, and to build the
-//! packet filter of one node of each class whose filter changed. The streams of a class share that
-//! filter.
+//! Each event is measured in two parts. The "applied" column is the time until the active policy reflects the event.
+//! The "told" column is the time to find the nodes that need an update and the peers in each update, assuming that
+//! every node has a stream on this replica. It includes building one packet filter for each class whose filter changed,
+//! which all streams of that class share.
 
 mod tailnet;
 
@@ -19,7 +18,7 @@ use std::time::{Duration, Instant};
 use tailnet::{apply, create_key, create_user, new_state};
 
 const SIZES: [u64; 4] = [100, 1_000, 10_000, 100_000];
-/// How often an event is measured. The table shows the median.
+/// The number of measurements per event. The table shows the median.
 const ROUNDS: usize = 5;
 const USERS: u64 = 1_000;
 const SECRET: &str = "secret";
@@ -42,7 +41,7 @@ fn main() {
     }
 }
 
-/// Returns a policy with few rules, as for a small company.
+/// Returns a policy with a few rules, typical of a small company.
 fn small(version: u64) -> String {
     format!(
         r#"{{"groups": {{"group:dev": ["u0@", "u1@", "u2@"], "group:ops": ["u3@", "u4@"]}},
@@ -155,8 +154,7 @@ impl Tailnet {
         tailnet
     }
 
-    /// Registers a node. Every second node is tagged, and each of the first 20 announces 200
-    /// subnets.
+    /// Registers a node. Every other node is tagged, and the first 20 each advertise 200 subnets.
     fn join(&mut self) -> NodeId {
         self.joined += 1;
         let n = self.joined;
@@ -183,8 +181,7 @@ impl Tailnet {
         apply(&mut self.state, command);
     }
 
-    /// Measures the cost of the event that `happens` causes. `happens` returns the node that
-    /// changed.
+    /// Measures the cost of the change that `happens` makes. `happens` returns the affected node.
     fn event(&mut self, policies: &CompiledPolicies, happens: impl FnOnce(&mut Self) -> NodeId) -> Cost {
         let old = policies.in_force(&self.state);
         let node = happens(self);
@@ -209,8 +206,7 @@ impl Tailnet {
     }
 }
 
-/// Builds the packet filter of one node of each class, except of classes whose filter is the same
-/// as `before`.
+/// Builds the packet filter for one node of each class, skipping classes whose filter is unchanged from `before`.
 fn make_filters(view: &Arc<PolicyView>, state: &State, before: Option<&Arc<PolicyView>>) {
     for node in view.examples(before.map(|before| &**before)) {
         if let Some(node) = state.node(node) {

@@ -44,7 +44,7 @@ def grant(src: list[str], dst: list[str], ip: Sequence[str] = ("80",)) -> dict[s
 
 
 IPSET = {"ipsets": {"ipset:a": addresses(900)}}
-# Makes a check compile the policy.
+# Including a test forces the check to compile the policy.
 TEST = {"tests": [{"src": "11.0.0.1", "deny": ["11.0.0.2:1"]}]}
 
 

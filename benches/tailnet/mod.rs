@@ -1,10 +1,10 @@
-//! The tailnet that the benchmarks change.
+//! Helpers that build a tailnet for the benchmarks.
 
 use quorumscale::state::*;
 use quorumscale::tailcfg::MachineKey;
 use std::time::Duration;
 
-/// Returns the state of a new cluster, without users and nodes.
+/// Returns the state of a new cluster with no users or nodes.
 pub fn new_state() -> State {
     let settings = Settings {
         prefix_v4: Some("100.64.0.0/10".parse().expect("a prefix")),
