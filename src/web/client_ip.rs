@@ -1,4 +1,4 @@
-//! Who really asks, behind reverse proxies (`trusted_proxies`).
+//! Determines the client's real address behind reverse proxies (`trusted_proxies`).
 
 mod proxy_protocol;
 
@@ -14,39 +14,38 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The address of the client, as an extension of each request and an extractor.
+/// The client's address, available as a request extension and as an extractor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientIp(pub IpAddr);
 
-/// The networks whose word about a client's address is taken.
+/// The networks that are trusted to report a client's address.
 #[derive(Clone, Debug, Default)]
 pub struct TrustedProxies {
     networks: Vec<IpNet>,
-    /// Others that spoke for clients, and were told of.
+    /// The peers that a warning has already been logged for.
     strangers: Arc<Mutex<BTreeSet<IpAddr>>>,
 }
 
-/// Of how many strangers that speak for clients the log tells: anybody can send such a header.
+/// The maximum number of peers to warn about. Any client can trigger a warning, so the set must be bounded.
 const MAX_LOGGED: usize = 16;
 
-/// The headers that name a client, the strongest first.
+/// The headers that carry a single client address, in order of precedence.
 const SINGLE: [&str; 2] = ["true-client-ip", "x-real-ip"];
 const CHAIN: &str = "x-forwarded-for";
 
 impl TrustedProxies {
-    /// `trusted_proxies` of the configuration.
+    /// Creates the set from the `trusted_proxies` setting.
     pub fn new(networks: Vec<IpNet>) -> Self {
         Self { networks, strangers: Arc::default() }
     }
 
-    /// Whether this peer speaks for others.
+    /// Returns true if `address` belongs to a trusted proxy.
     pub fn trusts(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         self.networks.iter().any(|network| network.contains(&address))
     }
 
-    /// The client of a request that came from `peer`. A header that is no
-    /// address counts as absent.
+    /// Returns the client address for a request from `peer`. Headers that do not contain a valid address are ignored.
     fn client(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         if !self.trusts(peer) {
             return peer;
@@ -55,7 +54,7 @@ impl TrustedProxies {
         named.or_else(|| self.client_in_chain(headers)).unwrap_or(peer)
     }
 
-    /// Whether this peer, which is not trusted, speaks for others for the first time.
+    /// Returns true the first time that this untrusted peer sends a forwarding header.
     fn is_news(&self, peer: IpAddr, headers: &HeaderMap) -> bool {
         if !SINGLE.iter().chain([&CHAIN]).any(|name| headers.contains_key(*name)) {
             return false;
@@ -63,14 +62,15 @@ impl TrustedProxies {
         self.is_first(peer)
     }
 
-    /// Whether the log has not told of this address yet, and may.
+    /// Records `peer` and returns true if a warning should be logged: the peer is new and the limit has not been
+    /// reached.
     fn is_first(&self, peer: IpAddr) -> bool {
         let mut strangers = self.strangers.lock().unwrap_or_else(PoisonError::into_inner);
         strangers.len() < MAX_LOGGED && strangers.insert(peer)
     }
 
-    /// The rightmost address that no trusted proxy has: what is left of it may be
-    /// the client's own invention. If all are trusted, the first.
+    /// Returns the rightmost untrusted address in `X-Forwarded-For`, because the client could have forged any entry
+    /// before it. If all entries are trusted, returns the first.
     fn client_in_chain(&self, headers: &HeaderMap) -> Option<IpAddr> {
         let values = headers.get_all(CHAIN).iter().filter_map(|value| value.to_str().ok());
         let hops: Vec<&str> = values.flat_map(|value| value.split(',')).collect();
@@ -86,18 +86,18 @@ impl TrustedProxies {
     }
 }
 
-/// An address with or without a port; IPv4 in IPv6 clothes as IPv4.
+/// Parses an address with an optional port. IPv4-mapped addresses are converted to IPv4.
 fn address(text: &str) -> Option<IpAddr> {
     let text = text.trim();
     let ip = text.parse().or_else(|_| text.parse::<SocketAddr>().map(|socket| socket.ip())).ok()?;
     Some(IpAddr::to_canonical(&ip))
 }
 
-/// Middleware: adds [`ClientIp`], and strips the headers of peers that are not
-/// trusted, so that nobody behind it can be fooled by them.
+/// Middleware that adds [`ClientIp`] and strips forwarding headers from untrusted peers, so that handlers never see
+/// forged values.
 pub async fn resolve(State(proxies): State<Arc<TrustedProxies>>, mut request: Request, next: Next) -> Response {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0.ip().to_canonical());
-    // Without a peer's address nobody is trusted; only a unix socket has none.
+    // Only Unix socket connections have no peer address, and they are not treated as proxies.
     let peer = peer.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
     let client = proxies.client(peer, request.headers());
     if !proxies.trusts(peer) {
@@ -114,7 +114,7 @@ pub async fn resolve(State(proxies): State<Arc<TrustedProxies>>, mut request: Re
     }
     request.extensions_mut().insert(ClientIp(client));
     if client != peer {
-        // Whoever asks who is connected hears of the client too; its port is not known.
+        // Handlers that read `ConnectInfo` should see the client too. Its port is unknown.
         request.extensions_mut().insert(ConnectInfo(SocketAddr::new(client, 0)));
     }
     next.run(request).await
@@ -155,7 +155,7 @@ mod tests {
         assert!(!proxies.is_news(peer(1), &HeaderMap::new()));
         assert!(proxies.is_news(peer(1), &forwarded));
         assert!(!proxies.is_news(peer(1), &forwarded));
-        // Strangers cannot fill the log, or the memory.
+        // Untrusted peers cannot flood the log or exhaust memory.
         let told = (2..=255).filter(|last| proxies.is_news(peer(*last), &forwarded)).count();
         assert_eq!(told, MAX_LOGGED - 1);
     }

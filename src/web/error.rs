@@ -1,12 +1,11 @@
-//! Error pages for people.
+//! HTML error pages.
 
 use super::page::Page;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use quorumscale_util::request_id::TraceId;
 
-/// A page that names the status and says what it means; `reason` says what was
-/// wrong and what to do, if there is more to say.
+/// Returns an error page for `status`. If `reason` is not empty, it should explain what went wrong and what to do.
 pub fn error_page(status: StatusCode, reason: &str) -> Response {
     let page = page(status, reason);
     match TraceId::current() {
@@ -15,7 +14,7 @@ pub fn error_page(status: StatusCode, reason: &str) -> Response {
     }
 }
 
-/// The same, to be added to.
+/// Returns an error page that the caller can extend.
 pub fn page(status: StatusCode, reason: &str) -> Page {
     let heading = status.canonical_reason().unwrap_or("Error");
     let meaning = match status.as_u16() {
@@ -30,7 +29,7 @@ pub fn page(status: StatusCode, reason: &str) -> Page {
     if reason.is_empty() { page } else { page.text(reason) }
 }
 
-/// The answer to every path that nobody has.
+/// Responds to requests that match no route.
 pub async fn not_found(method: Method) -> Response {
     if matches!(method, Method::GET | Method::HEAD) {
         error_page(StatusCode::NOT_FOUND, "")

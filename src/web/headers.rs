@@ -1,4 +1,4 @@
-//! Headers that every response of the public listener has.
+//! Security headers for every response on the public listener.
 
 use axum::extract::Request;
 use axum::http::header::{CONTENT_SECURITY_POLICY, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS};
@@ -6,7 +6,7 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::middleware::Next;
 use axum::response::Response;
 
-/// Nobody frames, sniffs, runs anything, or learns from a referrer (a URL may name a login).
+/// Disables framing, content sniffing, scripts and referrers. A referrer could leak the auth ID in a login URL.
 const HEADERS: [(HeaderName, &str); 4] = [
     (X_FRAME_OPTIONS, "DENY"),
     (
@@ -17,8 +17,8 @@ const HEADERS: [(HeaderName, &str); 4] = [
     (REFERRER_POLICY, "no-referrer"),
 ];
 
-/// Middleware: adds what the response does not say itself. (A page has a
-/// stricter policy of its own.)
+/// Middleware that adds the security headers that a response does not already have. Pages set their own content
+/// security policy.
 pub async fn secure(request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
     for (name, value) in HEADERS {

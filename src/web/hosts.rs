@@ -1,9 +1,9 @@
-//! Which names this server answers to, where a browser asks.
+//! Checks the `Host` and `Origin` headers of browser requests.
 //!
-//! A page of somebody else's can point its own name at this server's address and then
-//! read, as its own, what this server shows (DNS rebinding, as in CVE-2022-41924). So
-//! pages, metrics and debugging answer only under names that are ours. What clients ask
-//! is not checked: one that was moved to another replica still says the first one's name.
+//! A malicious site can point its own name at this server's address and then read the responses as same-origin (DNS
+//! rebinding, as in CVE-2022-41924). Pages, metrics and debug endpoints are therefore only served for known hosts.
+//! Requests from Tailscale clients are not checked, because a client that fails over to another replica still sends the
+//! original host.
 
 use super::error::error_page;
 use super::origin::Origin;
@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The address of this machine that a request came to: an extension of each request.
+/// The local address that a request arrived at, available as a request extension.
 #[derive(Clone, Copy, Debug)]
 pub struct LocalIp(pub IpAddr);
 
@@ -27,14 +27,14 @@ pub struct LocalIp(pub IpAddr);
 #[derive(Clone)]
 pub struct KnownHosts {
     cluster: Cluster,
-    /// In lower case.
+    /// This replica's names, in lowercase.
     own: Arc<BTreeSet<String>>,
     /// The host of `server_url`, which the cluster can override.
     server_host: Live<String>,
 }
 
 impl KnownHosts {
-    /// `own` are this replica's names; those of the others are in the cluster's state.
+    /// Creates the set from this replica's names, `own`. Other replicas' names are read from the cluster state.
     pub fn new(cluster: Cluster, own: impl IntoIterator<Item = String>) -> Self {
         let own = own.into_iter().map(|name| tidy(&name)).collect();
         Self { cluster, own: Arc::new(own), server_host: Live::default() }
@@ -45,7 +45,7 @@ impl KnownHosts {
         Self { server_host, ..self }
     }
 
-    /// Whether a host, as a URL has it without its port, is a member or this machine.
+    /// Returns true if `host`, a URL host without a port, refers to this server or another cluster member.
     fn knows(&self, host: &str, local: Option<IpAddr>) -> bool {
         let host = tidy(host);
         if !host.is_empty() && host == tidy(&self.server_host.get()) {
@@ -66,9 +66,9 @@ impl KnownHosts {
             || view.replicas().filter_map(|replica| replica.relay.as_ref()).any(|relay| tidy(&relay.host_name) == host)
     }
 
-    /// The host that a request says it asks, where that is not us.
+    /// Returns the request's `Host` header if it is not an accepted host.
     fn stranger(&self, request: &Request) -> Option<String> {
-        // No browser leaves it out.
+        // Browsers always send this header.
         let named = request.headers().get(HOST)?;
         let local = request.extensions().get::<LocalIp>().map(|local| local.0);
         match authority(named) {
@@ -77,7 +77,7 @@ impl KnownHosts {
         }
     }
 
-    /// The page that a browser's request comes from, where that is not ours.
+    /// Returns the request's `Origin` header if it is not an accepted origin.
     fn foreign_origin(&self, request: &Request) -> Option<String> {
         let origin = request.headers().get(ORIGIN)?;
         let text = String::from_utf8_lossy(origin.as_bytes()).into_owned();
@@ -108,20 +108,20 @@ fn authority(value: &HeaderValue) -> Option<Authority> {
     value.to_str().ok()?.parse().ok()
 }
 
-/// Names that nobody can register, and so nobody can rebind: those of containers and of networks that are not the
-/// internet. Prometheus reads metrics by them.
+/// Returns true for single-label and private-use names, which cannot be registered publicly and so cannot be used for
+/// rebinding. Prometheus often scrapes containers by such names.
 fn is_nobodys(host: &str) -> bool {
     let host = tidy(host);
     let is_name = host.contains(|c: char| c.is_ascii_alphabetic()) && !host.contains(':');
     is_name && (!host.contains('.') || [".svc", ".local", ".internal"].iter().any(|end| host.ends_with(end)))
 }
 
-/// Without the dot at the end that a full name may have.
+/// Lowercases a name and removes any trailing dot.
 fn tidy(name: &str) -> String {
     name.trim_end_matches('.').to_ascii_lowercase()
 }
 
-/// Middleware for what browsers read: refuses requests that name somebody else.
+/// Middleware that rejects requests for unknown hosts. Use it on routes that browsers read.
 pub async fn only_ours(State(hosts): State<KnownHosts>, request: Request, next: Next) -> Response {
     let Some(stranger) = hosts.stranger(&request) else { return next.run(request).await };
     tracing::info!(host = stranger, path = request.uri().path(), "refused a page under another host's name");
@@ -130,7 +130,7 @@ pub async fn only_ours(State(hosts): State<KnownHosts>, request: Request, next: 
     error_page(StatusCode::MISDIRECTED_REQUEST, reason)
 }
 
-/// Middleware for what changes something: refuses what a page of somebody else sends.
+/// Middleware that rejects state-changing requests from other origins.
 pub async fn no_foreign_origin(State(hosts): State<KnownHosts>, request: Request, next: Next) -> Response {
     let is_safe = matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
     match hosts.foreign_origin(&request) {

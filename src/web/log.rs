@@ -1,4 +1,4 @@
-//! One log line for each request.
+//! The request log.
 
 use super::ClientIp;
 use axum::body::HttpBody;
@@ -7,8 +7,8 @@ use axum::middleware::Next;
 use axum::response::Response;
 use std::time::Instant;
 
-/// Middleware: logs method, path, client, status, size and time until the
-/// response began. Queries and keys stay out of the log.
+/// Middleware that logs each request's method, path and client, and the response's status, size and time to headers.
+/// Query strings and keys are not logged.
 pub async fn requests(request: Request, next: Next) -> Response {
     let started = Instant::now();
     let method = request.method().clone();
@@ -16,7 +16,7 @@ pub async fn requests(request: Request, next: Next) -> Response {
     let version = request.version();
     let client = request.extensions().get::<ClientIp>().map(|client| client.0.to_string()).unwrap_or_default();
     let response = next.run(request).await;
-    // A stream has no size before it ends.
+    // The size of a streaming body is not known yet.
     let bytes = response.body().size_hint().exact();
     tracing::info!(
         %method,
@@ -31,7 +31,7 @@ pub async fn requests(request: Request, next: Next) -> Response {
     response
 }
 
-/// The path with every key and login id cut after its kind.
+/// Returns `path` with the secret part of every key and auth ID masked.
 fn redacted(path: &str) -> String {
     let segments: Vec<String> = path.split('/').map(redacted_segment).collect();
     segments.join("/")

@@ -16,7 +16,7 @@ pub struct PublicOrigin {
 }
 
 impl PublicOrigin {
-    /// `has_tls` is true if the listener terminates TLS itself.
+    /// Creates the extension. `has_tls` is true if the listener terminates TLS itself.
     pub fn new(server_url: impl Into<Live<String>>, has_tls: bool) -> Self {
         Self { server_url: server_url.into(), has_tls }
     }

@@ -1,5 +1,5 @@
-//! The frame that all pages share: one style, one small script, nothing from
-//! elsewhere.
+//! The layout that all pages share. It has an inline stylesheet and a small inline script, and loads no external
+//! resources.
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
@@ -7,20 +7,20 @@ use base64::Engine;
 use sha2::{Digest, Sha256};
 use std::fmt::Write;
 
-/// A page that is being written. Text is escaped where it enters.
+/// A builder for an HTML page. Text is escaped as it is added.
 pub struct Page {
     status: StatusCode,
     title: String,
     body: String,
-    /// Whether the page looks for a change of its own state (see `SCRIPT`).
+    /// The current state, if the page polls for changes to it (see `SCRIPT`).
     watch: Option<&'static str>,
     has_form: bool,
-    /// A style and a script of its own, after those that all pages have.
+    /// The page's own stylesheet and script, appended to the shared ones.
     own: (&'static str, &'static str),
 }
 
 impl Page {
-    /// A page with a heading. The title starts with the product's name.
+    /// Creates a page with a heading. The title is prefixed with the product name.
     pub fn new(title: &str, heading: &str) -> Self {
         let mut body = String::new();
         let _ = write!(body, "<h1>{}</h1>", escape(heading));
@@ -28,40 +28,40 @@ impl Page {
         Self { status: StatusCode::OK, title, body, watch: None, has_form: false, own: ("", "") }
     }
 
-    /// Another status than 200.
+    /// Sets the response status, which defaults to 200.
     pub fn status(mut self, status: StatusCode) -> Self {
         self.status = status;
         self
     }
 
-    /// Loads the page anew when `?state` answers something else than `state`.
+    /// Makes the page poll `?state` and reload when the response differs from `state`.
     pub fn watch(mut self, state: &'static str) -> Self {
         self.watch = Some(state);
         self
     }
 
-    /// Adds a style and a script that are this page's alone.
+    /// Adds a page-specific stylesheet and script.
     pub fn with(mut self, style: &'static str, script: &'static str) -> Self {
         self.own = (style, script);
         self
     }
 
-    /// A paragraph of plain text.
+    /// Adds a paragraph of plain text.
     pub fn text(self, text: &str) -> Self {
         self.html(&format!("<p>{}</p>", escape(text)))
     }
 
-    /// A paragraph of lesser importance.
+    /// Adds a paragraph of secondary text.
     pub fn note(self, text: &str) -> Self {
         self.html(&format!("<p class=\"note\">{}</p>", escape(text)))
     }
 
-    /// A lesser heading.
+    /// Adds a section heading.
     pub fn section(self, heading: &str) -> Self {
         self.html(&format!("<h2>{}</h2>", escape(heading)))
     }
 
-    /// A command to copy.
+    /// Adds a command with a copy button.
     pub fn command(self, command: &str) -> Self {
         self.html(&format!(
             "<div class=\"command\"><code>{}</code><button type=\"button\" hidden>Copy</button></div>",
@@ -69,18 +69,18 @@ impl Page {
         ))
     }
 
-    /// A numbered list; each step is plain text.
+    /// Adds a numbered list of plain-text steps.
     pub fn steps(self, steps: &[&str]) -> Self {
         let items: String = steps.iter().map(|step| format!("<li>{}</li>", escape(step))).collect();
         self.html(&format!("<ol>{items}</ol>"))
     }
 
-    /// A link to a path of this server, or to a web site.
+    /// Adds a link to a path on this server or to an external URL.
     pub fn link(self, target: &str, text: &str) -> Self {
         self.html(&format!("<p><a href=\"{}\">{}</a></p>", escape(target), escape(text)))
     }
 
-    /// A hidden field, and a button that posts it to a path of this server.
+    /// Adds a form with one hidden field and a button that posts it to a path on this server.
     pub fn form(mut self, action: &str, (name, value): (&str, &str), button: &str) -> Self {
         self.has_form = true;
         self.html(&format!(
@@ -93,7 +93,7 @@ impl Page {
         ))
     }
 
-    /// Something that is HTML already. Whoever writes it escapes what is foreign.
+    /// Adds raw HTML. The caller must escape any untrusted content.
     pub fn html(mut self, html: &str) -> Self {
         self.body.push_str(html);
         self
@@ -118,7 +118,7 @@ impl IntoResponse for Page {
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_SECURITY_POLICY, policy(&style, &script, self.has_form));
         if self.has_form {
-            // Else the browser would not say that the form comes from here.
+            // With `no-referrer`, the browser would submit the form with `Origin: null`.
             headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("same-origin"));
         }
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -129,7 +129,7 @@ impl IntoResponse for Page {
     }
 }
 
-/// `GET /`: nothing to see, with the icon.
+/// Serves `GET /`, an empty page with the favicon.
 pub async fn blank() -> Html<&'static str> {
     Html(
         "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>Quorumscale</title>\
@@ -137,7 +137,7 @@ pub async fn blank() -> Html<&'static str> {
     )
 }
 
-/// Text as HTML, in elements and quoted attributes.
+/// Escapes text for use in HTML elements and quoted attributes.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
@@ -154,7 +154,8 @@ pub fn escape(text: &str) -> String {
     escaped
 }
 
-/// Only this style and this script run, named by their hashes; forms are for this server.
+/// Returns a content security policy that allows only this stylesheet and script, by hash. Forms can only be submitted
+/// to this server.
 fn policy(style: &str, script: &str, has_form: bool) -> HeaderValue {
     let hash = |text: &str| base64::engine::general_purpose::STANDARD.encode(Sha256::digest(text.as_bytes()));
     let policy = format!(
@@ -193,8 +194,8 @@ summary{cursor:pointer;color:var(--accent);padding:.4rem 0}
 @media (max-width:30rem){.command{flex-direction:column;align-items:stretch}}
 "#;
 
-/// Copies a command at a tap (`execCommand` is what works without TLS), and
-/// loads the page anew when its state changes.
+/// Implements the copy buttons and reloads the page when its state changes. It falls back to `execCommand`, because the
+/// Clipboard API requires HTTPS.
 const SCRIPT: &str = r#"
 for (const button of document.querySelectorAll(".command button")) {
   button.hidden = false;

@@ -1,7 +1,7 @@
-//! The PROXY protocol, versions 1 and 2: how a load balancer that passes TCP on says whose connection it is.
+//! Versions 1 and 2 of the PROXY protocol, which TCP load balancers use to pass on the client's address.
 //!
-//! Only the addresses in `trusted_proxies` may use it. It needs no switch of its own: neither TLS nor an HTTP request
-//! begins as its header does, so a proxy that speaks HTTP goes on working beside a load balancer that does not.
+//! Only the addresses in `trusted_proxies` may use it. The header is detected automatically, because neither TLS nor
+//! HTTP starts with its signature. HTTP proxies and TCP load balancers can therefore share a listener.
 
 use super::TrustedProxies;
 use proxy_header::{ParseConfig, ProxyHeader};
@@ -12,25 +12,25 @@ use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-/// What a header of version 1 and of version 2 begins with.
+/// The signatures of version 1 and version 2 headers.
 const TEXT: &[u8] = b"PROXY ";
 const BINARY: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
 
-/// The longest header of version 1, by its specification.
+/// The maximum length of a version 1 header, according to the specification.
 const MAX_TEXT: usize = 107;
-/// Of version 2: the signature, the command, the family and the length, and then so much. The format allows 64 KiB;
-/// load balancers that add all that they know, a client's certificate included, stay below this.
+/// The length of the fixed part of a version 2 header (signature, command, family and length), and the limit for the
+/// rest. The format allows 64 KiB, but even headers that include a client certificate stay below this limit.
 const BINARY_START: usize = 16;
 const MAX_BINARY: usize = 8 * 1024;
 
-/// Between two looks at a connection that has sent so little that nobody can tell what it is.
+/// The delay between peeks at a connection that has not sent enough bytes to identify its protocol.
 const PEEK_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Who is at the two ends of a connection, as its client sees them.
+/// The two ends of a connection, from the client's point of view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionEnds {
     pub client: SocketAddr,
-    /// The address that the client has connected to; `None`: not known.
+    /// The address that the client connected to, if known.
     pub local: Option<IpAddr>,
 }
 
@@ -56,13 +56,13 @@ enum Start {
     Binary,
     /// No header: TLS or HTTP.
     Other,
-    /// Too few bytes to tell.
+    /// Too few bytes to decide.
     Unclear,
 }
 
 impl TrustedProxies {
-    /// Who is at the ends of a new connection from `peer`: reads the header that a trusted proxy may send first, and
-    /// nothing else. `None`: the connection has to be closed, and the log says why.
+    /// Returns the ends of a new connection from `peer`. Consumes the PROXY header if a trusted proxy sends one, but no
+    /// bytes after it. Logs the reason and returns `None` if the connection must be closed.
     pub async fn ends(&self, stream: &mut TcpStream, peer: SocketAddr, time_limit: Duration) -> Option<ConnectionEnds> {
         match timeout(time_limit, self.read_ends(stream, peer)).await {
             Ok(Ok(ends)) => Some(ends),
@@ -93,7 +93,7 @@ impl TrustedProxies {
             let count = stream.peek(&mut seen).await?;
             match start(&seen[..count]) {
                 Start::Other => return Ok(direct),
-                // Whoever reads next finds the end of it, or refuses it.
+                // Let the next reader handle the EOF or reject the data.
                 Start::Unclear if count == 0 || !is_trusted => return Ok(direct),
                 Start::Unclear => sleep(PEEK_INTERVAL).await,
                 Start::Text | Start::Binary if !is_trusted => return Err(HeaderError::NotTrusted),
@@ -103,7 +103,7 @@ impl TrustedProxies {
         };
         let malformed = |_| HeaderError::Malformed(header.escape_ascii().take(2 * MAX_TEXT).map(char::from).collect());
         let (parsed, _) = ProxyHeader::parse(&header, ParseConfig::default()).map_err(malformed)?;
-        // Without addresses the connection is the proxy's own: it looks whether this replica is well.
+        // A header without addresses marks the proxy's own connection, such as a health check.
         Ok(parsed.proxied_address().map_or(direct, |addresses| ConnectionEnds {
             client: SocketAddr::new(addresses.source.ip().to_canonical(), addresses.source.port()),
             local: Some(addresses.destination.ip()),
@@ -123,7 +123,7 @@ fn start(bytes: &[u8]) -> Start {
     Start::Other
 }
 
-/// A line, and not one byte of what follows.
+/// Reads a version 1 header without consuming any bytes after the newline.
 async fn read_text(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
     let mut line = Vec::with_capacity(MAX_TEXT);
     while line.len() < MAX_TEXT && line.last() != Some(&b'\n') {
@@ -162,8 +162,8 @@ mod tests {
     const TIME: Duration = Duration::from_secs(20);
     const REQUEST: &[u8] = b"GET / HTTP/1.1\r\n\r\n";
 
-    /// What becomes of a connection from loopback that sends these parts with pauses between them: its client, and
-    /// what is left to read.
+    /// Sends `parts` over a loopback connection with pauses in between. Returns the resolved client and the unread
+    /// bytes, or `None` if the connection was rejected.
     async fn connect(trusted: &str, parts: &[&[u8]]) -> Option<(String, Vec<u8>)> {
         let proxies = TrustedProxies::new(vec![trusted.parse().unwrap()]);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -172,7 +172,7 @@ mod tests {
             let mut stream = TcpStream::connect(address).await.unwrap();
             stream.set_nodelay(true).unwrap();
             for part in parts {
-                // The other end may have had enough.
+                // The server may have closed the connection already.
                 let _ = stream.write_all(part).await;
                 sleep(Duration::from_millis(30)).await;
             }
@@ -223,7 +223,7 @@ mod tests {
         let hello = b"\x16\x03\x01\x00\x05hello";
         for sent in [REQUEST, b"PROPFIND / HTTP/1.1\r\n\r\n", b"P", b"\r\nGET / HTTP/1.1\r\n\r\n", hello, b""] {
             for trusted in ["127.0.0.0/8", "192.0.2.0/24"] {
-                // One byte that could be the beginning of a header is waited with until the connection is over.
+                // Skip this case: a trusted peer's partial signature blocks until the timeout.
                 let is_unclear = sent == b"P" && trusted.starts_with("127");
                 if !is_unclear {
                     assert_eq!(connect(trusted, &[sent]).await, Some(("itself".into(), sent.to_vec())), "{sent:?}");
