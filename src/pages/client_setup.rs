@@ -1,5 +1,4 @@
-//! How to point clients at this server: pages for people, profiles for Apple's
-//! devices.
+//! Client setup instructions and configuration profiles for Apple devices.
 
 use super::Options;
 use axum::Router;
@@ -11,7 +10,7 @@ use quorumscale_web::error::error_page;
 use quorumscale_web::page::{Page, escape};
 use std::sync::Arc;
 
-/// `/apple`, `/apple/{platform}`, `/windows`.
+/// Returns the routes `/apple`, `/apple/{platform}` and `/windows`.
 pub fn routes() -> Router<Arc<Options>> {
     Router::new().route("/apple", get(apple)).route("/apple/{platform}", get(profile)).route("/windows", get(windows))
 }
@@ -57,7 +56,7 @@ async fn windows(State(options): State<Arc<Options>>) -> Page {
         .command(&format!("tailscale login --login-server {}", options.server_url))
 }
 
-/// A configuration profile that sets the server for Tailscale.
+/// Serves a configuration profile that points the Tailscale app at this server.
 async fn profile(State(options): State<Arc<Options>>, Path(platform): Path<String>) -> Response {
     // The preference domains of Tailscale's apps.
     let domain = match platform.as_str() {
@@ -78,7 +77,7 @@ async fn profile(State(options): State<Arc<Options>>, Path(platform): Path<Strin
     (headers, mobileconfig(domain, &options.server_url.get())).into_response()
 }
 
-/// The profile (Apple's Configuration Profile Reference: one payload in a profile).
+/// Renders a profile with a single payload, as specified in Apple's Configuration Profile Reference.
 fn mobileconfig(domain: &str, server_url: &str) -> String {
     let url = escape(server_url);
     let (profile, payload) = (uuid(), uuid());
@@ -106,7 +105,7 @@ fn mobileconfig(domain: &str, server_url: &str) -> String {
     )
 }
 
-/// A random UUID (RFC 9562, version 4).
+/// Returns a random UUID (RFC 9562, version 4).
 fn uuid() -> String {
     let mut bytes: [u8; 16] = rand::random();
     bytes[6] = bytes[6] & 0x0f | 0x40;

@@ -1,4 +1,4 @@
-//! For load balancers, monitors and robots.
+//! Endpoints for load balancers, monitoring systems and crawlers.
 
 use super::Options;
 use axum::extract::State;
@@ -9,7 +9,7 @@ use axum::{Json, Router};
 use quorumscale_api::types::VersionInfo;
 use std::sync::Arc;
 
-/// Health, version, `robots.txt`.
+/// Returns the routes for the health checks, the version and `robots.txt`.
 pub fn routes() -> Router<Arc<Options>> {
     Router::new()
         .route("/health", get(health))
@@ -19,7 +19,7 @@ pub fn routes() -> Router<Arc<Options>> {
         .route("/robots.txt", get(async || "User-agent: *\nDisallow: /\n"))
 }
 
-/// Whether this replica serves clients: it is in touch with a quorum.
+/// Reports whether this replica can reach a quorum.
 async fn health(State(options): State<Arc<Options>>) -> impl IntoResponse {
     let (status, body) = match *options.cluster.quorum().borrow() {
         true => (StatusCode::OK, r#"{"status":"pass"}"#),
@@ -28,8 +28,8 @@ async fn health(State(options): State<Arc<Options>>) -> impl IntoResponse {
     (status, [(header::CONTENT_TYPE, "application/health+json; charset=utf-8")], body)
 }
 
-/// Whether to send clients here: a quorum, a cluster that is set up and knows that this replica runs, and no
-/// stop under way.
+/// Reports whether this replica should receive traffic: it is a member that is not shutting down, it has a quorum, and
+/// the cluster is initialized and has recorded the replica's latest start.
 async fn ready(State(options): State<Arc<Options>>) -> (StatusCode, &'static str) {
     if options.cluster.is_removed() {
         return (StatusCode::SERVICE_UNAVAILABLE, "removed from the cluster\n");

@@ -1,4 +1,4 @@
-//! The icon: three replicas, two of them a quorum.
+//! The favicon, which shows three replicas with a quorum of two highlighted.
 
 use axum::http::header;
 use axum::response::IntoResponse;
@@ -11,7 +11,7 @@ const SVG: &str = r##"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32
 </svg>
 "##;
 
-/// `GET /favicon.ico`.
+/// Serves `GET /favicon.ico`.
 pub async fn icon() -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "image/svg+xml"), (header::CACHE_CONTROL, "public, max-age=86400")], SVG)
 }

@@ -1,13 +1,13 @@
 //! The pages that browsers and load balancers request: pending logins, client setup instructions and health checks.
 //!
-//! | Path | What |
+//! | Path | Purpose |
 //! |---|---|
-//! | `/register/{auth_id}`, `/auth/{auth_id}` | what to do about a pending login; to the OpenID provider, if there is one |
-//! | `/oidc/callback`, `/register/confirm/{auth_id}` | back from the provider |
-//! | `/console/login` | to the provider, to sign in to the web console |
-//! | `/apple`, `/apple/{platform}`, `/windows` | how to point a client at this server |
-//! | `/health`, `/livez`, `/readyz`, `/version` | for machines that watch this one |
-//! | `/`, `/favicon.ico`, `/robots.txt` | what browsers and robots ask for |
+//! | `/register/{auth_id}`, `/auth/{auth_id}` | Approval instructions, or a redirect to the OpenID provider |
+//! | `/oidc/callback`, `/register/confirm/{auth_id}` | Completing an OIDC login |
+//! | `/console/login` | Signing in to the web console through the provider |
+//! | `/apple`, `/apple/{platform}`, `/windows` | Client setup |
+//! | `/health`, `/livez`, `/readyz`, `/version` | Monitoring |
+//! | `/`, `/favicon.ico`, `/robots.txt` | Static responses for browsers and crawlers |
 
 #![forbid(unsafe_code)]
 
@@ -31,25 +31,25 @@ use quorumscale_util::live::Live;
 use quorumscale_web::{KnownHosts, error, hosts, no_foreign_origin, page};
 use std::sync::Arc;
 
-/// What the pages show.
+/// The dependencies and settings of the pages.
 #[derive(Clone)]
 pub struct Options {
-    /// Where pending logins are read.
+    /// The cluster that stores pending logins.
     pub cluster: Cluster,
-    /// The URL that clients are given.
+    /// The URL that clients connect to.
     pub server_url: Live<String>,
-    /// The names under which the pages are shown.
+    /// The hosts for which pages are served.
     pub hosts: KnownHosts,
-    /// How often one address may ask for pages that the leader has to be asked about.
+    /// Limits the page requests per client address that require a round trip to the leader.
     pub limits: Limits,
-    /// Whether browsers are served the web console.
+    /// Whether the web console is enabled.
     pub has_console: bool,
-    /// How people log in by themselves; `None`: administrators let their machines in.
+    /// The OIDC login flow. If `None`, an administrator must approve each login.
     pub oidc: Live<Option<Arc<Oidc>>>,
 }
 
-/// The pages. Its fallback answers every path that nobody else has with an
-/// error page, so merge it with routers that have no fallback.
+/// Returns the router for all pages. It has a fallback that serves a 404 page, so only merge it with routers that have
+/// no fallback.
 pub fn router(options: Options) -> Router {
     let mut pages = Router::new()
         .route("/", get(page::blank))

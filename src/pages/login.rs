@@ -1,8 +1,7 @@
-//! The pages that a client sends its user to: what to do about a pending login.
+//! The pages behind the login URL that a client shows to its user.
 //!
-//! Any replica shows them. With an OpenID provider they send the browser there. Without,
-//! they change nothing: an administrator decides with the command line, so that whoever has
-//! the link cannot let himself in.
+//! Any replica can serve them. If an OpenID provider is configured, they redirect to it. Otherwise they are read-only
+//! and an administrator must approve the login, so the link itself grants no access.
 
 use super::Options;
 use super::{oidc, ssh_check};
@@ -18,12 +17,12 @@ use quorumscale_web::error::error_page;
 use quorumscale_web::page::{Page, escape};
 use std::sync::{Arc, LazyLock};
 
-/// `/register/{auth_id}` and `/auth/{auth_id}`.
+/// Returns the routes `/register/{auth_id}` and `/auth/{auth_id}`.
 pub fn routes() -> Router<Arc<Options>> {
     Router::new().route("/register/{auth_id}", get(register)).route("/auth/{auth_id}", get(check))
 }
 
-/// The page of a machine that wants to join.
+/// Serves the page for a pending node registration.
 async fn register(
     State(options): State<Arc<Options>>,
     Path(auth_id): Path<String>,
@@ -32,7 +31,7 @@ async fn register(
     show(&options, &auth_id, query.as_deref(), waiting_registration).await
 }
 
-/// The page of an SSH session that has to be let through, or of a login.
+/// Serves the page for a pending SSH check or login approval.
 async fn check(
     State(options): State<Arc<Options>>,
     Path(auth_id): Path<String>,
@@ -61,7 +60,7 @@ async fn show(
         );
     };
     if query == Some("state") {
-        // The page asks every few seconds: this replica's own view is enough.
+        // The page polls every few seconds, so the local state is fresh enough.
         let state = LoginState::of(&cluster.view(), &auth_id).name();
         return ([(header::CACHE_CONTROL, "no-store")], state).into_response();
     }
@@ -77,11 +76,11 @@ async fn show(
     }
 }
 
-/// A provider is configured, but was not found yet.
+/// Shown when a provider is configured but discovery has not succeeded yet.
 pub const NO_PROVIDER: &str = "Usually one logs in with the network's OpenID provider, which cannot be reached at the \
                                moment. To try again, load this page again.";
 
-/// The page of a login that was decided meanwhile.
+/// Returns the page for a login that was decided in the meantime.
 pub async fn show_decided(cluster: &Cluster, auth_id: &AuthId) -> Response {
     decision(cluster, find(cluster, auth_id).await)
 }
@@ -109,13 +108,13 @@ fn decision(cluster: &Cluster, state: Result<LoginState, Unavailable>) -> Respon
     }
 }
 
-/// What became of a login so far.
+/// The current status of a login.
 enum LoginState {
     Waiting(Arc<PendingLogin>),
     Registered(NodeId),
     Approved,
     Rejected,
-    /// Expired, or never there.
+    /// The login has expired or never existed.
     Gone,
 }
 
@@ -132,7 +131,7 @@ impl LoginState {
         }
     }
 
-    /// What the page's script compares.
+    /// Returns the value that the page's script polls for.
     fn name(&self) -> &'static str {
         match self {
             Self::Waiting(_) => WAITING,
@@ -146,8 +145,8 @@ impl LoginState {
 
 const WAITING: &str = "waiting";
 
-/// A decision that this replica has seen is final; anything else may be old
-/// news here, so the leader is asked.
+/// Looks up a login. A decision in the local state is final. Any other result may be stale and is confirmed with a
+/// linearizable read.
 async fn find(cluster: &Cluster, auth_id: &AuthId) -> Result<LoginState, Unavailable> {
     match LoginState::of(&cluster.view(), auth_id) {
         LoginState::Waiting(_) | LoginState::Gone => Ok(LoginState::of(&*cluster.linearizable().await?, auth_id)),
@@ -161,7 +160,7 @@ pub fn now(view: &View) -> Time {
 
 fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> Page {
     let id = &login.id;
-    // Always: the console's cookie does not come along where somebody follows a link from elsewhere to this page.
+    // Show the link to everyone: browsers omit the console's cookie when the user arrives from another site.
     let approve = if options.has_console { approve_link(id) } else { String::new() };
     Page::new("Node registration", "Node registration")
         .watch(WAITING)
@@ -170,7 +169,7 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
             "This machine asks to join the network. An administrator lets it in with this command, with the name of \
              the user it will belong to in place of USERNAME:",
         )
-        // Scripts, Headscale's own tests among them, take the only command of the page.
+        // Scripts, including Headscale's tests, expect exactly one command on the page.
         .command(&format!("{} auth register --auth-id {id} --user USERNAME", program()))
         .text(&format!(
             "If that user does not exist yet, \"{} users create USERNAME\" creates it. If this is not a machine that you \
@@ -185,13 +184,13 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
         ))
 }
 
-/// To the console's page of this login, which asks who is not signed in to do so.
+/// Returns a link to the console's approval page for this login. The console prompts for sign-in if necessary.
 fn approve_link(id: &AuthId) -> String {
     let target = escape(&format!("/console/#/approve/{id}"));
     format!("<p><a href=\"{target}\">Sign in to the console and approve</a></p>")
 }
 
-/// The name under which this program was started: the commands are there under the same.
+/// Returns the name that this program was invoked with, for use in the commands that pages show.
 pub fn program() -> &'static str {
     static NAME: LazyLock<&str> = LazyLock::new(|| {
         let started = std::env::args_os().next().unwrap_or_default();
@@ -212,10 +211,10 @@ fn waiting_check(_: &Options, login: &PendingLogin, now: Time) -> Page {
         .note(&left(login, now))
 }
 
-/// What is known of the machine that asks. Its own words: escaped, short, and
-/// kept from changing the direction of the text around them.
+/// Renders the details of the node that is logging in. The values come from the client, so they are escaped, truncated
+/// and isolated from the direction of the surrounding text.
 pub fn facts(login: &PendingLogin) -> String {
-    /// Longer names say nothing more.
+    /// The maximum number of characters shown per value.
     const SHOWN: usize = 100;
     let info = &login.hostinfo;
     let rows = [
@@ -243,7 +242,7 @@ fn registered(view: &View, node: NodeId) -> Page {
     Page::new("Node registered", "Node registered").text(&registered_text(view, node))
 }
 
-/// What there is to say about a machine that is in.
+/// Returns the confirmation text for a registered node.
 pub fn registered_text(view: &View, node: NodeId) -> String {
     match view.node(node) {
         Some(node) => format!(

@@ -1,8 +1,8 @@
-//! What a browser meets on the way to the OpenID provider and back.
+//! The browser-facing side of OIDC logins.
 //!
-//! `/oidc/callback` is where the provider sends it; `/register/confirm/{auth_id}` takes the
-//! form in which a person says that a machine is theirs. `/console/login` is where people sign in to the web console.
-//! Any replica answers all of them.
+//! The provider redirects to `/oidc/callback`, and `/register/confirm/{auth_id}` receives the form in which the user
+//! confirms that the node is theirs. `/console/login` starts a sign-in to the web console. Any replica can serve any of
+//! these steps.
 
 use super::Options;
 use super::login::{facts, left, now, registered_text, show_decided};
@@ -23,24 +23,25 @@ use quorumscale_web::error::{self, error_page};
 use quorumscale_web::page::Page;
 use std::sync::Arc;
 
-/// The form has one field, of some hundred bytes.
+/// The maximum size of the confirmation form, whose only field has a few hundred bytes.
 const MAX_FORM: usize = 8 << 10;
-/// The field that carries what the form is about, by Headscale's name: scripts look for it.
+/// The form field that carries the confirmation token. Scripts rely on Headscale's name for it.
 const TOKEN: &str = "headscale_register_confirm";
-/// Its name on pages of replicas that run 0.1.0.
+/// The field's name in forms served by replicas that run 0.1.0.
 const OLDER_TOKEN: &str = "token";
 
-/// Only for a server that has a provider.
+/// Returns the callback and confirmation routes, which respond with 404 if no provider is configured.
 pub fn routes() -> Router<Arc<Options>> {
     Router::new().route("/oidc/callback", get(callback)).route("/register/confirm/{auth_id}", post(confirm))
 }
 
-/// For a server that has a console. Without a provider it says how else to sign in.
+/// Returns the console's sign-in route. If no provider is configured, it explains the other ways to sign in.
 pub fn console_routes() -> Router<Arc<Options>> {
     Router::new().route("/console/login", get(sign_in))
 }
 
-/// To the provider, or to a page with a choice of providers. `None`: there is none, or none was found yet.
+/// Redirects to the provider, or shows a choice if there are several. Returns `None` if no provider is configured or
+/// none has been discovered yet.
 pub fn redirect(options: &Options, purpose: LoginPurpose) -> Option<Response> {
     let oidc = options.oidc.get()?;
     let begun = oidc.begin(&purpose);
@@ -58,7 +59,7 @@ pub fn redirect(options: &Options, purpose: LoginPurpose) -> Option<Response> {
     Some(response)
 }
 
-/// `None`: no URL.
+/// Returns a 302 redirect, or `None` if `location` is not a valid header value.
 fn found(location: &str) -> Option<Response> {
     let location = HeaderValue::from_str(location).ok()?;
     let mut response = StatusCode::FOUND.into_response();
@@ -67,10 +68,10 @@ fn found(location: &str) -> Option<Response> {
     Some(response)
 }
 
-/// Says in a link to `/console/login` that it has the name to which the provider sends browsers.
+/// The query parameter that marks a request to `/console/login` as already redirected to `server_url`.
 const HERE: &str = "here";
 
-/// Begins to sign in to the console. With `?approve=AUTH_ID` it ends at the console's page of this login.
+/// Starts a console sign-in. With `?approve=AUTH_ID`, the user lands on the approval page for that login.
 async fn sign_in(State(options): State<Arc<Options>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
     const OTHERWISE: &str = "Run \"quorumscale console\" on one of the servers and open the link that it prints, or sign \
                              in at /console/ with an API key.";
@@ -81,8 +82,8 @@ async fn sign_in(State(options): State<Arc<Options>>, RawQuery(query): RawQuery,
     let query = query.unwrap_or_default();
     let parameters: Vec<_> = form_urlencoded::parse(query.as_bytes()).collect();
     let login = parameters.iter().find(|(name, _)| name == "approve").and_then(|(_, id)| id.parse::<AuthId>().ok());
-    // Cookies are for one name, and the provider sends the browser back to `server_url`. Only once: behind a proxy this
-    // server may never see that name.
+    // Cookies are scoped to a host and the provider redirects back to `server_url`, so the flow must start there.
+    // Redirect only once, because behind a proxy this server may never see that host.
     if !is_at(&options.server_url.get(), &headers) && !parameters.iter().any(|(name, _)| name == HERE) {
         let approve = login.iter().map(|id| format!("&approve={id}")).collect::<String>();
         if let Some(response) = found(&format!("{}/console/login?{HERE}{approve}", options.server_url)) {
@@ -95,7 +96,7 @@ async fn sign_in(State(options): State<Arc<Options>>, RawQuery(query): RawQuery,
     })
 }
 
-/// Whether the browser asks under the name that this URL has.
+/// Returns true if the request's `Host` header is absent or matches the host of `server_url`.
 fn is_at(server_url: &str, headers: &HeaderMap) -> bool {
     let asked = headers.get(HOST).and_then(|host| host.to_str().ok()).and_then(|host| host.parse::<Authority>().ok());
     let own = server_url.parse::<Uri>().ok();
@@ -184,7 +185,7 @@ async fn confirm(
     }
 }
 
-/// Says what was wrong, and what to do about it.
+/// Returns an error page that explains why a login failed and what to do next.
 fn refusal(error: &LoginError) -> Response {
     const AGAIN: &str = "Open the link that \"tailscale up\" printed again, in this browser.";
     const ANEW: &str = "Run \"tailscale up\" on the machine again; it prints a new link.";
@@ -230,7 +231,7 @@ fn refusal(error: &LoginError) -> Response {
 const ASK_TO_ENABLE: &str = "Logging in again will not help: ask an administrator to enable it.";
 const TO_CONSOLE: &str = "To the console";
 
-/// The same for somebody who wanted to sign in to the console.
+/// Returns the error page for a failed console sign-in.
 fn console_refusal(error: &LoginError) -> Response {
     const AGAIN: &str = "Sign in again.";
     let (status, remedy) = match error {
@@ -258,7 +259,7 @@ fn console_refusal(error: &LoginError) -> Response {
     error::page(status, &sentences(&why, remedy)).link("/console/", TO_CONSOLE).into_response()
 }
 
-/// A reason, which begins with a small letter, and what to do.
+/// Turns a lowercase error message into a sentence and appends the remedy.
 fn sentences(why: &str, remedy: &str) -> String {
     let mut characters = why.chars();
     let why: String = characters.next().into_iter().flat_map(char::to_uppercase).chain(characters).collect();

@@ -1,4 +1,4 @@
-//! Pages that the leader has to be asked about: so many for each address, then "later".
+//! Rate-limits, per client address, the page requests that require a round trip to the leader.
 
 use axum::Router;
 use axum::extract::{Request, State};
@@ -16,14 +16,14 @@ use std::time::Duration;
 
 struct PageLimiter {
     cluster: Cluster,
-    /// Of links that this replica has not heard of.
+    /// Limits requests for auth IDs that are not in this replica's state.
     unknown: FailureLimiter,
-    /// Of logins and sessions that wait. Counted apart, so that whoever tries links at random
-    /// keeps nobody behind the same address from a page that is there.
+    /// Limits requests for pending logins and SSH checks. The budget is separate so that a client that guesses IDs
+    /// cannot lock others behind the same address out of valid links.
     waiting: FailureLimiter,
 }
 
-/// Wraps the pages of logins and SSH sessions.
+/// Applies the rate limit to the login and SSH check pages.
 pub fn limited<S: Clone + Send + Sync + 'static>(pages: Router<S>, cluster: Cluster, limits: Limits) -> Router<S> {
     let budget = || FailureLimiter::new(limits.lookups_per_minute);
     let pages_seen = Arc::new(PageLimiter { cluster, unknown: budget(), waiting: budget() });
@@ -45,7 +45,7 @@ async fn count(State(pages): State<Arc<PageLimiter>>, request: Request, next: Ne
 }
 
 impl PageLimiter {
-    /// What the request counts for; `None`: this replica answers it alone.
+    /// Returns the budget to charge for the request, or `None` if the local state is enough to serve it.
     fn budget(&self, request: &Request) -> Option<&FailureLimiter> {
         let id: AuthId = request.uri().path().rsplit('/').next()?.parse().ok()?;
         if request.uri().query() == Some("state") {

@@ -1,8 +1,7 @@
-//! The page of an SSH session that somebody has to let through (docs/contributing/protocol.md, "SSH checks").
+//! The page for an SSH session that requires approval (docs/contributing/protocol.md, "SSH checks").
 //!
-//! Like the pages of logins it sends the browser to the OpenID provider, whose word about
-//! the source's owner is enough; without one an administrator decides with the command line,
-//! so that whoever has the link cannot let himself in.
+//! Like the login pages, it redirects to the OpenID provider, where the owner of the source node approves the session
+//! by logging in. Without a provider, an administrator must approve it, so the link itself grants no access.
 
 use super::login::{NO_PROVIDER, program};
 use super::{Options, oidc};
@@ -16,8 +15,8 @@ use std::sync::Arc;
 
 const WAITING: &str = "waiting";
 
-/// The page, or with the query `state` what its script compares; `None`: no session has
-/// this id as far as anybody knows.
+/// Returns the page for an SSH check, or just its status if the query is `state`. Returns `None` if there is no
+/// unexpired check with this ID.
 pub async fn show(options: &Options, id: &AuthId, query: Option<&str>) -> Option<Response> {
     let cluster = &options.cluster;
     let here = cluster.view();
@@ -26,7 +25,7 @@ pub async fn show(options: &Options, id: &AuthId, query: Option<&str>) -> Option
         let state = seen.map(|check| name(&check))?;
         return Some(([(header::CACHE_CONTROL, "no-store")], state).into_response());
     }
-    // A decision that this replica has seen is final; anything else may be old news here.
+    // A decision in the local state is final. Any other result may be stale.
     let (view, check) = match seen {
         Some(check) if check.verdict != SshVerdict::Waiting => (here, check),
         _ => match cluster.linearizable().await {
@@ -95,7 +94,7 @@ fn waiting(view: &View, check: &SshCheck) -> Page {
         .note(&format!("The command works on every server of the cluster. {left}"))
 }
 
-/// Its name, and whose it is.
+/// Returns the node's name and owner for display.
 fn node(view: &View, id: NodeId) -> String {
     let Some(node) = view.node(id) else { return format!("a node that was deleted (id {id})") };
     let owner = match &node.owner {

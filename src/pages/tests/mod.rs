@@ -1,4 +1,4 @@
-//! Pages and endpoints as browsers and monitors meet them.
+//! Tests the pages and health endpoints through the router.
 
 mod oidc;
 
@@ -87,7 +87,7 @@ impl World {
     }
 }
 
-/// More than any other test here asks for.
+/// The rate limit for lookups. Only the rate limit test reaches it.
 const LOOKUPS: u32 = 20;
 const QUARTER: Duration = Duration::from_secs(900);
 
@@ -336,7 +336,7 @@ const OURS: [&str; 9] = [
 const NOT_OURS: [&str; 6] =
     ["evil.example", "vpn.example.com.evil.example", "192.0.2.3", "localhost.evil.example", "[2001:db8::3]", "a b"];
 
-/// As in CVE-2022-41924 and 41925 (TS-2022-004, TS-2022-005).
+/// Covers DNS rebinding, as in CVE-2022-41924 and CVE-2022-41925 (TS-2022-004, TS-2022-005).
 #[tokio::test]
 async fn pages_and_metrics_answer_under_no_name_that_was_rebound() {
     let world = World::new();

@@ -107,7 +107,7 @@ async fn first_holder_keeps_address() {
     assert_eq!(bosses(&world), ["boss"]);
 }
 
-/// Stores the user `subject` of `provider`, who has the address [`BOSS`] both as their name and verified.
+/// Stores a user of `provider` with [`BOSS`] as both the username and the verified email address.
 async fn log_in_as_boss(world: &World, all: [&config::Oidc; 2], provider: &config::Oidc, subject: &str) {
     let mut new = profile(&provider.issuer, subject, BOSS, Some(BOSS));
     let releases = Addresses { state: &world.cluster.view(), provider, all_providers: all.into() }.settle(&mut new);

@@ -1,8 +1,8 @@
-//! People sign in to the web console.
+//! Tests signing in to the web console.
 
 use super::*;
 
-/// The session of the cookie that a browser has.
+/// Returns the console session that the browser's cookie refers to.
 fn session(world: &World, browser: &Browser) -> Option<Arc<ConsoleSession>> {
     let (_, text, path) = browser.cookies.iter().find(|(name, _, _)| name == "quorumscale_session")?;
     assert_eq!(path, "/");
@@ -10,7 +10,7 @@ fn session(world: &World, browser: &Browser) -> Option<Arc<ConsoleSession>> {
     world.cluster.view().console_session(id).cloned()
 }
 
-/// Begins at one replica, and comes back to another.
+/// Starts a sign-in on one replica and completes it on another.
 async fn signs_in(world: &World, browser: &mut Browser, path: &str, person: Value) -> Answer {
     let begun = browser.get(world.site(1), path).await;
     let query = world.fake.login(begun.location(), person);
@@ -113,7 +113,7 @@ async fn a_browser_begins_under_the_name_to_which_the_provider_sends_it_back() {
     assert!(ask("VPN1.example.com:443", "/console/login").await.starts_with(&provider));
     let there = ask("vpn2.example.com", "/console/login").await;
     assert_eq!(there, "https://vpn1.example.com/console/login?here");
-    // A proxy may give this server another name than browsers use.
+    // A proxy may rewrite the host, which must not cause a redirect loop.
     let path = there.strip_prefix("https://vpn1.example.com").unwrap();
     assert!(ask("127.0.0.1:8080", path).await.starts_with(&provider));
 }

@@ -1,4 +1,4 @@
-//! A login from its first page to its last, and what must not get through.
+//! Tests the complete login flow and the requests that it must reject.
 
 use super::*;
 

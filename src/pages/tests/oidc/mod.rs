@@ -1,5 +1,4 @@
-//! Logins as browsers go through them, with several replicas on one state and a provider
-//! that may say anything.
+//! Tests OIDC logins with a simulated browser, several replicas that share one state, and a scriptable fake provider.
 
 mod addresses;
 mod console;
@@ -29,7 +28,7 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 const QUARTER: Duration = Duration::from_secs(900);
-/// Headscale's name of the field in which the form carries what it is about: scripts send it.
+/// The form field that carries the confirmation token. Scripts rely on Headscale's name for it.
 const FIELD: &str = "headscale_register_confirm";
 
 /// Three replicas of one cluster.
@@ -37,7 +36,7 @@ struct World {
     cluster: Cluster,
     fake: Fake,
     sites: Vec<Router>,
-    /// The first replica's.
+    /// The first replica's login flow.
     oidc: Arc<Oidc>,
     /// Stops the background tasks when it is dropped.
     tasks: Option<tokio_util::sync::DropGuard>,
@@ -56,7 +55,7 @@ impl Answer {
         self.headers["location"].to_str().unwrap()
     }
 
-    /// What a form on the page would send.
+    /// Returns the action and body that submitting the page's form would send.
     fn form(&self) -> (String, String) {
         let between = |start: &str| {
             let (_, rest) = self.text.split_once(start).unwrap_or_else(|| panic!("{start}: {}", self.text));
@@ -66,7 +65,7 @@ impl Answer {
     }
 }
 
-/// Keeps cookies as a browser does.
+/// An HTTP client with a cookie jar.
 #[derive(Clone, Default)]
 struct Browser {
     cookies: Vec<(String, String, String)>,
@@ -161,7 +160,7 @@ impl World {
         Self { cluster, fake, sites, oidc: first.unwrap(), tasks: Some(stop.drop_guard()) }
     }
 
-    /// Until all replicas have found the provider.
+    /// Waits until all replicas have discovered the provider.
     async fn found(&self) {
         let id = self.waits("probe", &[]).await;
         for site in &self.sites {
@@ -205,7 +204,7 @@ impl World {
         id
     }
 
-    /// Somebody logs in for a machine, at one replica for all: the last page.
+    /// Runs a node's whole login flow on one replica and returns the last page.
     async fn logs_in(&self, id: &AuthId, person: Value) -> Answer {
         let mut browser = Browser::default();
         let begun = browser.get(self.site(1), &format!("/register/{id}")).await;
@@ -214,7 +213,7 @@ impl World {
         if page.status == 200 { browser.submit(self.site(1), &page).await } else { page }
     }
 
-    /// The answer to somebody who comes back with such a token.
+    /// Returns the callback's response for an ID token that has these claims and was modified by `alter`.
     async fn comes_back_with(&self, person: Value, alter: impl Fn(String) -> String) -> Answer {
         let mut browser = Browser::default();
         let id = self.waits("laptop", &[]).await;

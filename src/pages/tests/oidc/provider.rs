@@ -1,4 +1,4 @@
-//! What depends on the provider: how it is spoken to, and what happens while it is down.
+//! Tests PKCE, client authentication, discovery and provider outages.
 
 use super::*;
 

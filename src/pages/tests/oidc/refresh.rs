@@ -16,20 +16,20 @@ enum Status {
 use Status::{Active, Disabled, InGrace};
 
 impl World {
-    /// Returns a world whose refreshes only the test runs.
+    /// Returns a world without background refreshes, so that the test controls when they run.
     async fn refreshing(change: impl Fn(config::Oidc) -> config::Oidc) -> Self {
         let mut world = Self::with(|rules| change(config::Oidc { refresh_interval: Some(HOUR), ..rules })).await;
         world.tasks.take();
         world
     }
 
-    /// Begins a term as the leader.
+    /// Starts a new leadership term.
     async fn elect(&self) -> Refresher<'_> {
         self.cluster.leadership().wait_for(|leads| *leads).await.unwrap();
         Refresher::start(&self.oidc, &self.oidc.providers()[0], HOUR).await.unwrap()
     }
 
-    /// Begins a term, in which these users then sign in.
+    /// Starts a new leadership term and signs in these users.
     async fn lead(&self, subjects: &[&str]) -> Refresher<'_> {
         let leader = self.elect().await;
         for subject in subjects {
@@ -64,7 +64,7 @@ impl World {
         }
     }
 
-    /// Makes these users due and runs a round.
+    /// Makes these users due for a refresh and runs a round.
     async fn next_hour(&self, leader: &mut Refresher<'_>, subjects: &[&str]) {
         self.age(subjects, HOUR).await;
         leader.run_round().await;

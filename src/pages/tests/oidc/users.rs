@@ -1,4 +1,4 @@
-//! Who is let in, and as which user.
+//! Tests who may log in and how claims map to users.
 
 use super::*;
 
@@ -86,7 +86,7 @@ async fn nobody_becomes_a_user_of_whom_half_is_known() {
         assert!(page.status == 503 && page.text.contains("try again"), "{status}: {}", page.text);
         assert_eq!(world.cluster.view().users().count(), 0);
     }
-    // It never tells, and the token has what is needed.
+    // The provider always denies userinfo requests, but the ID token has the required claims.
     world.fake.says_nothing_of_users(403);
     assert_eq!(world.comes_back_with(world.fake.person("carol"), |token| token).await.status, 200);
     world.fake.says_of_users(json!({ "sub": "carol", "email": "CAROL@example.com" }));
