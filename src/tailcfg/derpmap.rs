@@ -14,8 +14,8 @@ pub struct DerpMap {
 }
 
 impl DerpMap {
-    /// Whether a relay answers clients that look for a captive portal: they ask on port 80, by IPv4, and only where they
-    /// may measure the region.
+    /// Returns true if any relay can serve captive portal checks. Clients send them to port 80 over IPv4, and only in
+    /// regions that they are allowed to measure.
     pub fn detects_portals(&self) -> bool {
         let asked = self.regions.values().filter(|region| !region.avoid && !region.no_measure_no_home);
         let mut nodes = asked.flat_map(|region| &region.nodes);
@@ -61,12 +61,12 @@ pub struct DerpNode {
     pub ipv4: String,
     #[serde(rename = "IPv6", skip_serializing_if = "String::is_empty")]
     pub ipv6: String,
-    /// 0: the default, 3478; -1: none.
+    /// 0 selects the default port, 3478, and -1 disables STUN.
     #[serde(rename = "STUNPort", skip_serializing_if = "is_zero_i32")]
     pub stun_port: i32,
     #[serde(rename = "STUNOnly", skip_serializing_if = "std::ops::Not::not")]
     pub stun_only: bool,
-    /// 0: the default, 443.
+    /// 0 selects the default port, 443.
     #[serde(rename = "DERPPort", skip_serializing_if = "is_zero_u16")]
     pub derp_port: u16,
     #[serde(rename = "InsecureForTests", skip_serializing_if = "std::ops::Not::not")]

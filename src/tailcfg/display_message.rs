@@ -1,4 +1,4 @@
-//! What clients show to their users.
+//! Health messages and update notices that clients show to their users.
 
 use serde::Serialize;
 use std::fmt;
@@ -32,7 +32,7 @@ pub enum Severity {
 #[serde(rename_all = "PascalCase")]
 pub struct ClientVersion {
     running_latest: bool,
-    /// Set if it is newer than the client's.
+    /// Set only if the latest version is newer than the client's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub latest_version: Option<String>,
 }
@@ -48,7 +48,7 @@ impl ClientVersion {
     }
 }
 
-/// The numbers of a version such as `1.102.5-t1a2b3c`.
+/// The major, minor and patch numbers of a version such as `1.102.5-t1a2b3c`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClientRelease([u32; 3]);
 

@@ -1,4 +1,4 @@
-//! Whatever machines send as requests.
+//! Fuzzes the parsers for client requests.
 
 use super::{MapRequest, RegisterRequest};
 use quorumscale_testing::fuzzing::{Bent, bent, bent_json};

@@ -1,7 +1,8 @@
-//! Requests as Go's decoder reads them: keys in any case, `null` as absent
-//! (docs/contributing/protocol.md, "JSON"). Known fields get their Go names and are checked for
-//! their type, since what is stored here is replayed to peers, whose decoders
-//! would otherwise drop their whole map.
+//! Decodes requests the way Go does: keys are case-insensitive and `null` means absent
+//! (docs/contributing/protocol.md, "JSON").
+//!
+//! Known fields are renamed to their Go spelling and type-checked. Stored values are forwarded to peers, and one value
+//! of the wrong type would make a peer discard its entire map.
 
 use super::RequestError;
 use serde_json::{Map, Value};
@@ -9,28 +10,28 @@ use serde_json::{Map, Value};
 /// The known fields of one Go struct.
 pub(super) type StructSchema = [(&'static str, FieldType)];
 
-/// What a known field may hold.
+/// The expected type of a known field.
 #[derive(Clone, Copy)]
 pub(super) enum FieldType {
     Text,
     Texts,
     Bool,
-    /// A whole number, 64 bits, signed or not.
+    /// A signed or unsigned 64-bit integer.
     Int,
     Ints,
     /// A `uint16`.
     Port,
     Number,
-    /// A map from any text to numbers.
+    /// A map from strings to numbers.
     Numbers,
     Struct(&'static StructSchema),
     Structs(&'static StructSchema),
-    /// Read by nobody here, and not replayed.
+    /// A field that is neither read nor forwarded.
     Ignored,
 }
 
-/// Gives known fields their Go names, checks them, and drops what is absent.
-/// Unknown fields stay as they are.
+/// Renames known fields to their Go spelling, checks their types and drops nulls. Unknown fields with ASCII names are
+/// kept unchanged.
 pub(super) fn fold(
     object: Map<String, Value>,
     schema: &StructSchema,
@@ -42,14 +43,14 @@ pub(super) fn fold(
             continue;
         }
         let Some((name, kind)) = schema.iter().find(|(name, _)| name.eq_ignore_ascii_case(&key)) else {
-            // Go folds a few letters beyond ASCII to ASCII ones, so that such a key
-            // would be a known field at a peer. No field has one in its name.
+            // Go case-folds a few non-ASCII letters to ASCII, so a peer could mistake such a key for a known field. All
+            // real field names are ASCII.
             if key.is_ascii() {
                 folded.insert(key, value);
             }
             continue;
         };
-        // Of two spellings the exact one counts.
+        // If a field appears in two spellings, the exact one wins.
         if key != *name && folded.contains_key(*name) {
             continue;
         }
@@ -61,7 +62,7 @@ pub(super) fn fold(
     Ok(folded)
 }
 
-/// The number under `name`, whatever its case, before anything else is looked at.
+/// Returns the integer field `name`, matched case-insensitively, without validating the rest of the object.
 pub(super) fn peek_int(object: &Map<String, Value>, name: &str) -> Option<i64> {
     let exact = object.get(name);
     exact.or_else(|| object.iter().find(|(key, _)| name.eq_ignore_ascii_case(key)).map(|(_, value)| value))?.as_i64()
@@ -106,7 +107,7 @@ fn is_int(value: &Value) -> bool {
     value.is_i64() || value.is_u64()
 }
 
-/// The items that are there, if all of them are what they should be.
+/// Drops null items and returns the rest, or `None` if any of them fails `is_good`.
 fn list(mut items: Vec<Value>, is_good: impl Fn(&Value) -> bool) -> Option<Value> {
     items.retain(|item| !item.is_null());
     items.iter().all(is_good).then_some(Value::Array(items))

@@ -1,32 +1,31 @@
-//! What a client says about its machine.
+//! The information that a client reports about its host.
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
-/// A client's `Hostinfo`, split into what the server reads and what it only
-/// keeps for the node's peers. (`tailcfg.Hostinfo`; docs/contributing/protocol.md, "Hostinfo".)
+/// A client's `tailcfg.Hostinfo`, split into the fields that the server reads and the JSON that it only stores
+/// (docs/contributing/protocol.md, "Hostinfo").
 ///
-/// `json` and `net_info` are JSON objects with Go's key names, keys sorted,
-/// unknown keys kept, so that fields newer than this server survive.
+/// `json` and `net_info` are JSON objects with sorted keys in Go's spelling. Unknown keys are kept, so fields from
+/// newer clients are not lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Hostinfo {
-    /// The machine's host name as it says it, not sanitised.
+    /// The hostname as reported, not sanitized.
     pub hostname: String,
-    /// `linux`, `windows`, …
+    /// The operating system, such as `linux` or `windows`.
     pub os: String,
     /// The client's version, `1.102.5-…`.
     pub ipn_version: String,
-    /// Routes that the node announces, exit routes included; sorted, without duplicates.
+    /// The advertised routes, including exit routes, sorted and deduplicated.
     pub routable_ips: Vec<IpNet>,
-    /// `--advertise-tags`; sorted, without duplicates, as sent (not validated).
+    /// The tags from `--advertise-tags`, sorted and deduplicated but not validated.
     pub request_tags: Vec<String>,
-    /// The whole object, `NetInfo` excepted.
+    /// The whole object except `NetInfo`.
     pub json: String,
-    /// `NetInfo`, if the client sent it: most requests leave it out, and the
-    /// last one then stays in force.
+    /// `NetInfo`, if the client sent it. Most requests omit it, in which case the previous value still applies.
     pub net_info: Option<String>,
     /// `NetInfo.PreferredDERP`: the home relay's region, 0 if unknown.
     pub preferred_derp: Option<i32>,
@@ -35,7 +34,7 @@ pub struct Hostinfo {
 impl Hostinfo {
     /// Returns whether the client runs with `--advertise-connector`.
     pub fn is_app_connector(&self) -> bool {
-        // This is asked at each change of a node, so the object is not parsed. It is stored without white space.
+        // This runs on every node change, so avoid parsing. The stored JSON has no whitespace.
         self.json.contains(r#""AppConnector":true"#)
     }
 
@@ -45,7 +44,7 @@ impl Hostinfo {
         self.for_peers()?.services.iter().find(|service| service.proto == proto).map(|service| service.port)
     }
 
-    /// What the node's peers are told of it; `None`: nothing is known.
+    /// Returns the fields that are sent to the node's peers, or `None` if the node has not reported a `Hostinfo`.
     pub fn for_peers(&self) -> Option<PeerHostinfo<'_>> {
         let mut shown: PeerHostinfo = serde_json::from_str(&self.json).ok()?;
         shown.services.retain(|service| service.proto.starts_with("peerapi"));
@@ -53,9 +52,8 @@ impl Hostinfo {
     }
 }
 
-/// The fields of a `Hostinfo` that clients use of their peers: what `tailscale status` shows, SSH host keys, where an
-/// exit node is, and the ports of the peer API. The rest, such as push tokens, log ids and the TPM's data, is for the
-/// server alone.
+/// The `Hostinfo` fields that clients need from their peers: the details in `tailscale status`, SSH host keys, exit
+/// node locations and peer API ports. Other fields, such as push tokens, log IDs and TPM data, stay on the server.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct PeerHostinfo<'a> {
@@ -75,7 +73,7 @@ pub struct PeerHostinfo<'a> {
     location: Option<&'a RawValue>,
 }
 
-/// `tailcfg.Service`, without its description: that names programs.
+/// `tailcfg.Service` without the description, which would reveal process names.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct PeerService<'a> {

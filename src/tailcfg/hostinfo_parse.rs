@@ -1,16 +1,15 @@
-//! Reading a client's `Hostinfo` (docs/contributing/protocol.md, "Hostinfo").
+//! Parses a client's `Hostinfo` (docs/contributing/protocol.md, "Hostinfo").
 
 use super::go_json::{FieldType, StructSchema, fold};
 use super::{Hostinfo, RequestError};
 use ipnet::IpNet;
 use serde_json::{Map, Value};
 
-/// The largest `Hostinfo` that is stored, in bytes: it is replicated, and sent to
-/// every peer. Most have about 1 KiB; those of routers with a country's networks have a hundred times as much.
+/// The maximum size of a stored `Hostinfo` in bytes, limited because it is replicated and partly sent to every peer. A
+/// typical one is about 1 KiB, but a router that advertises a whole country's networks needs 100 times as much.
 pub const MAX_HOSTINFO: usize = 256 * 1024;
 
-/// How many routes or tags one node may announce: each is looked at when routes
-/// are elected or tags are checked.
+/// The maximum number of routes or tags that a node can advertise. Route election and tag checks visit each of them.
 pub const MAX_ANNOUNCED: usize = 16_384;
 
 pub(super) const HOSTINFO: &StructSchema = &[
@@ -98,7 +97,7 @@ const TPM: &StructSchema = &[
 ];
 
 impl Hostinfo {
-    /// Reads the object as Go writes it; an empty text is an empty object.
+    /// Parses the JSON that Go produces. An empty string or `null` yields the default value.
     pub fn parse(json: &str) -> Result<Self, RequestError> {
         if matches!(json.trim(), "" | "null") {
             return Ok(Self::default());
@@ -107,7 +106,7 @@ impl Hostinfo {
         Self::from_folded(fold(object, HOSTINFO, "")?)
     }
 
-    /// From an object that was folded by [`HOSTINFO`].
+    /// Converts an object that was folded with the [`HOSTINFO`] schema.
     pub(super) fn from_folded(mut object: Map<String, Value>) -> Result<Self, RequestError> {
         let net_info = match object.remove("NetInfo") {
             Some(Value::Object(net_info)) => Some(net_info),
@@ -116,7 +115,7 @@ impl Hostinfo {
         let preferred_derp = net_info.as_ref().map(preferred_derp).transpose()?;
         let routable_ips = routes(&texts(&object, "RoutableIPs"))?;
         if !routable_ips.is_empty() {
-            // Written anew, since peers read them by stricter rules than ours.
+            // Store the canonical form, because clients parse prefixes more strictly than we do.
             let canonical = routable_ips.iter().map(|route| Value::String(route.to_string())).collect();
             object.insert("RoutableIPs".into(), Value::Array(canonical));
         } else {
@@ -153,7 +152,7 @@ fn preferred_derp(net_info: &Map<String, Value>) -> Result<i32, RequestError> {
 
 fn routes(texts: &[String]) -> Result<Vec<IpNet>, RequestError> {
     RequestError::check("Hostinfo.RoutableIPs", texts.len(), MAX_ANNOUNCED, "entries")?;
-    // Go writes a zero prefix as an empty text.
+    // Go encodes the zero prefix as an empty string.
     let parsed = texts.iter().filter(|text| !text.is_empty()).map(|text| {
         text.parse::<IpNet>().map(|route| route.trunc()).map_err(|_| RequestError::Value {
             field: "Hostinfo.RoutableIPs".into(),

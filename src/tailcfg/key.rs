@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
-/// A key's text form was not `PREFIX` and 64 hex digits.
+/// The error returned when a key is not `PREFIX` followed by 64 hex digits.
 #[derive(Debug, thiserror::Error)]
 #[error("not a key: {value:?} (expected \"{prefix}\" and 64 hex digits)")]
 pub struct KeyParseError {
@@ -18,7 +18,7 @@ fn parse(prefix: &'static str, text: &str) -> Result<[u8; 32], KeyParseError> {
     Ok(bytes)
 }
 
-/// The longest text form.
+/// The length of the longest text form.
 const MAX_TEXT: usize = DiscoKey::PREFIX.len() + 64;
 
 /// Writes the text form without allocating: each node has three keys, and is encoded on every replica for each change.
@@ -37,15 +37,15 @@ macro_rules! public_key {
         pub struct $name(pub [u8; 32]);
 
         impl $name {
-            /// What the text form starts with.
+            /// The prefix of the text form.
             pub const PREFIX: &'static str = $prefix;
 
-            /// Whether all bytes are zero, which on the wire means "absent".
+            /// Returns true if all bytes are zero, which means "absent" on the wire.
             pub fn is_zero(&self) -> bool {
                 self.0 == [0; 32]
             }
 
-            /// The form that people read, as `tailscale` and Headscale print it: `[AbCdE]`.
+            /// Returns the abbreviated form that `tailscale` and Headscale print, such as `[AbCdE]`.
             pub fn short(&self) -> String {
                 use base64::Engine;
                 let text = base64::engine::general_purpose::STANDARD.encode(self.0);
@@ -88,11 +88,11 @@ macro_rules! public_key {
 }
 
 public_key! {
-    /// A machine's public key: who speaks on a Noise connection.
+    /// A machine's public key, which identifies it on a Noise connection.
     MachineKey, "mkey:"
 }
 public_key! {
-    /// A node's public key: its WireGuard identity, and its name at a relay.
+    /// A node's public key, which identifies it to WireGuard peers and relays.
     NodeKey, "nodekey:"
 }
 public_key! {
@@ -100,13 +100,13 @@ public_key! {
     DiscoKey, "discokey:"
 }
 
-/// A private key; its text form, as in Headscale's key files, starts with `privkey:`.
-/// Prints as redacted; [`PrivateKey::reveal`] gives the text.
+/// A private key. Its text form starts with `privkey:`, as in Headscale's key files. The `Debug` output is redacted;
+/// use [`PrivateKey::reveal`] to get the text form.
 #[derive(Clone, Eq, zeroize::ZeroizeOnDrop)]
 pub struct PrivateKey(pub [u8; 32]);
 
 impl PrivateKey {
-    /// A new key from the system's randomness, clamped as Curve25519 wants it.
+    /// Generates a random key, clamped as Curve25519 requires.
     pub fn generate() -> Self {
         let mut bytes: [u8; 32] = rand::random();
         bytes[0] &= 248;
@@ -114,13 +114,13 @@ impl PrivateKey {
         Self(bytes)
     }
 
-    /// The public half.
+    /// Returns the corresponding public key.
     pub fn public(&self) -> [u8; 32] {
         let secret = x25519_dalek::StaticSecret::from(self.0);
         x25519_dalek::PublicKey::from(&secret).to_bytes()
     }
 
-    /// The text form, secret and all.
+    /// Returns the text form, which contains the secret.
     pub fn reveal(&self) -> String {
         format!("privkey:{}", hex::encode(self.0))
     }
@@ -129,7 +129,7 @@ impl PrivateKey {
 impl FromStr for PrivateKey {
     type Err = KeyParseError;
     fn from_str(text: &str) -> Result<Self, KeyParseError> {
-        // The text is a secret: it does not go into the error.
+        // Keep the secret out of the error.
         parse("privkey:", text.trim())
             .map(Self)
             .map_err(|_| KeyParseError { prefix: "privkey:", value: "(redacted)".into() })

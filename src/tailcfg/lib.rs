@@ -14,7 +14,7 @@ mod node;
 mod peerchange;
 mod userprofile;
 
-// What clients send, and what a registration answers.
+// Client requests and the registration response.
 mod go_json;
 mod hostinfo_limits;
 mod hostinfo_parse;
@@ -37,14 +37,13 @@ pub use one_line::one_line;
 pub use register::{Login, RegisterResponse, RegisteredUser};
 pub use request::{AuthKeyText, MAX_ENDPOINTS, MapRequest, RegisterRequest, RequestError};
 
-/// A client's capability version: what it understands grows with the number.
-/// (`tailcfg.CapabilityVersion` in the Go client.)
+/// A client's capability version (`tailcfg.CapabilityVersion` in Go). Higher versions support more protocol features.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 #[serde(transparent)]
 pub struct CapVer(pub u32);
 
 impl CapVer {
-    /// The oldest client that is served: Tailscale 1.80.
+    /// The oldest supported version, that of Tailscale 1.80.
     pub const MIN: CapVer = CapVer(113);
 }
 

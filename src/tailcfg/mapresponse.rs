@@ -5,22 +5,24 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
-/// `tailcfg.MapResponse`, for writing only. Absent is unchanged. Parts that many
-/// messages share are JSON already. `Peers`, all peers by id, is not here: a complete
-/// map has it last, made of blocks that many maps share. It is never sent empty: the
-/// Go client reads that as "unchanged", the Rust client as "none".
+/// `tailcfg.MapResponse`, for serialization only. An absent field means "unchanged". Parts that many messages share are
+/// already encoded as JSON.
+///
+/// `Peers`, the list of all peers sorted by ID, is not a field here. It is appended to a full map from blocks that many
+/// maps share. It is never sent empty, because the Go client treats that as "unchanged" and the Rust client as "no
+/// peers".
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct MapResponse<'a> {
-    /// The server's clock; the client judges expiries by it.
+    /// The server's time, which the client uses to evaluate key expiry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub control_time: Option<jiff::Timestamp>,
-    /// The client's own node, whole.
+    /// The client's own node, always sent in full.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<&'a RawValue>,
     #[serde(rename = "DERPMap", skip_serializing_if = "Option::is_none")]
     pub derp_map: Option<&'a RawValue>,
-    /// New peers, and peers that differ in more than a patch can say.
+    /// New peers, and peers whose changes cannot be expressed as a patch.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub peers_changed: Vec<&'a RawValue>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -33,10 +35,10 @@ pub struct MapResponse<'a> {
     pub domain: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub collect_services: Option<bool>,
-    /// Rules by name; all together are the filter.
+    /// Named sets of rules, which together form the packet filter.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub packet_filters: BTreeMap<&'static str, &'a RawValue>,
-    /// Everybody that a node in this message belongs to, unless sent before.
+    /// The owners of the nodes in this message, except those that were already sent.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     pub user_profiles: &'a [UserProfile],
     #[serde(rename = "SSHPolicy", skip_serializing_if = "Option::is_none")]
@@ -48,7 +50,7 @@ pub struct MapResponse<'a> {
     /// A patch of the client's messages. `"*": null` removes all earlier ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub display_messages: Option<&'a BTreeMap<&'static str, Option<DisplayMessage>>>,
-    /// All messages, for clients that do not know `DisplayMessages`.
+    /// All messages, for clients that do not support `DisplayMessages`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub health: Option<&'a [String]>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -59,6 +61,6 @@ pub struct MapResponse<'a> {
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Debug {
-    /// The client must not send its logs to Tailscale.
+    /// Stops the client from uploading its logs to Tailscale.
     pub disable_log_tail: bool,
 }

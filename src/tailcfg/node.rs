@@ -1,4 +1,4 @@
-//! A node as clients are told of it (docs/contributing/protocol.md, "Node").
+//! The representation of a node that clients receive (docs/contributing/protocol.md, "Node").
 
 use super::{CapVer, DiscoKey, MachineKey, NodeKey, PeerHostinfo};
 use ipnet::IpNet;
@@ -8,57 +8,57 @@ use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// `tailcfg.Node`, for writing only. What is absent is left out, never `null`:
-/// Tailscale's Rust client takes a `null` list or string as a broken message.
+/// `tailcfg.Node`, for serialization only. Absent values are omitted, because Tailscale's Rust client rejects a message
+/// that contains a `null` list or string.
 #[derive(Clone, Debug, Hash, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Node<'a> {
     #[serde(rename = "ID")]
     pub id: u64,
-    /// The id in decimal.
+    /// The ID in decimal.
     #[serde(rename = "StableID")]
     pub stable_id: String,
-    /// The full name with a trailing dot.
+    /// The fully qualified name, with a trailing dot.
     pub name: &'a str,
-    /// Whose it is; for tagged nodes a synthetic user.
+    /// The owner's ID. Tagged nodes belong to a synthetic user.
     pub user: u64,
     pub key: NodeKey,
-    /// Absent: never.
+    /// Absent if the key never expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_expiry: Option<jiff::Timestamp>,
-    /// Of peers, too: `tailscale whois --json` prints it.
+    /// Also sent for peers, because `tailscale whois --json` prints it.
     pub machine: MachineKey,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disco_key: Option<DiscoKey>,
-    /// An IPv4 and an IPv6 address in this order: the Rust client reads a pair.
+    /// The IPv4 address followed by the IPv6 address. The Rust client expects a pair in this order.
     pub addresses: Vec<IpNet>,
-    /// The addresses, and the routes that go through the node. Absent: the addresses alone, for
-    /// clients from capability version 112 on.
+    /// The node's addresses and the routes that it serves. Since capability version 112, clients default to `addresses`
+    /// if this is absent.
     #[serde(rename = "AllowedIPs", skip_serializing_if = "Option::is_none")]
     pub allowed_ips: Option<Vec<IpNet>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<SocketAddr>,
-    /// The home relay's region; 0, left out, is unknown.
+    /// The home relay's region, or 0 (omitted) if unknown.
     #[serde(rename = "HomeDERP", skip_serializing_if = "is_zero")]
     pub home_derp: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hostinfo: Option<ShownHostinfo<'a>>,
     pub created: jiff::Timestamp,
-    /// What the node itself understands, not the client that reads this.
+    /// The capability version of this node, not of the recipient.
     #[serde(skip_serializing_if = "is_zero_version")]
     pub cap: CapVer,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<&'a str>,
-    /// Subnet routes that the node was chosen for; in `allowed_ips` too.
+    /// The subnet routes for which this node is the primary router. They also appear in `allowed_ips`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub primary_routes: Vec<IpNet>,
-    /// Only for nodes that are offline: beside `Online: true` some clients show offline.
+    /// Set only for offline nodes. If it is present, some clients show the node as offline despite `Online: true`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_seen: Option<jiff::Timestamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub online: Option<bool>,
     pub machine_authorized: bool,
-    /// Feature flags of the client itself; empty for peers.
+    /// The recipient's own feature flags. Empty for peers.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub cap_map: BTreeMap<&'a str, Vec<serde_json::Value>>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -88,11 +88,11 @@ pub struct ExitNodeResolver {
     pub addr: IpAddr,
 }
 
-/// What a client is told of a machine.
+/// The part of a node's `Hostinfo` that a client receives.
 #[derive(Clone, Debug, Serialize)]
 #[serde(untagged)]
 pub enum ShownHostinfo<'a> {
-    /// Of its own: all that it said, without `NetInfo`.
+    /// The client's own node: everything that it reported, except `NetInfo`.
     Own(&'a RawValue),
     OfPeer(PeerHostinfo<'a>),
 }

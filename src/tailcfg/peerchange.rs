@@ -1,19 +1,19 @@
-//! A small change of one peer (docs/contributing/protocol.md, "Patches").
+//! An incremental update to one peer (docs/contributing/protocol.md, "Patches").
 
 use super::{DiscoKey, NodeKey};
 use serde::Serialize;
 use std::net::SocketAddr;
 
-/// `tailcfg.PeerChange`, for writing only. Absent is unchanged.
+/// `tailcfg.PeerChange`, for serialization only. An absent field means "unchanged".
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct PeerChange {
     #[serde(rename = "NodeID")]
     pub node_id: u64,
-    /// The home relay's region. 0 cannot be said: it reads as unchanged.
+    /// The home relay's region. A patch cannot reset it, because clients treat 0 as "unchanged".
     #[serde(rename = "DERPRegion", skip_serializing_if = "Option::is_none")]
     pub derp_region: Option<u32>,
-    /// An empty list is a new value too.
+    /// An empty list clears the endpoints.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub endpoints: Option<Vec<SocketAddr>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -31,7 +31,7 @@ pub struct PeerChange {
 /// When a patched node's key expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyExpiry {
-    /// Go's zero time, which clears what the client knew.
+    /// Encoded as Go's zero time, which clears the previous expiry.
     Never,
     At(jiff::Timestamp),
 }

@@ -1,22 +1,22 @@
-//! What a client gets for a registration (docs/contributing/protocol.md, "Register response").
+//! The response to a registration request (docs/contributing/protocol.md, "Register response").
 
 use serde::Serialize;
 
-/// `tailcfg.RegisterResponse`. All keys are always there: Tailscale's Rust client needs them.
+/// `tailcfg.RegisterResponse`. Every field is always serialized, because Tailscale's Rust client requires them all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct RegisterResponse {
     pub user: RegisteredUser,
     pub login: Login,
-    /// The client makes a new node key and registers that.
+    /// If true, the client generates a new node key and registers again.
     pub node_key_expired: bool,
     pub machine_authorized: bool,
-    /// Where a person decides about the login; empty: nobody has to.
+    /// The URL at which the user completes the login. Empty if no interactive login is needed.
     #[serde(rename = "AuthURL")]
     pub auth_url: String,
-    /// Tailnet lock, which is not there: always `null`.
+    /// Always `null`, because Tailnet Lock is not supported.
     pub node_key_signature: Option<String>,
-    /// For people: `tailscale up` prints it.
+    /// A human-readable error, which `tailscale up` prints.
     pub error: String,
 }
 

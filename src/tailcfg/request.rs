@@ -1,5 +1,5 @@
-//! What clients send: `RegisterRequest` and `MapRequest` (docs/contributing/protocol.md, "Register request"
-//! and "Map request"), read as Go's decoder would read them.
+//! Parses `RegisterRequest` and `MapRequest` the way Go's decoder would
+//! (docs/contributing/protocol.md, "Register request" and "Map request").
 
 use super::go_json::{FieldType, StructSchema, fold, peek_int};
 use super::hostinfo_parse::HOSTINFO;
@@ -17,19 +17,19 @@ pub const MAX_ENDPOINTS: usize = 512;
 /// The maximum length of an auth key or a followup URL, in bytes.
 const MAX_TEXT: usize = 2048;
 
-/// A request's body says something that cannot be.
+/// The error returned for an invalid request body.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {
-    /// It is not JSON, or no object.
+    /// The body is not a JSON object.
     #[error("the body is not a JSON object: {0}")]
     Json(String),
     /// The client is older than [`CapVer::MIN`].
     #[error("unsupported client version {0}: Tailscale 1.80 or newer is needed")]
     Version(i64),
-    /// A field has another type than in Go.
+    /// A field's type does not match the Go definition.
     #[error("field {field}: expected {expected}")]
     Type { field: String, expected: &'static str },
-    /// A field's value is wrong.
+    /// A field has an invalid value.
     #[error("field {field}: {reason}")]
     Value { field: String, reason: String },
     /// A string, list or object is too large.
@@ -44,31 +44,32 @@ impl RequestError {
     }
 }
 
-/// A text that does not print: the client's key for `--authkey`.
+/// The auth key from `--authkey`, redacted when printed.
 pub type AuthKeyText = Sensitive<String>;
 
-/// `tailcfg.RegisterRequest`, as far as this server reads it.
+/// The fields of `tailcfg.RegisterRequest` that this server uses.
 #[derive(Clone, Debug)]
 pub struct RegisterRequest {
     pub version: CapVer,
-    /// The key to register. Not zero.
+    /// The key to register. Never zero.
     pub node_key: NodeKey,
     /// `Auth.AuthKey`.
     pub auth_key: Option<AuthKeyText>,
-    /// What the client asks for; in the past: it logs out. `None`: Go's zero time, too.
+    /// The requested expiry. A time in the past means that the client is logging out. Go's zero time maps to `None`.
     pub expiry: Option<Timestamp>,
-    /// The `AuthURL` that the client was given before.
+    /// The `AuthURL` from an earlier response.
     pub followup: Option<String>,
     pub hostinfo: Hostinfo,
-    /// The node is to be deleted when it is no longer active: `tailscaled --state=mem:`, programs with tsnet.
+    /// Whether to delete the node once it is inactive. Set by `tailscaled --state=mem:` and by ephemeral tsnet
+    /// programs.
     pub ephemeral: bool,
 }
 
-/// `tailcfg.MapRequest`, as far as this server reads it.
+/// The fields of `tailcfg.MapRequest` that this server uses.
 #[derive(Clone, Debug)]
 pub struct MapRequest {
     pub version: CapVer,
-    /// Not zero.
+    /// Never zero.
     pub node_key: NodeKey,
     pub disco_key: Option<DiscoKey>,
     /// `Compress: "zstd"`.
@@ -78,7 +79,7 @@ pub struct MapRequest {
     pub omit_peers: bool,
     pub read_only: bool,
     pub hostinfo: Option<Hostinfo>,
-    /// With their `tailcfg.EndpointType`, 0 if the client did not say.
+    /// The endpoints, each with its `tailcfg.EndpointType` (0 if not reported).
     pub endpoints: Vec<(SocketAddr, i32)>,
 }
 
@@ -110,7 +111,7 @@ const MAP: &StructSchema = &[
 ];
 
 impl RegisterRequest {
-    /// Reads a request's body. The version is looked at before everything else.
+    /// Parses a request body. The client's version is checked first.
     pub fn parse(body: &[u8]) -> Result<Self, RequestError> {
         let mut fields = Fields::parse(body, REGISTER)?;
         let mut auth = Fields { version: fields.version, object: fields.object("Auth") };
@@ -127,7 +128,7 @@ impl RegisterRequest {
 }
 
 impl MapRequest {
-    /// Reads a request's body. The version is looked at before everything else.
+    /// Parses a request body. The client's version is checked first.
     pub fn parse(body: &[u8]) -> Result<Self, RequestError> {
         let mut fields = Fields::parse(body, MAP)?;
         let hostinfo = fields.object.contains_key("Hostinfo").then(|| fields.object("Hostinfo"));
@@ -146,7 +147,7 @@ impl MapRequest {
     }
 }
 
-/// A folded request, taken apart field by field.
+/// A folded request whose fields are extracted one at a time.
 struct Fields {
     version: CapVer,
     object: Map<String, Value>,
@@ -163,7 +164,7 @@ impl Fields {
         Ok(Self { version, object: fold(object, schema, "")? })
     }
 
-    /// Go's zero text is an absent one.
+    /// Removes and returns a string field. An empty string, Go's zero value, counts as absent.
     fn text(&mut self, name: &str) -> Option<String> {
         match self.object.remove(name) {
             Some(Value::String(text)) if !text.is_empty() => Some(text),
@@ -199,13 +200,13 @@ impl Fields {
     }
 }
 
-/// `None` for Go's zero time, in whatever zone.
+/// Parses an RFC 3339 time. Returns `None` for Go's zero time in any time zone.
 fn time(field: &str, text: &str) -> Result<Option<Timestamp>, RequestError> {
     let time: Timestamp = text.parse().map_err(|_| RequestError::Value {
         field: field.into(),
         reason: format!("{:?} is not a time by RFC 3339", text.chars().take(80).collect::<String>()),
     })?;
-    // Seconds from the start of year 2 to 1970: no earlier time means anything.
+    // The start of year 2 in Unix seconds. Anything earlier is treated as the zero time.
     const YEAR_2: i64 = -62_104_060_800;
     Ok((time.as_second() >= YEAR_2).then_some(time))
 }
@@ -218,7 +219,7 @@ fn endpoints(object: &Map<String, Value>) -> Result<Vec<(SocketAddr, i32)>, Requ
     let kinds = list("EndpointTypes");
     let mut endpoints = Vec::new();
     for (i, text) in list("Endpoints").iter().filter_map(Value::as_str).enumerate() {
-        // An address with a zone means nothing on another machine; Go's zero address is an empty text.
+        // Skip Go's zero address (an empty string) and addresses with a zone, which are meaningless on other hosts.
         if text.is_empty() || text.contains('%') {
             continue;
         }

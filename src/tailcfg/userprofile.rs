@@ -1,9 +1,8 @@
-//! How people are shown to clients (docs/contributing/protocol.md, "User profiles").
+//! The representation of a user that clients receive (docs/contributing/protocol.md, "User profiles").
 
 use serde::Serialize;
 
-/// `tailcfg.UserProfile`, for writing only. Its texts must need no escapes in
-/// JSON: see [`plain`].
+/// `tailcfg.UserProfile`, for serialization only. Its strings must not need escaping in JSON; see [`plain`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct UserProfile {
     #[serde(rename = "ID")]
@@ -12,14 +11,13 @@ pub struct UserProfile {
     pub login_name: String,
     #[serde(rename = "DisplayName")]
     pub display_name: String,
-    /// Empty, or a URL.
+    /// Empty if the user has no picture.
     #[serde(rename = "ProfilePicURL", skip_serializing_if = "String::is_empty")]
     pub profile_pic_url: String,
 }
 
-/// `text` with what JSON would escape replaced. Tailscale's Rust client borrows
-/// its strings from the message, and stops at the first one with an escape
-/// (docs/contributing/protocol.md, "JSON").
+/// Replaces the characters in `text` that JSON would escape. Tailscale's Rust client borrows strings from the message
+/// and fails on any that contain an escape (docs/contributing/protocol.md, "JSON").
 pub fn plain(text: &str) -> String {
     let replaced = |c: char| match c {
         '"' => '\'',
