@@ -142,13 +142,13 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_cannot_name_another_client() {
+    fn untrusted_peer_cannot_spoof_address() {
         let headers = [("x-forwarded-for", "1.1.1.1"), ("true-client-ip", "2.2.2.2"), ("x-real-ip", "3.3.3.3")];
         assert_eq!(client("192.0.2.1", &headers), "192.0.2.1");
     }
 
     #[test]
-    fn a_proxy_that_is_not_trusted_is_told_of_once() {
+    fn untrusted_proxy_is_logged_once() {
         let proxies = TrustedProxies::default();
         let forwarded = HeaderMap::from_iter([("x-forwarded-for".parse().unwrap(), "1.1.1.1".parse().unwrap())]);
         let peer = |last: u8| IpAddr::from([192, 0, 2, last]);
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_trusted_proxy_the_strongest_header_counts() {
+    fn forwarding_header_precedence() {
         let all = [("x-forwarded-for", "1.1.1.1"), ("true-client-ip", "2.2.2.2"), ("x-real-ip", "3.3.3.3")];
         assert_eq!(client("10.0.0.1", &all), "2.2.2.2");
         assert_eq!(client("10.0.0.1", &[all[0], all[2]]), "3.3.3.3");
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_chain_the_rightmost_stranger_counts() {
+    fn chain_uses_rightmost_untrusted_hop() {
         assert_eq!(client("10.0.0.1", &[("x-forwarded-for", "6.6.6.6, 1.1.1.1, 10.0.0.2")]), "1.1.1.1");
         assert_eq!(
             client("10.0.0.1", &[("x-forwarded-for", "6.6.6.6"), ("x-forwarded-for", "1.1.1.1:443")]),

@@ -49,7 +49,7 @@ mod tests {
     use super::redacted;
 
     #[test]
-    fn the_log_never_shows_a_key() {
+    fn keys_in_paths_are_redacted() {
         assert_eq!(redacted("/register/hskey-authreq-0123456789abcdef01234567"), "/register/hskey-authreq-***");
         assert_eq!(redacted("/api/v1/apikey/hskey-api-0123-4567"), "/api/v1/apikey/hskey-api-***");
         assert_eq!(redacted("/api/v1/node/7/tags"), "/api/v1/node/7/tags");

@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_trusted_load_balancer_names_the_client_in_either_version_however_the_header_arrives() {
+    async fn parses_whole_and_split_headers() {
         let headers = [
             (b"PROXY TCP4 192.0.2.7 192.0.2.1 4000 443\r\n".to_vec(), "192.0.2.7:4000"),
             (b"PROXY TCP6 2001:db8::7 2001:db8::1 4000 443\r\n".to_vec(), "[2001:db8::7]:4000"),
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn http_and_tls_pass_as_they_are() {
+    async fn http_and_tls_pass_through() {
         let hello = b"\x16\x03\x01\x00\x05hello";
         for sent in [REQUEST, b"PROPFIND / HTTP/1.1\r\n\r\n", b"P", b"\r\nGET / HTTP/1.1\r\n\r\n", hello, b""] {
             for trusted in ["127.0.0.0/8", "192.0.2.0/24"] {
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn strangers_and_bad_headers_are_cut_off() {
+    async fn rejects_untrusted_and_malformed_headers() {
         let good = binary("192.0.2.7:4000", "192.0.2.1:443");
         assert_eq!(connect("192.0.2.0/24", &[&good, REQUEST]).await, None);
         assert_eq!(connect("192.0.2.0/24", &[b"PROXY TCP4 127.0.0.1 127.0.0.1 1 2\r\n"]).await, None);
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_header_that_does_not_end_is_waited_for_no_longer_than_allowed() {
+    async fn incomplete_header_times_out() {
         let proxies = TrustedProxies::new(vec!["127.0.0.0/8".parse().unwrap()]);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         for beginning in [&b"PROXY TCP4 192.0.2.7"[..], b"\r\n\r\n", b"P", b""] {
