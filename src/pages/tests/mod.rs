@@ -92,7 +92,7 @@ const LOOKUPS: u32 = 20;
 const QUARTER: Duration = Duration::from_secs(900);
 
 #[tokio::test]
-async fn the_page_of_a_waiting_login_says_who_asks_and_what_to_type() {
+async fn pending_login_page_shows_node_and_command() {
     let world = World::new();
     let id = world.login("laptop", QUARTER).await;
     let page = world.get(&format!("/register/{id}")).await;
@@ -115,7 +115,7 @@ async fn the_page_of_a_waiting_login_says_who_asks_and_what_to_type() {
 }
 
 #[tokio::test]
-async fn the_page_of_a_waiting_login_leads_to_the_consoles_page_of_it_unless_there_is_no_console() {
+async fn login_page_links_to_console_if_enabled() {
     let world = World::new();
     let id = world.login("laptop", Duration::from_secs(900)).await;
     let link = format!("<a href=\"/console/#/approve/{id}\">Sign in to the console and approve</a>");
@@ -127,7 +127,7 @@ async fn the_page_of_a_waiting_login_leads_to_the_consoles_page_of_it_unless_the
 }
 
 #[tokio::test]
-async fn without_a_provider_the_consoles_login_says_how_else_to_sign_in() {
+async fn console_login_without_provider() {
     let answer = World::new().get("/console/login").await;
     assert_eq!(answer.status, 404);
     assert!(
@@ -138,7 +138,7 @@ async fn without_a_provider_the_consoles_login_says_how_else_to_sign_in() {
 }
 
 #[tokio::test]
-async fn a_page_runs_nothing_that_it_does_not_bring() {
+async fn csp_allows_only_own_style_and_script() {
     let world = World::new();
     let id = world.login("laptop", QUARTER).await;
     let page = world.get(&format!("/register/{id}")).await;
@@ -160,7 +160,7 @@ async fn a_page_runs_nothing_that_it_does_not_bring() {
 }
 
 #[tokio::test]
-async fn what_a_machine_calls_itself_cannot_become_html() {
+async fn hostname_is_escaped_and_truncated() {
     let world = World::new();
     let id = world.login("<script>alert(1)</script>\u{202e}&\"'\n", QUARTER).await;
     let page = world.get(&format!("/register/{id}")).await;
@@ -171,7 +171,7 @@ async fn what_a_machine_calls_itself_cannot_become_html() {
 }
 
 #[tokio::test]
-async fn the_page_says_what_was_decided() {
+async fn login_page_shows_decision() {
     let world = World::new();
     let create = Command::CreateUser {
         name: "alice".into(),
@@ -206,7 +206,7 @@ async fn the_page_says_what_was_decided() {
 }
 
 #[tokio::test]
-async fn a_link_that_is_no_good_says_what_to_do() {
+async fn invalid_link_shows_instructions() {
     let world = World::new();
     for path in ["/register/hskey-authreq-0123456789abcdef01234567", "/auth/hskey-authreq-0123456789abcdef01234567"] {
         let page = world.get(path).await;
@@ -223,7 +223,7 @@ async fn a_link_that_is_no_good_says_what_to_do() {
 }
 
 #[tokio::test]
-async fn a_replica_that_begins_to_stop_is_not_ready() {
+async fn stopping_replica_is_not_ready() {
     let world = World::new();
     world.cluster.leave().await;
     let answer = world.get("/readyz").await;
@@ -232,7 +232,7 @@ async fn a_replica_that_begins_to_stop_is_not_ready() {
 }
 
 #[tokio::test]
-async fn a_replica_whose_earlier_run_is_on_record_is_not_ready_until_its_new_one_is() {
+async fn not_ready_until_restart_is_recorded() {
     let world = World::new();
     let up = |incarnation| Command::ReplicaUp(replica(world.cluster.id().0, incarnation));
     world.cluster.write(up(world.cluster.incarnation() ^ 1)).await.unwrap();
@@ -243,7 +243,7 @@ async fn a_replica_whose_earlier_run_is_on_record_is_not_ready_until_its_new_one
 }
 
 #[tokio::test]
-async fn without_a_quorum_pages_and_health_say_so() {
+async fn pages_and_health_report_lost_quorum() {
     let world = World::new();
     let id = world.login("laptop", QUARTER).await;
     assert_eq!(world.get("/health").await.text, r#"{"status":"pass"}"#);
@@ -260,7 +260,7 @@ async fn without_a_quorum_pages_and_health_say_so() {
 }
 
 #[tokio::test]
-async fn a_profile_points_apples_devices_here() {
+async fn apple_profile_sets_control_url() {
     let world = World::new();
     for (platform, domain) in [
         ("ios", "io.tailscale.ipn.ios"),
@@ -338,7 +338,7 @@ const NOT_OURS: [&str; 6] =
 
 /// Covers DNS rebinding, as in CVE-2022-41924 and CVE-2022-41925 (TS-2022-004, TS-2022-005).
 #[tokio::test]
-async fn pages_and_metrics_answer_under_no_name_that_was_rebound() {
+async fn pages_and_metrics_reject_dns_rebinding() {
     let world = World::new();
     world.member().await;
     let hosts = KnownHosts::new(world.cluster.clone(), ["vpn.example.com".into()]);
@@ -359,7 +359,7 @@ async fn pages_and_metrics_answer_under_no_name_that_was_rebound() {
 }
 
 #[tokio::test]
-async fn metrics_are_read_by_names_that_nobody_can_register() {
+async fn metrics_accept_private_names() {
     let world = World::new();
     let hosts = KnownHosts::new(world.cluster.clone(), ["vpn.example.com".into()]);
     let metrics = inside(Router::new().route("/metrics", axum::routing::get(async || "")), hosts);
@@ -373,7 +373,7 @@ async fn metrics_are_read_by_names_that_nobody_can_register() {
 }
 
 #[tokio::test]
-async fn what_programs_ask_is_answered_under_any_name() {
+async fn health_endpoints_accept_any_host() {
     let world = World::new();
     for path in ["/health", "/livez", "/readyz", "/version"] {
         assert_eq!(world.status(&world.site, "GET", path, &[("host", "first.example.com")]).await, 200, "{path}");
@@ -381,7 +381,7 @@ async fn what_programs_ask_is_answered_under_any_name() {
 }
 
 #[tokio::test]
-async fn a_page_of_another_site_changes_nothing() {
+async fn cross_origin_writes_are_rejected() {
     let world = World::new();
     let hosts = KnownHosts::new(world.cluster.clone(), ["vpn.example.com".into()]);
     let any = Router::new().route("/api/v1/user", axum::routing::any(async || ""));
@@ -445,7 +445,7 @@ async fn cookie_requests_need_the_full_origin() {
 }
 
 #[tokio::test]
-async fn links_that_are_none_are_limited_by_address_and_keep_nobody_from_a_page_that_is_there() {
+async fn unknown_links_have_separate_rate_limit() {
     let world = World::new();
     let waiting = world.login("laptop", QUARTER).await;
     let unknown = AuthId::generate();

@@ -18,7 +18,7 @@ async fn signs_in(world: &World, browser: &mut Browser, path: &str, person: Valu
 }
 
 #[tokio::test]
-async fn everybody_gets_the_role_of_the_configuration_or_their_own_machines() {
+async fn sign_in_assigns_configured_role() {
     let world = World::with(|rules| config::Oidc { pkce: Some(Pkce::S256), ..rules }).await;
     for (subject, change, role) in [
         ("admin", json!({ "email": "ADMIN@example.com", "groups": [] }), "admin"),
@@ -47,7 +47,7 @@ async fn everybody_gets_the_role_of_the_configuration_or_their_own_machines() {
 }
 
 #[tokio::test]
-async fn who_may_not_log_in_gets_no_session_and_a_page_that_says_why() {
+async fn disallowed_user_gets_no_session() {
     let world = World::with(|rules| config::Oidc { allowed_groups: vec!["staff".into()], ..rules }).await;
     let mut person = world.fake.person("admin");
     person["groups"] = json!(["guests"]);
@@ -63,7 +63,7 @@ async fn who_may_not_log_in_gets_no_session_and_a_page_that_says_why() {
 }
 
 #[tokio::test]
-async fn only_the_browser_that_began_is_signed_in_and_once() {
+async fn sign_in_is_single_use_and_browser_bound() {
     let world = World::new().await;
     let mut browser = Browser::default();
     let begun = browser.get(world.site(1), "/console/login").await;
@@ -76,7 +76,7 @@ async fn only_the_browser_that_began_is_signed_in_and_once() {
 }
 
 #[tokio::test]
-async fn a_replica_without_a_quorum_leaves_the_code_to_another() {
+async fn code_is_not_redeemed_without_quorum() {
     let world = World::new().await;
     let mut browser = Browser::default();
     let begun = browser.get(world.site(1), "/console/login").await;
@@ -90,7 +90,7 @@ async fn a_replica_without_a_quorum_leaves_the_code_to_another() {
 }
 
 #[tokio::test]
-async fn a_sign_in_can_end_at_the_login_of_a_machine_and_nowhere_else() {
+async fn sign_in_redirects_only_to_approval_page() {
     let world = World::new().await;
     let id = world.waits("laptop", &[]).await;
     let person = || world.fake.person("admin");
@@ -101,7 +101,7 @@ async fn a_sign_in_can_end_at_the_login_of_a_machine_and_nowhere_else() {
 }
 
 #[tokio::test]
-async fn a_browser_begins_under_the_name_to_which_the_provider_sends_it_back() {
+async fn sign_in_starts_at_server_url() {
     let world = World::new().await;
     let ask = async |host: &str, path: &str| {
         let request = Request::get(path).header("host", host).body(Body::empty()).unwrap();

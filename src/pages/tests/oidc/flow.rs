@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn a_login_begins_at_one_replica_comes_back_to_another_and_is_confirmed_at_a_third() {
+async fn login_spans_three_replicas() {
     let world = World::with(|rules| config::Oidc { pkce: Some(Pkce::S256), ..rules }).await;
     let id = world.waits("laptop", &[]).await;
     let mut browser = Browser::default();
@@ -36,7 +36,7 @@ async fn a_login_begins_at_one_replica_comes_back_to_another_and_is_confirmed_at
 }
 
 #[tokio::test]
-async fn a_token_that_is_not_for_this_login_lets_nobody_in() {
+async fn invalid_id_token_is_rejected() {
     let world = World::new().await;
     let person = |change: Value| {
         let mut person = world.fake.person("carol");
@@ -80,7 +80,7 @@ async fn a_token_that_is_not_for_this_login_lets_nobody_in() {
 }
 
 #[tokio::test]
-async fn a_key_that_is_not_known_is_asked_for() {
+async fn unknown_signing_key_triggers_refetch() {
     let world = World::new().await;
     let login = async || world.comes_back_with(world.fake.person("carol"), |token| token).await.status;
     assert_eq!(login().await, 200);
@@ -105,7 +105,7 @@ async fn a_key_that_is_not_known_is_asked_for() {
 }
 
 #[tokio::test]
-async fn a_return_is_taken_once_and_from_the_browser_that_began() {
+async fn callback_is_single_use_and_browser_bound() {
     let world = World::new().await;
     world.fake.forgets_codes();
     let id = world.waits("laptop", &[]).await;
@@ -137,7 +137,7 @@ async fn a_return_is_taken_once_and_from_the_browser_that_began() {
 }
 
 #[tokio::test]
-async fn what_the_provider_refuses_is_said_and_is_no_markup() {
+async fn provider_error_is_shown_escaped() {
     let world = World::new().await;
     let id = world.waits("laptop", &[]).await;
     let mut browser = Browser::default();
@@ -151,7 +151,7 @@ async fn what_the_provider_refuses_is_said_and_is_no_markup() {
 }
 
 #[tokio::test]
-async fn several_tabs_do_not_disturb_each_other() {
+async fn parallel_logins_in_one_browser() {
     let world = World::new().await;
     let mut browser = Browser::default();
     let ids = [world.waits("one", &[]).await, world.waits("two", &[]).await];
@@ -174,7 +174,7 @@ async fn several_tabs_do_not_disturb_each_other() {
 }
 
 #[tokio::test]
-async fn a_form_counts_only_from_the_browser_and_the_page_that_it_was_made_for() {
+async fn form_is_bound_to_browser_and_login() {
     let world = World::new().await;
     let (id, other) = (world.waits("laptop", &[]).await, world.waits("other", &[]).await);
     let mut browser = Browser::default();
@@ -212,7 +212,7 @@ async fn a_form_counts_only_from_the_browser_and_the_page_that_it_was_made_for()
 }
 
 #[tokio::test]
-async fn one_address_that_comes_back_without_end_has_to_wait() {
+async fn callbacks_are_rate_limited_per_address() {
     let limits = Limits { pending_logins_per_address: 3, ..Limits::default() };
     let world = World::around(Fake::start(0).await, |rules| rules, limits).await;
     world.found().await;
@@ -228,7 +228,7 @@ async fn one_address_that_comes_back_without_end_has_to_wait() {
 }
 
 #[tokio::test]
-async fn an_ssh_session_is_let_through_by_the_owner_of_the_machine_that_it_comes_from() {
+async fn only_source_owner_approves_ssh_check() {
     let world = World::new().await;
     let laptop = world.waits("laptop", &[]).await;
     world.logs_in(&laptop, world.fake.person("carol")).await;
@@ -274,7 +274,7 @@ async fn an_ssh_session_is_let_through_by_the_owner_of_the_machine_that_it_comes
 }
 
 #[tokio::test]
-async fn a_login_that_is_over_says_what_to_do() {
+async fn login_decided_mid_flow_shows_outcome() {
     let world = World::new().await;
     let id = world.waits("laptop", &[]).await;
     let mut browser = Browser::default();

@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn a_code_is_bound_as_the_configuration_says_and_the_secret_sent_as_the_provider_says() {
+async fn supports_pkce_and_client_auth_methods() {
     for pkce in [None, Some(Pkce::S256), Some(Pkce::Plain)] {
         let world = World::with(|rules| config::Oidc { pkce, ..rules }).await;
         let done = world.logs_in(&world.waits("laptop", &[]).await, world.fake.person("carol")).await;
@@ -25,7 +25,7 @@ async fn a_code_is_bound_as_the_configuration_says_and_the_secret_sent_as_the_pr
 }
 
 #[tokio::test]
-async fn while_there_is_no_provider_administrators_let_machines_in_and_it_is_looked_for() {
+async fn outage_falls_back_to_manual_approval() {
     let fake = Fake::start(0).await;
     let port = fake.port();
     fake.breaks(true);
@@ -46,7 +46,7 @@ async fn while_there_is_no_provider_administrators_let_machines_in_and_it_is_loo
 }
 
 #[tokio::test]
-async fn where_the_provider_must_be_there_a_start_without_it_fails_by_name() {
+async fn startup_errors_name_the_cause() {
     let mut rules = rules("http://127.0.0.1:1");
     rules.client_secret = ClientSecret::File("/nonexistent/secret".into());
     let error = DiscoveredProvider::look(&rules).await.err().unwrap().to_string();

@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn who_is_not_allowed_is_told_why_and_leaves_nothing_behind() {
+async fn disallowed_user_is_rejected_with_reason() {
     let list = |text: &str| vec![text.to_owned()];
     let world = World::with(|rules| config::Oidc {
         allowed_domains: list("Example.com"),
@@ -45,7 +45,7 @@ async fn who_is_not_allowed_is_told_why_and_leaves_nothing_behind() {
 }
 
 #[tokio::test]
-async fn an_address_that_is_not_verified_is_not_kept_unless_the_operator_trusts_it() {
+async fn unverified_email_is_dropped_by_default() {
     let person = |fake: &Fake| {
         let mut person = fake.person("carol");
         person["email_verified"] = json!(false);
@@ -60,7 +60,7 @@ async fn an_address_that_is_not_verified_is_not_kept_unless_the_operator_trusts_
 }
 
 #[tokio::test]
-async fn what_the_user_information_says_of_the_same_person_counts_more() {
+async fn userinfo_overrides_id_token_claims() {
     let world = World::new().await;
     world.fake.says_of_users(json!({ "sub": "carol", "name": "Carol C.", "email": "c@example.org" }));
     world.logs_in(&world.waits("laptop", &[]).await, world.fake.person("carol")).await;
@@ -76,7 +76,7 @@ async fn what_the_user_information_says_of_the_same_person_counts_more() {
 }
 
 #[tokio::test]
-async fn nobody_becomes_a_user_of_whom_half_is_known() {
+async fn userinfo_failure_creates_no_partial_user() {
     let world = World::new().await;
     let mut nameless = world.fake.person("carol");
     nameless["email"] = json!(null);
@@ -95,7 +95,7 @@ async fn nobody_becomes_a_user_of_whom_half_is_known() {
 }
 
 #[tokio::test]
-async fn a_person_is_called_as_the_provider_says_though_a_local_user_has_the_name() {
+async fn oidc_user_can_share_local_username() {
     let world = World::new().await;
     let local = Command::CreateUser {
         name: "carol".into(),
@@ -110,7 +110,7 @@ async fn a_person_is_called_as_the_provider_says_though_a_local_user_has_the_nam
 }
 
 #[tokio::test]
-async fn the_same_person_logs_the_same_machine_in_again_and_another_gets_another_node() {
+async fn relogin_reuses_node_only_for_same_user() {
     let world = World::with(|rules| config::Oidc { use_expiry_from_token: true, ..rules }).await;
     let machine = MachineKey(rand::random());
     let first = world.machine_waits("laptop", machine, &[]).await;
