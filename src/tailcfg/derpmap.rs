@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_relay_that_clients_ask_on_port_80_detects_portals() {
+    fn portal_detection_needs_ipv4_port_80() {
         let map = |node: DerpNode, region: DerpRegion| DerpMap {
             regions: BTreeMap::from([(900, DerpRegion { nodes: vec![node], ..region })]),
             omit_default_regions: false,

@@ -42,7 +42,7 @@ fn fuzz_requests_as_json() {
 }
 
 #[test]
-fn a_request_that_is_nested_without_end_is_refused() {
+fn deeply_nested_request_is_rejected() {
     for open in ["[", "{\"Hostinfo\":"] {
         let body = format!("{{\"Version\":142,\"Hostinfo\":{}", open.repeat(100_000));
         assert!(RegisterRequest::parse(body.as_bytes()).is_err() && MapRequest::parse(body.as_bytes()).is_err());

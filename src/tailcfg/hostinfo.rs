@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn peers_are_told_what_they_use_and_nothing_else() {
+    fn peers_receive_only_needed_fields() {
         let used = json!({
             "OS": "linux", "Hostname": "web \"1\"", "ShareeNode": true, "AppConnector": false,
             "sshHostKeys": ["ssh-ed25519 AAAA"],
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_says_nothing_of_itself_is_told_of_as_such() {
+    fn empty_hostinfo_stays_empty_for_peers() {
         assert_eq!(told(&json!({})), json!({}));
         assert!(Hostinfo::default().for_peers().is_none(), "it has not said anything");
     }

@@ -19,7 +19,7 @@ fn register(value: Value) -> Result<RegisterRequest, RequestError> {
 }
 
 #[test]
-fn every_captured_registration_is_read() {
+fn parses_captured_registrations() {
     for (name, host) in [("01-register", "a"), ("07-register", "b"), ("15-register", "b")] {
         let request = RegisterRequest::parse(&fixture(name)).unwrap();
         assert_eq!(request.version, CapVer(142), "{name}");
@@ -32,14 +32,14 @@ fn every_captured_registration_is_read() {
 }
 
 #[test]
-fn a_captured_logout_has_its_time_and_a_join_has_none() {
+fn only_captured_logout_has_expiry() {
     let logout = RegisterRequest::parse(&fixture("15-register")).unwrap();
     assert_eq!(logout.expiry, Some(Timestamp::from_second(123).unwrap()));
     assert_eq!(RegisterRequest::parse(&fixture("01-register")).unwrap().expiry, None);
 }
 
 #[test]
-fn every_captured_map_request_is_read() {
+fn parses_captured_map_requests() {
     let modes = [
         ("02-map", true, false, 0, None),
         ("03-map", false, true, 0, None),
@@ -66,7 +66,7 @@ fn every_captured_map_request_is_read() {
 }
 
 #[test]
-fn a_captured_hostinfo_survives_as_it_was() {
+fn captured_hostinfo_round_trips() {
     let sent: Value = serde_json::from_slice(&fixture("06-map")).unwrap();
     let hostinfo = MapRequest::parse(&fixture("06-map")).unwrap().hostinfo.unwrap();
     let mut expected = sent["Hostinfo"].clone();
@@ -76,7 +76,7 @@ fn a_captured_hostinfo_survives_as_it_was() {
 }
 
 #[test]
-fn the_rust_clients_names_become_gos() {
+fn rust_client_field_names_are_normalized() {
     let hostinfo = json!({
         "Hostname": "rusty", "App": "demo", "IpnVersion": "0.6.1", "BackendLogId": null, "Os": "linux",
         "RoutableIps": ["10.0.0.0/8"], "SshHostKeys": ["ssh-ed25519 AAAA"], "WolMacs": null,
@@ -104,7 +104,7 @@ fn the_rust_clients_names_become_gos() {
 }
 
 #[test]
-fn a_rust_clients_registration_needs_no_more_than_it_sends() {
+fn parses_rust_client_registration() {
     let request = register(json!({
         "Version": 130, "NodeKey": key('1'), "NLKey": format!("nlpub:{}", "3".repeat(64)),
         "Auth": {"AuthKey": "hskey-auth-a-b"}, "HostInfo": {"Hostname": "rusty"}, "Followup": null, "Ephemeral": false
@@ -137,13 +137,13 @@ fn zero_keys_and_zero_times_are_absent() {
 }
 
 #[test]
-fn a_logout_in_a_local_zone_is_in_the_past() {
+fn parses_expiry_with_zone_offset() {
     let request = register(json!({"Version": 142, "NodeKey": key('1'), "Expiry": "1970-01-01T01:02:03+01:00"}));
     assert_eq!(request.unwrap().expiry, Some(Timestamp::from_second(123).unwrap()));
 }
 
 #[test]
-fn an_old_client_hears_so_even_if_nothing_else_is_right() {
+fn version_is_checked_first() {
     let error = register(json!({"version": 112, "NodeKey": 5})).unwrap_err();
     assert_eq!(error.to_string(), "unsupported client version 112: Tailscale 1.80 or newer is needed");
     assert!(matches!(map(json!({"NodeKey": key('1')})), Err(RequestError::Version(0))));
@@ -151,7 +151,7 @@ fn an_old_client_hears_so_even_if_nothing_else_is_right() {
 }
 
 #[test]
-fn what_a_peers_decoder_would_stumble_over_is_refused() {
+fn mistyped_hostinfo_is_rejected() {
     let bad = [
         (json!({"OS": 5}), "field Hostinfo.OS: expected a string"),
         (json!({"os": true}), "field Hostinfo.OS: expected a string"),
@@ -179,14 +179,14 @@ fn what_a_peers_decoder_would_stumble_over_is_refused() {
 }
 
 #[test]
-fn a_key_that_go_would_fold_to_a_known_one_does_not_reach_peers() {
+fn non_ascii_keys_are_dropped() {
     let hostinfo = json!({"Ho\u{17f}tname": 5, "Hostname": "h"});
     let request = register(json!({"Version": 142, "NodeKey": key('1'), "Hostinfo": hostinfo})).unwrap();
     assert_eq!(request.hostinfo.json, r#"{"Hostname":"h"}"#);
 }
 
 #[test]
-fn routes_are_sorted_canonical_and_without_duplicates() {
+fn routes_and_tags_are_normalized() {
     let hostinfo = json!({"RoutableIPs": ["10.1.2.3/8", "0.0.0.0/0", "10.0.0.0/8", "::/0"], "RequestTags": ["tag:b", "tag:a", "tag:b"]});
     let hostinfo = register(json!({"Version": 142, "NodeKey": key('1'), "Hostinfo": hostinfo})).unwrap().hostinfo;
     let routes: Vec<_> = hostinfo.routable_ips.iter().map(ToString::to_string).collect();
@@ -250,7 +250,7 @@ fn oversized_key_is_refused_without_an_echo() {
 }
 
 #[test]
-fn endpoints_go_with_their_types_and_useless_ones_are_left_out() {
+fn parses_endpoints_with_types() {
     let request = map(json!({
         "Version": 142, "NodeKey": key('1'),
         "Endpoints": ["192.0.2.1:1", "[fe80::1%eth0]:2", "[2001:db8::1]:3", ""], "EndpointTypes": [1, 1, 2]
@@ -264,7 +264,7 @@ fn endpoints_go_with_their_types_and_useless_ones_are_left_out() {
 }
 
 #[test]
-fn malformed_bodies_are_errors_and_nothing_else() {
+fn malformed_bodies_are_rejected() {
     let deep = "[".repeat(100_000);
     for body in ["", "{", "[]", "null", "7", "{\"Version\":", "\u{0}", deep.as_str()] {
         assert!(matches!(MapRequest::parse(body.as_bytes()), Err(RequestError::Json(_))), "{:.20}", body);
@@ -274,7 +274,7 @@ fn malformed_bodies_are_errors_and_nothing_else() {
 }
 
 #[test]
-fn an_auth_key_never_prints() {
+fn auth_key_is_redacted_in_debug() {
     let request = register(json!({"Version": 142, "NodeKey": key('1'), "Auth": {"AuthKey": "hskey-auth-secret"}}));
     assert!(!format!("{:?}", request.unwrap()).contains("secret"));
 }

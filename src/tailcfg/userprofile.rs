@@ -33,7 +33,7 @@ mod tests {
     use super::plain;
 
     #[test]
-    fn a_plain_text_needs_no_escape_in_json() {
+    fn plain_text_needs_no_json_escapes() {
         let text = plain("Anna \"Ann\"\tO'Neil \\ \u{1} Žižka & <co>");
         assert_eq!(text, "Anna 'Ann' O'Neil /   Žižka & <co>");
         assert_eq!(serde_json::to_string(&text).unwrap(), format!("\"{text}\""));
