@@ -70,6 +70,10 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::RequestContext as Asked;
+
 /// A handle to this replica's part of the cluster. Cloning it is cheap.
 #[derive(Clone)]
 pub struct Cluster {

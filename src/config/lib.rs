@@ -22,6 +22,7 @@ mod example;
 mod headscale;
 mod keys;
 mod load;
+mod missing_files;
 mod new_replica;
 mod oidc;
 mod package_paths;
@@ -43,6 +44,8 @@ pub use console::Console;
 pub use example::TEXT as EXAMPLE;
 pub use headscale::{HeadscaleConfig, HeadscaleDatabase, HeadscalePolicy, HeadscalePostgres, load_headscale};
 pub use load::{ClientConfig, Environment, LoadError, LoadedConfig, Notice, load, load_client};
+#[allow(deprecated)]
+pub use missing_files::missing_files;
 pub use new_replica::{NewReplica, shared};
 pub use oidc::{ClientSecret, Oidc, Pkce, Usernames, WhenUnavailable};
 pub use reference::reference;
@@ -60,6 +63,12 @@ use quorumscale_util::sensitive::Sensitive;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
+
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    Environment as Surroundings, LoadedConfig as Loaded, LogConfig as Log, Notice as Note, RouterProbing as Probing,
+};
 
 /// The current configuration: a replica's file, overridden by the settings that are stored in the cluster.
 pub type LiveConfig = tokio::sync::watch::Receiver<std::sync::Arc<Config>>;

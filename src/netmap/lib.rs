@@ -69,6 +69,10 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use update_scheduler::UpdateScheduler;
 
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::{ClientActivity as Heard, PingOutcome as Pinged, coalesce as shared_moment};
+
 /// How long [`Hub::drain`] waits until the last streams are dropped.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 

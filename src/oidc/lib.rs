@@ -82,6 +82,13 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    AccessDenied as NotAllowed, CallbackOutcome as Finished, CallbackParams as Returned, DiscoveredProvider as Found,
+    LoginPurpose as Purpose, LoginRedirect as Begun, RegisteredMachine as Confirmed,
+};
+
 /// How long a start waits for a provider without which it may not be.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a change of the settings waits for a new provider.

@@ -89,6 +89,10 @@ use std::sync::Arc;
 use tailnet::Tailnet;
 use users::UserToken;
 
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::{ClassDiff as Plan, CompiledPolicies as Policies, PeerVisibility as Told, ViewDiff as Step};
+
 /// A policy that was read and found good. The default one has no rules, so
 /// everybody may reach everything, and no tags.
 #[derive(Clone, Debug, Default)]

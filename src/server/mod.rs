@@ -43,7 +43,7 @@ use quorumscale_settings::TailnetSettings;
 use quorumscale_util::live::Live;
 use quorumscale_util::supervisor::{spawn_cancellable, spawn_until, supervised, supervised_until};
 use routers::{Edges, Routers};
-pub use startup_files::check as check_files;
+pub use startup_files::{check as check_files, wrong_files};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};

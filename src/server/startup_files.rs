@@ -33,6 +33,12 @@ pub async fn check(config: &Config) -> FileReport {
     report
 }
 
+/// Returns the problems that prevent a replica from starting, as release 0.1.0 did.
+#[doc(hidden)]
+pub async fn wrong_files(config: &Config) -> Vec<String> {
+    check(config).await.faults.iter().map(ToString::to_string).collect()
+}
+
 impl FileReport {
     /// Returns all faults as one error, or `Ok` if there are none.
     pub fn into_result(mut self) -> Result<(), StartError> {

@@ -107,3 +107,10 @@ pub use user::User;
 pub use user_access::{GracePeriod, RefreshToken, UserAccess};
 pub use view::{Applied, LoadError, Row, State};
 pub use wireguard::{Masquerade, Wireguard, WireguardPeer};
+
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    AdminAction as Deed, CertificateFailure as CertificateTrouble, ClientReport as Report, KindHash as KindTally,
+    LEADER_TICK_INTERVAL as LEADER_PULSE, LoginDecision as Verdict, StateHash as Tally,
+};

@@ -1,6 +1,6 @@
 //! The public paths of releases 0.1.0 and 0.2.0. This file stops compiling if one of them goes away.
 
-#![allow(unused_imports)]
+#![allow(deprecated, unused_imports)]
 
 mod root {
     use quorumscale::Built;
@@ -123,7 +123,7 @@ mod dns_update {
 }
 
 mod import {
-    use quorumscale::import::{self};
+    use quorumscale::import;
 }
 
 mod import_first_use {

@@ -17,6 +17,10 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::TIMEOUT as PATIENCE;
+
 /// The largest import, in bytes as it is sent, packed: some 20,000 nodes, each with a key. It is
 /// one entry of the log, whose limit is a little above.
 pub const MAX_IMPORT: usize = 30 << 20;

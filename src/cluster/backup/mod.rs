@@ -41,6 +41,10 @@ pub(super) use serve::BackupSource;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::{BackupWriter as Saving, EncryptionKey as Lock, Restore as Restoring, RestoreTarget as Target};
+
 /// Why a backup cannot be written, read or restored. Each text has the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {

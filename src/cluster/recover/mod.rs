@@ -23,6 +23,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::{Recovery as Recovering, RecoveryPlan as Plan};
+
 /// The timeout for a member's answer. It is long, because a member that is wrongly taken for dead
 /// could cost data.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);

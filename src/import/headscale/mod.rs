@@ -29,6 +29,10 @@ use quorumscale_state::{Import, LastNumbers, Settings};
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use std::path::{Path, PathBuf};
 
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::{HeadscaleData as Found, ImportReport as Report};
+
 /// Where Headscale's data is.
 #[derive(Clone, Debug)]
 pub struct Sources {

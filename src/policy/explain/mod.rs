@@ -38,6 +38,10 @@ use quorumscale_state::{NodeId, State};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+// Names from release 0.1.0.
+#[doc(hidden)]
+pub use self::AccessVerdict as Verdict;
+
 /// What is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Question {
