@@ -1,6 +1,7 @@
 //! Parses a server's URL.
 
 use crate::cli::error::Error;
+use std::num::NonZeroU16;
 
 /// The parts of a server's URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +37,11 @@ pub(super) fn parse(address: &str) -> Result<Url, Error> {
     if host.is_empty() {
         return Err(bad("names no host"));
     }
-    let port = authority.port_u16().unwrap_or(if https { 443 } else { 80 });
+    let port = match authority.as_str()[authority.host().len()..].strip_prefix(':') {
+        None | Some("") if https => 443,
+        None | Some("") => 80,
+        Some(port) => port.parse::<NonZeroU16>().map_err(|_| bad("the port must be between 1 and 65535"))?.get(),
+    };
     let prefix = uri.path().trim_end_matches('/').to_owned();
     Ok(Url { https, host, port, authority: authority.to_string(), prefix, base })
 }
@@ -107,5 +112,14 @@ mod tests {
         assert_eq!(segment("ü"), "%C3%BC");
         assert_eq!(segment(".."), "%2E%2E");
         assert_eq!(segment("a.b"), "a.b");
+    }
+
+    #[test]
+    fn invalid_port_is_rejected() {
+        for address in ["https://host:99999", "http://host:0", "[::1]:65536"] {
+            assert!(parse(address).is_err(), "{address}");
+        }
+        assert_eq!(parse("[::1]:65535").unwrap().port, 65535);
+        assert_eq!(parse("https://[::1]").unwrap().port, 443);
     }
 }
