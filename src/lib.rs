@@ -43,8 +43,8 @@
 //! |---|---|
 //! | What may a role do? | `src/api/auth/permission.rs` |
 //! | Where does device approval block access? | `src/state/node_access.rs` |
-//! | How do an identity provider's groups reach the policy? | `src/oidc/user_access.rs` |
-//! | How is a Raft snapshot installed? | `src/cluster/store/state_machine.rs` |
+//! | How do an identity provider's groups reach the policy? | `src/oidc/lib.rs` |
+//! | How is a Raft snapshot installed? | `src/cluster/store/install.rs` |
 //! | How does a policy change reach an open stream? | `src/netmap/distribute.rs` |
 //!
 //! `docs/contributing/architecture.md` explains the design.
