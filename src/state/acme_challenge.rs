@@ -12,7 +12,7 @@ use std::str::FromStr;
 #[serde(try_from = "String", into = "String")]
 pub struct AcmeDigest(String);
 
-/// The text is not a digest.
+/// An error returned when a string is not a valid digest.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not the digest of an ACME challenge: 43 letters, digits, \"-\" and \"_\"")]
 pub struct AcmeDigestError(String);

@@ -1,18 +1,17 @@
-//! Which address a new node gets (Headscale's rules, and freed addresses come back).
+//! Address allocation for new nodes. Follows Headscale's rules, and reuses freed addresses.
 
 use super::{Allocation, Settings, State};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// What Google's ChromeOS uses in its virtual machines.
+/// The range that ChromeOS uses for its virtual machines.
 const CHROME_OS: (u128, u128) = (0x6473_5c00, 0x6473_5dff); // 100.115.92.0/23
-/// MagicDNS answers here.
+/// The address of the MagicDNS resolver.
 const MAGIC_DNS_V4: u128 = 0x6464_6464; // 100.100.100.100
 const MAGIC_DNS_V6: u128 = 0xfd7a_115c_a1e0_0000_0000_0000_0000_0053; // fd7a:115c:a1e0::53
 
-/// A free IPv4 address. Sequential: the first after `last`, starting again at the
-/// bottom; random: the first from a place that `seed` gives.
-/// `None`: the prefix has no free address.
+/// Returns a free IPv4 address, or `None` if the prefix is full. Sequential allocation searches from the address after
+/// `last` and wraps around. Random allocation searches from a position derived from `seed`.
 pub(super) fn free_v4(
     prefix: Ipv4Net,
     settings: &Settings,
@@ -22,12 +21,12 @@ pub(super) fn free_v4(
 ) -> Option<Ipv4Addr> {
     let range = Range::new(prefix.network().to_bits().into(), prefix.broadcast().to_bits().into())?;
     let start = range.start(settings.allocation, last.map(|a| a.to_bits().into()), seed);
-    // The cast keeps everything: the range is one of 32-bit numbers.
+    // The cast is lossless because the range holds 32-bit values.
     let address = |bits: u128| Ipv4Addr::from_bits(bits as u32);
     range.walk(start, |bits| taken_until(state, prefix.into(), address(bits).into())).map(address)
 }
 
-/// As [`free_v4`], for IPv6.
+/// Returns a free IPv6 address. See [`free_v4`].
 pub(super) fn free_v6(
     prefix: Ipv6Net,
     settings: &Settings,
@@ -42,8 +41,8 @@ pub(super) fn free_v6(
         .map(Ipv6Addr::from_bits)
 }
 
-/// Returns the last address that can be skipped from this one on, or `None` if it is free. A reservation of a whole pool
-/// keeps other nodes out of it, and does not count for the pool's own nodes.
+/// Returns the end of the unavailable range that contains `address`, or `None` if the address is free. A reservation
+/// that covers a whole pool keeps other nodes out, but does not apply to the pool's own nodes.
 fn taken_until(state: &State, pool: IpNet, address: IpAddr) -> Option<u128> {
     match state.reservation_of(address).filter(|reserved| !reserved.contains(&pool)) {
         Some(reserved) => Some(to_bits(reserved.broadcast())),
@@ -65,20 +64,20 @@ fn to_bits(address: IpAddr) -> u128 {
     }
 }
 
-/// Returns whether clients use this address for something else than a node.
+/// Returns true if clients reserve this address for a special purpose.
 pub(super) fn is_special(address: IpAddr) -> bool {
     let bits = to_bits(address);
     (CHROME_OS.0..=CHROME_OS.1).contains(&bits) || bits == MAGIC_DNS_V4 || bits == MAGIC_DNS_V6
 }
 
-/// The addresses of a prefix that nodes may have: neither its first nor its last.
+/// The assignable addresses of a prefix: all except the first and the last.
 struct Range {
     first: u128,
     last: u128,
 }
 
 impl Range {
-    /// `None`: nothing is between the first and the last address.
+    /// Returns `None` if the prefix has no assignable addresses.
     fn new(network: u128, end: u128) -> Option<Self> {
         (end - network >= 2).then(|| Self { first: network + 1, last: end - 1 })
     }
@@ -96,8 +95,8 @@ impl Range {
         }
     }
 
-    /// The first free address, from `start` upwards and round. It takes at most one step for each node and reservation,
-    /// and in the normal case none.
+    /// Returns the first free address at or after `start`, wrapping around. Skips at most once per node and
+    /// reservation, and usually not at all.
     fn walk(&self, start: u128, taken_until: impl Fn(u128) -> Option<u128>) -> Option<u128> {
         [(start, self.last), (self.first, start - 1)].into_iter().find_map(|(mut next, last)| {
             while next <= last {
@@ -111,7 +110,7 @@ impl Range {
     }
 }
 
-/// A seed's bits, spread (splitmix64).
+/// Mixes the bits of a seed (splitmix64).
 fn mix(seed: u64) -> u64 {
     let z = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -136,7 +135,7 @@ mod tests {
         }
     }
 
-    /// Takes `count` addresses of a prefix, one after the other.
+    /// Allocates one address per seed, until the prefix is full.
     fn take(prefix: &str, allocation: Allocation, seeds: impl Iterator<Item = u64>) -> Vec<String> {
         let (prefix, settings) = (prefix.parse().expect("a prefix"), settings(allocation));
         let (mut state, mut last, mut taken) = (State::default(), None, Vec::new());

@@ -5,12 +5,10 @@ use super::{Time, UserId};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-/// On whose behalf something is written, and where they are. For the record alone:
-/// nothing that is decided depends on it.
+/// The author and source of a write. Used only for the audit log, and never affects a command's outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// An API key by its prefix, an operating system's user on a replica, a
-    /// pre-authenticated key by its prefix, a machine by its key.
+    /// The prefix of an API key or auth key, an OS user on a replica, or a machine key.
     pub by: String,
     /// An IP address, or a socket.
     pub from: String,
@@ -37,32 +35,32 @@ pub enum Actor {
     Tagged(String),
 }
 
-/// Something that was done without a command of its own, as a change of the membership is.
+/// An audited action that has no command of its own, such as a membership change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdminAction {
-    /// As [`AuditRecord::action`].
+    /// See [`AuditRecord::action`].
     pub action: String,
-    /// As [`AuditRecord::subject`].
+    /// See [`AuditRecord::subject`].
     pub subject: String,
-    /// As [`AuditRecord::detail`].
+    /// See [`AuditRecord::detail`].
     pub detail: String,
 }
 
-/// One change that somebody made.
+/// An entry in the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditRecord {
-    /// The log index of the command: unique, and ascending with time.
+    /// The command's log index, which is unique and increases over time.
     pub id: u64,
     pub time: Time,
-    /// As [`Origin::by`].
+    /// See [`Origin::by`].
     pub by: String,
-    /// As [`Origin::from`].
+    /// See [`Origin::from`].
     pub from: String,
-    /// A kind of thing and what was done to it, as in `user.create`.
+    /// The resource type and operation, such as `user.create`.
     pub action: String,
-    /// What it was done to, by id and name: `node 7 (web-1)`.
+    /// The ID and name of the affected resource, such as `node 7 (web-1)`.
     pub subject: String,
-    /// What it was before or is now; may be empty. Never a secret.
+    /// The old or new value. May be empty, and never contains a secret.
     pub detail: String,
     /// The principal whose quota the entry counts against. Entries from before 0.3.0 have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -106,7 +104,7 @@ impl AuditList {
         }
     }
 
-    /// Returns the number of entries that are kept in all. They are held in memory and in each snapshot.
+    /// Returns the maximum number of entries in the list. All entries are held in memory and in each snapshot.
     fn ceiling(self) -> u64 {
         match self {
             Self::Administration => 50_000,

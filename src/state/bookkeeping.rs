@@ -1,36 +1,34 @@
-//! Records that state keeps about itself: its clock, its counters, and what it
-//! remembers of requests so that none is applied twice.
+//! Internal records: the clock, ID counters, and the request history used for deduplication.
 
 use super::{Done, SecretHash, Time};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
-/// How often at least a leader writes something while somebody's inactivity counts.
+/// The maximum interval between the leader's writes while an ephemeral node's inactivity timer is running.
 pub const LEADER_TICK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// A longer pause between two commands was, but for one tick, time without a leader.
+/// A longer gap between two commands counts as leaderless time, less one tick interval.
 const LEADERLESS: Duration = LEADER_TICK_INTERVAL.saturating_mul(2);
 
-/// How far state has come.
+/// The state's position in the log and in time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Clock {
     /// The log index of the last command.
     pub index: u64,
-    /// The latest time that a command brought.
+    /// The latest timestamp of any applied command.
     pub time: Time,
-    /// How much of it passed without a leader, in milliseconds. Pauses in which nothing
-    /// had to be written count as well: nobody's inactivity counted in them.
+    /// The total time without a leader, in milliseconds. Includes idle periods with no writes, which is harmless
+    /// because no inactivity timer was running then.
     #[serde(default)]
     pub leaderless: i64,
-    /// The highest format of all commands so far; 0: 1. A replica that does not know it
-    /// could not apply the log.
+    /// The highest command format applied so far, where 0 means 1. A replica must support it to apply the log.
     #[serde(default)]
     pub format: u32,
 }
 
 impl Clock {
-    /// At the next command. Time never goes back.
+    /// Advances the clock for the next command. Time never moves backward.
     pub fn next(self, index: u64, time: Time, format: u32) -> Self {
         let time = self.time.max(time);
         let pause = time.0.saturating_sub(self.time.0);
@@ -41,18 +39,18 @@ impl Clock {
         Self { index, time, leaderless, format: self.format.max(format) }
     }
 
-    /// The clock that stands still while there is no leader.
+    /// Returns the time on the leader clock, which pauses while there is no leader.
     pub fn led(self) -> Time {
         Time(self.time.0.saturating_sub(self.leaderless))
     }
 
-    /// When the clock that stands still will show `led`, if there is a leader all the time.
+    /// Converts a time on the leader clock to wall-clock time, assuming no further leaderless periods.
     pub fn wall(self, led: Time) -> Time {
         Time(led.0.saturating_add(self.leaderless))
     }
 }
 
-/// The last number of each kind that was given out, so that none is used twice.
+/// The last ID assigned for each record type. IDs are never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Counters {
@@ -60,25 +58,25 @@ pub(super) struct Counters {
     pub nodes: u64,
     pub pre_auth_keys: u64,
     pub api_keys: u64,
-    /// Where the sequential search for a free address goes on.
+    /// Where sequential address allocation resumes.
     pub last_v4: Option<Ipv4Addr>,
     pub last_v6: Option<Ipv6Addr>,
 }
 
-/// One process of a replica, as far as its requests are concerned.
+/// The deduplication state for one run of a replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Incarnation {
-    /// Outcomes up to this sequence number are forgotten; such a request is refused.
+    /// Outcomes up to this sequence number have been discarded, and retries of those requests are rejected.
     pub acknowledged: u64,
-    /// When all of it may be forgotten.
+    /// When this record and its outcomes can be deleted.
     pub forget_at: Time,
 }
 
-/// A request from outside that carried an `Idempotency-Key`, and what it gave.
-/// Refusals are not remembered: they changed nothing, so asking again is safe.
+/// An external request with an `Idempotency-Key`, and its result. Rejected requests are not stored: they changed
+/// nothing, so they are safe to retry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct RememberedRequest {
-    /// Of the command.
+    /// The hash of the command.
     pub fingerprint: SecretHash,
     pub done: Done,
     pub at: Time,

@@ -1,14 +1,13 @@
-//! Certificates that a CA gives the cluster by ACME, and what is under way for them.
+//! The cluster's ACME certificates and pending orders.
 //!
-//! All of it is replicated: any replica answers the CA's questions, and a new leader goes on
-//! with what the last one ordered, and remembers what the CA has refused. Texts that are
-//! *sealed* open with the cluster's data key alone.
+//! Everything here is replicated, so any replica can answer the CA's challenges, and a new leader can resume its
+//! predecessor's order and respect earlier failures. *Sealed* values are encrypted under the cluster's data key.
 
 use super::Time;
 use serde::{Deserialize, Serialize};
 
-/// One certificate: for a host name, from a CA. After a change of either, the other one's
-/// is not touched, so that replicas may be configured one after the other.
+/// Identifies a certificate by CA and host name. Changing either leaves the old certificate in place, so replicas can
+/// be reconfigured one at a time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct CertificateId {
     /// The URL of the CA's directory.
@@ -17,20 +16,20 @@ pub struct CertificateId {
     pub host_name: String,
 }
 
-/// What is known of a certificate that replicas are configured to have.
+/// The state of a configured certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
-    /// The key of the account at the CA: PKCS#8, sealed.
+    /// The ACME account key, as sealed PKCS#8.
     pub account_key: Option<String>,
-    /// What connections are shown; `None`: there is none yet.
+    /// The certificate to serve, once one has been issued.
     pub issued: Option<IssuedCertificate>,
-    /// What was ordered and has not come.
+    /// The pending order.
     pub order: Option<CertificateOrder>,
     /// The failures since the last success.
     pub trouble: Option<CertificateFailure>,
 }
 
-/// A certificate that the CA gave.
+/// A certificate issued by the CA.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IssuedCertificate {
     /// The certificate and its chain, PEM.
@@ -38,22 +37,22 @@ pub struct IssuedCertificate {
     /// Its private key: PEM, sealed.
     pub key: String,
     pub not_after: Time,
-    /// From when on a new one is ordered, unless the CA wants another time.
+    /// When to start renewal, unless the CA suggests another time.
     pub renew_at: Time,
 }
 
 /// An order that was placed at the CA.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateOrder {
-    /// Its name at the CA.
+    /// The order's URL at the CA.
     pub url: String,
     /// The private key that the certificate will be for: PEM, sealed.
     pub key: String,
-    /// What the CA asks replicas for to see that the name is theirs; `None`: nothing yet.
+    /// The challenge that proves control of the host name, once the CA has sent it.
     pub challenge: Option<CertificateChallenge>,
 }
 
-/// A question of the CA's, and the answer to it (RFC 8555, section 8). Neither is secret.
+/// An ACME challenge and its response (RFC 8555, section 8). Neither is secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateChallenge {
     pub token: String,
@@ -61,34 +60,34 @@ pub struct CertificateChallenge {
     pub answer: String,
 }
 
-/// That a certificate cannot be had.
+/// Failed attempts to obtain a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateFailure {
-    /// How often in a row.
+    /// The number of consecutive failures.
     pub failures: u32,
-    /// The last one's reason, and what to do.
+    /// The cause of the last failure, and how to fix it.
     pub reason: String,
-    /// Nothing is tried before.
+    /// The earliest time for the next attempt.
     pub next: Time,
 }
 
-/// One thing that became of a certificate.
+/// A state transition of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CertificateStep {
-    /// There is a key for an account, as [`Certificate::account_key`].
+    /// Stores the [`Certificate::account_key`].
     Account(String),
-    /// An order was placed, or its challenge is known.
+    /// Stores a new order, or adds its challenge.
     Ordered(CertificateOrder),
-    /// It is here. Ends the order and the trouble, and forgets certificates of other names
-    /// and CAs that are of no use any more.
+    /// Stores the issued certificate and clears the order and failures. Also deletes expired or never-issued
+    /// certificates for other names and CAs.
     Issued(IssuedCertificate),
-    /// It could not be had.
+    /// Records a failed attempt.
     Failed {
         reason: String,
         next: Time,
-        /// Whether the order is over, too.
+        /// Whether to abandon the order.
         ends_order: bool,
     },
-    /// Somebody has done something about it: it is tried again now.
+    /// Cancels the backoff so that the next attempt starts immediately.
     TryNow,
 }

@@ -1,40 +1,40 @@
-//! What a command changed: for everyone who shows state to somebody.
+//! Change notifications for subscribers to the state.
 
 use super::{AuthId, NodeId, ReplicaId, SessionId, UserId};
 
-/// One thing that is different now. The new value is in the view that comes with it.
+/// A change made by a command. The new value is in the accompanying view.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// A node was registered.
     NodeAdded(NodeId),
-    /// A node is gone.
+    /// A node was deleted.
     NodeRemoved(NodeId),
-    /// A node differs in what `what` says.
+    /// The parts of a node listed in `what` changed.
     NodeChanged {
         node: NodeId,
         what: NodeChange,
     },
-    /// Something of the user that others see.
+    /// A user's record changed.
     UserChanged(UserId),
     PolicyChanged,
-    /// The settings, or the server's keys.
+    /// The settings or the server's keys changed.
     SettingsChanged,
     /// A tailnet-wide setting was set or unset.
     StoredSettingsChanged,
     /// Records or name servers, or a node that they depend on: the target of a CNAME record, or an app connector.
     DnsChanged,
-    /// A replica came, went, or has other addresses or another relay.
+    /// A replica was added or removed, or its addresses or relay changed.
     ReplicasChanged(ReplicaId),
-    /// A pending login or an SSH check has a verdict, or is gone.
+    /// A pending login or SSH check was decided or deleted.
     LoginDecided(AuthId),
-    /// A session was closed, by whomever.
+    /// A session was closed, for any reason.
     SessionClosed(SessionId),
 }
 
-/// How a node changed, from cheap to show to dear.
+/// The parts of a node that changed, ordered from cheapest to most expensive to send to peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeChange {
-    /// Online or offline, and when it was last seen.
+    /// The online status or the last-seen time.
     pub online: bool,
     pub endpoints: bool,
     /// The home relay.
@@ -42,23 +42,22 @@ pub struct NodeChange {
     pub disco_key: bool,
     /// The node key or its expiry.
     pub key: bool,
-    /// Anything that needs the whole record: name, owner, tags, addresses,
-    /// routes, host info. Not `NetInfo`, which peers need nothing of but the
-    /// home relay.
+    /// Anything that requires resending the whole record: name, owner, tags, addresses, routes or host info. Excludes
+    /// `NetInfo`, from which peers need only the home relay.
     pub record: bool,
 }
 
 impl NodeChange {
-    /// Whether nothing changed.
+    /// Returns true if nothing changed.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
 
-/// What one step of the log changed.
+/// The changes from one batch of log entries.
 #[derive(Clone, Debug)]
 pub struct Batch {
-    /// The log index of the step's last command: what `view` has applied.
+    /// The log index of the batch's last command. `view` is the state at this index.
     pub index: u64,
     pub view: std::sync::Arc<super::State>,
     pub changes: Vec<Change>,

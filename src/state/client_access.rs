@@ -69,7 +69,7 @@ pub struct VirtualIpReadiness {
     pub address: IpAddr,
     /// The run of the replica that checked.
     pub incarnation: u64,
-    /// Why it cannot hold the address, and the fix.
+    /// Why the replica cannot hold the address, and how to fix that.
     pub obstacle: Option<String>,
 }
 

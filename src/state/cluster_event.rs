@@ -125,7 +125,7 @@ impl ClusterHistory {
         self.0.values().map(Arc::as_ref)
     }
 
-    /// Returns true if the history has this very event.
+    /// Returns true if the history contains an identical event.
     pub fn contains(&self, event: &ClusterEvent) -> bool {
         self.0.range(keys_at(event.time)).any(|(_, known)| **known == *event)
     }
@@ -146,13 +146,13 @@ impl ClusterHistory {
         if events.is_empty() {
             return history;
         }
-        // All are inserted first: the start of a fault that is reported late must not be taken for a repetition of a
-        // later fault, just because its end has not been inserted yet.
+        // Insert all events before deduplicating. Otherwise a later fault could look like a duplicate of one that was
+        // reported late and whose end has not been inserted yet.
         events.iter().for_each(|event| history.insert(event));
         history.remove_repetitions();
         if history.0.len() > MAX_CLUSTER_EVENTS {
             history.evict();
-            // The end of a fault goes with its start.
+            // If the start of a fault was evicted, drop its end too.
             history.remove_repetitions();
         }
         history
@@ -183,7 +183,7 @@ impl ClusterHistory {
         }
     }
 
-    /// Removes the oldest events. Current ones go last, because a replica would observe and record them again.
+    /// Removes the oldest events. Current ones are evicted last, because a replica would observe and record them again.
     fn evict(&mut self) {
         let current = self.current_keys();
         let past = self.0.keys().filter(|key| !current.contains(key));

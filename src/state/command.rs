@@ -1,4 +1,4 @@
-//! The only way to change state: what edges may ask for.
+//! Commands, which are the only way to change the state.
 
 mod format;
 
@@ -16,61 +16,61 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// The newest format of commands that this release can apply. A kind of command
-/// or field that older releases do not know raises it: see [`Command::format`].
+/// The newest command format that this release can apply. Increase it when adding a command or field that older
+/// releases do not support. See [`Command::format`].
 pub const COMMAND_FORMAT: u32 = 10;
 
 /// The format from which the access rules of 0.3.0 apply: see [`State::has_strict_access`](super::State::has_strict_access).
 pub const STRICT_ACCESS_FORMAT: u32 = 10;
 
-/// A command on its way through the log.
+/// A command and its metadata, as stored in the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// The format that a replica must know to apply it.
+    /// The format that a replica must support to apply the command.
     pub format: u32,
-    /// Who asked, so that a repetition is recognised.
+    /// Identifies the request, so that retries are deduplicated.
     pub request: RequestId,
-    /// Refused when applied later than this.
+    /// The command is rejected if it is applied after this time.
     pub deadline: Time,
-    /// The leader's clock when it was proposed; state never goes back before it.
+    /// The leader's time when it proposed the command. The state's clock advances to at least this time.
     pub time: Time,
-    /// `Idempotency-Key` of a request from outside: a repetition within a day,
-    /// through any replica, gets the first one's outcome.
+    /// The `Idempotency-Key` of an external request. A retry within a day, through any replica, returns the original
+    /// outcome.
     #[serde(default)]
     pub idempotency_key: Option<String>,
-    /// On whose behalf it is. Left out while a member runs a release that keeps no
-    /// record of that: see [`Proposal::format_of`].
+    /// The author, for the audit log. Omitted while any member runs a release without an audit log. See
+    /// [`Proposal::format_of`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
     pub command: Command,
 }
 
-/// A request's name: the same for every retry of it.
+/// Identifies a request across retries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
-    /// A random number of the proposing replica's process.
+    /// A random number that identifies the proposing replica's process.
     pub incarnation: u64,
-    /// Counts from 1 in that process.
+    /// Starts at 1 in each process.
     pub sequence: u64,
-    /// Every request up to this one has had its answer: state forgets their outcomes.
+    /// The proposer has received all outcomes up to this sequence number, so they can be discarded.
     pub acknowledged: u64,
 }
 
-/// Each variant is one change, applied whole or refused whole.
+/// An atomic change to the state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum Command {
-    /// The first command of a cluster; refused when there are keys already.
+    /// Initializes a cluster. Rejected if the cluster already has keys.
     Bootstrap {
         settings: Settings,
         keys: ServerKeys,
     },
-    /// The shared secret changed: the data key under the new one.
+    /// Stores the data key, re-encrypted after the cluster secret has changed.
     WrapDataKey {
         wrapped_data_key: String,
     },
     /// A replica started.
     ReplicaUp(Replica),
-    /// A replica left the cluster for good.
+    /// A replica was permanently removed from the cluster.
     ReplicaRemoved(ReplicaId),
 
     CreateUser {
@@ -83,12 +83,11 @@ pub enum Command {
         id: UserId,
         name: String,
     },
-    /// Refused while it owns nodes; its pre-authenticated keys go with it.
+    /// Deletes a user and their auth keys. Rejected if the user owns nodes.
     DeleteUser {
         id: UserId,
     },
-    /// Somebody logged in with an identity provider: the user that it knows by this
-    /// identity is made, or has what the provider says now.
+    /// Creates or updates a user after a login through an identity provider.
     PutProviderUser(ProviderUser),
     /// Replaces a user's groups and role. A disabled user loses the refresh token and the console's sessions.
     SetUserAccess {
@@ -99,7 +98,7 @@ pub enum Command {
         /// The sealed token that a refresh used. Refused as stale if a login has stored another one since.
         used_token: Option<String>,
     },
-    /// An admin disables a user, or enables a user whom an admin or the identity provider disabled.
+    /// Disables a user, or enables a user who was disabled by an admin or the identity provider.
     SetUserDisabled {
         user: UserId,
         disabled: bool,
@@ -120,7 +119,7 @@ pub enum Command {
     ExpirePreAuthKey {
         id: AuthKeyId,
     },
-    /// As `ExpirePreAuthKey`, and deletes it after [`super::REVOKED_KEPT`]. Refused when that was done before.
+    /// Expires a key and deletes it after [`super::REVOKED_KEPT`]. Rejected if the key is already revoked.
     RevokePreAuthKey {
         id: AuthKeyId,
     },
@@ -134,10 +133,10 @@ pub enum Command {
         #[serde(default = "Role::admin", skip_serializing_if = "Role::is_admin")]
         #[serde(serialize_with = "Role::serialize_wire_name")]
         role: Role,
-        /// As [`ApiKey::owner`].
+        /// See [`ApiKey::owner`].
         #[serde(default, skip_serializing_if = "String::is_empty")]
         owner: String,
-        /// As [`ApiKey::user`].
+        /// See [`ApiKey::user`].
         #[serde(default, skip_serializing_if = "Option::is_none")]
         user: Option<UserId>,
     },
@@ -147,18 +146,17 @@ pub enum Command {
     DeleteApiKey {
         id: ApiKeyId,
     },
-    /// A browser signs in to the console, or a link is made with which one can. The session's time is that of the
-    /// command.
+    /// Creates a console session or a sign-in link. Its creation time is set to the command's time.
     StartConsoleSession {
         session: ConsoleSession,
-        /// The link that is used up; the session has its role and owner.
+        /// The sign-in link to consume. The session inherits its role and owner.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         link: Option<String>,
     },
     EndConsoleSession {
         id: String,
     },
-    /// The fields are those of an [`OauthClient`](super::OauthClient).
+    /// Creates an [`OauthClient`](super::OauthClient).
     CreateOauthClient {
         id: String,
         hash: SecretHash,
@@ -166,58 +164,59 @@ pub enum Command {
         tags: BTreeSet<Tag>,
         note: KeyNote,
     },
-    /// Its tokens end with it.
+    /// Deletes an OAuth client, which invalidates its tokens.
     DeleteOauthClient {
         id: String,
     },
-    /// These let somebody in within the last minute. Those that are gone are skipped.
+    /// Records that these keys were used in the last minute. Deleted keys are skipped.
     UseApiKeys(BTreeSet<ApiKeyId>),
-    /// Something was done that has no command of its own; it goes into the record.
+    /// Adds an audit log entry for an action that has no command of its own.
     Note(AdminAction),
 
-    /// A registration with a pre-authenticated key (docs/contributing/protocol.md, "Pre-auth keys").
+    /// Registers a node with an auth key (docs/contributing/protocol.md, "Pre-auth keys").
     RegisterWithKey {
         prefix: String,
         hash: SecretHash,
         registration: Registration,
     },
-    /// A registration that needs somebody's decision.
+    /// Starts an interactive login, which waits for approval.
     StartLogin(PendingLogin),
-    /// The same where `limits` allows more logins than [`super::MAX_LOGINS_PER_SOURCE`] and
-    /// [`super::MAX_LOGINS`]: as many of one address, and as many in all.
+    /// Like `StartLogin`, for when `limits` allows more pending logins than [`super::MAX_LOGINS_PER_SOURCE`] per
+    /// address or [`super::MAX_LOGINS`] in total.
     StartBoundedLogin {
         login: PendingLogin,
         per_source: u64,
         in_all: u64,
     },
-    /// Somebody decides that a pending login becomes a node. `owner` was decided by
-    /// a policy of `policy_version`; refused as stale when that is no longer in force.
+    /// Approves a pending login and registers its node. `owner` was derived from the policy at `policy_version`, so the
+    /// command is rejected as stale if the policy has changed.
     ApproveLogin {
         auth_id: AuthId,
-        /// Who approved, or on whose behalf: must exist, also for a tagged node.
+        /// The user that the login is approved for. Must exist, even for a tagged node.
         user: UserId,
         owner: Owner,
         method: RegisterMethod,
         policy_version: u64,
         seed: u64,
-        /// As [`Registration::v4_pools`].
+        /// See [`Registration::v4_pools`].
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         v4_pools: Vec<Ipv4Net>,
-        /// When what the provider said ends; a machine that asked for an expiry has that.
+        /// The expiry of the identity provider's token. A client can request an earlier expiry, or any expiry under the
+        /// rules before 0.3.0.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         provider_expiry: Option<Time>,
     },
-    /// A verdict without a node: `auth approve` (of an SSH check) or `auth reject`.
+    /// Decides a login without registering a node: `auth approve` (for an SSH check) or `auth reject`.
     DecideLogin {
         auth_id: AuthId,
         approve: bool,
     },
-    /// A client logs out: its key expires now; an ephemeral node goes at once.
+    /// Logs a client out. Its key expires immediately, and an ephemeral node is deleted.
     Logout {
         node_key: NodeKey,
         machine_key: MachineKey,
     },
-    /// A client, or a member for their own node, asks for an earlier expiry.
+    /// Moves a node's expiry earlier, at the request of its client or the member who owns it.
     ShortenExpiry {
         node_key: NodeKey,
         machine_key: MachineKey,
@@ -229,7 +228,7 @@ pub enum Command {
         id: NodeId,
         expiry: Expiry,
     },
-    /// Gives a node access, or takes it away until the next approval.
+    /// Approves a node, or revokes its approval.
     SetNodeApproval {
         id: NodeId,
         approved: bool,
@@ -249,15 +248,15 @@ pub enum Command {
         id: NodeId,
         routes: BTreeSet<IpNet>,
     },
-    /// Adds to the approved set what the policy's `autoApprovers` approve for this
-    /// owner; refused as stale when either is another one by now.
+    /// Adds the routes that the policy's `autoApprovers` allow for this owner. Rejected as stale if the policy or the
+    /// owner has changed.
     ApproveRoutes {
         id: NodeId,
         owner: Owner,
         routes: BTreeSet<IpNet>,
         policy_version: u64,
     },
-    /// Adds plain WireGuard peers. With `replace`, a peer of the same name is changed, and keeps its id and addresses.
+    /// Adds plain WireGuard peers. With `replace`, updates a peer of the same name, which keeps its ID and addresses.
     PutWireguardPeers {
         peers: Vec<WireguardPeer>,
         replace: bool,
@@ -272,7 +271,7 @@ pub enum Command {
         id: NodeId,
         addresses: Vec<IpAddr>,
     },
-    /// New nodes get no address in this prefix.
+    /// Excludes a prefix from automatic address allocation.
     ReserveAddresses {
         prefix: IpNet,
         comment: String,
@@ -280,7 +279,7 @@ pub enum Command {
     ReleaseAddresses {
         prefix: IpNet,
     },
-    /// Gives every node the address families that the settings have, and takes others away.
+    /// Gives every node an address in each configured family, and removes addresses in other families.
     BackfillIps {
         seed: u64,
     },
@@ -288,67 +287,64 @@ pub enum Command {
     SetPolicy {
         text: String,
         author: String,
-        /// Refused as stale when another version is in force.
+        /// The command is rejected as stale if the current version differs.
         expected_version: Option<u64>,
     },
-    /// As `SetPolicy`, and keeps what was in force before. The text that is in force
-    /// already changes nothing.
+    /// Like `SetPolicy`, but keeps the previous policy in the history. Does nothing if the text is unchanged.
     PutPolicy {
         text: String,
         author: String,
-        /// Refused as stale when another version is in force.
+        /// The command is rejected as stale if the current version differs.
         expected_version: Option<u64>,
-        /// The earlier version that this text is of.
+        /// The earlier version that this text restores.
         restores: Option<u64>,
     },
-    /// An SSH session that needs somebody's decision.
+    /// Starts an SSH check, which waits for approval.
     StartSshCheck(SshCheck),
-    /// The decision.
+    /// Approves or rejects an SSH check.
     DecideSshCheck {
         auth_id: AuthId,
         approve: bool,
-        /// Who decided, as in [`PolicyText::author`].
+        /// The approver, in the format of [`PolicyText::author`].
         by: String,
     },
-    /// What clients reported since the last one of these, in order; each is
-    /// accepted or refused for itself.
+    /// Applies a batch of client reports in order. Each is accepted or rejected independently.
     Report(Vec<ClientReport>),
-    /// All sessions of a replica that is gone: those of the named incarnation
-    /// and, unless it is its current one, nothing else.
+    /// Closes the sessions of one incarnation of a replica. If that is the current incarnation, or the replica is
+    /// unknown, closes all of the replica's sessions.
     CloseSessionsOf {
         replica: ReplicaId,
         incarnation: u64,
     },
-    /// How far a run of a replica can be counted on. No effect on any other run.
+    /// Sets the availability of one run of a replica. Has no effect on other runs.
     SetStanding {
         replica: ReplicaId,
         incarnation: u64,
         standing: Standing,
     },
-    /// What became of asking subnet routers for a sign of life. One whose client is silent
-    /// gives its routes to one that is there.
+    /// Records the results of probing subnet routers. An unresponsive router loses its routes to a responsive one.
     Probed(Vec<Probe>),
-    /// Everything that another server held; only for a cluster that has no nodes, users and
-    /// pre-authenticated keys. The same content again changes nothing.
+    /// Imports another server's data into a cluster that has no nodes, users or auth keys. Importing the same content
+    /// again has no effect.
     Import {
         content: PackedImport,
-        /// As [`ServerKeys::sealed`], with the imported Noise key.
+        /// The new [`ServerKeys::sealed`], which includes the imported Noise key.
         sealed: String,
-        /// Whether its policy is put in force.
+        /// Whether to apply the imported policy.
         with_policy: bool,
         author: String,
     },
-    /// An imported key was used, and its secret fits its slow hash.
+    /// Replaces an imported key's slow hash with a fast one, after its secret has been verified.
     AdoptKey {
         key: AdoptedKey,
         hash: SecretHash,
     },
-    /// Something became of a certificate that a CA gives the cluster.
+    /// Updates the state of an ACME certificate.
     AdvanceCertificate {
         id: CertificateId,
         step: CertificateStep,
     },
-    /// Something became of the invitation of a new replica.
+    /// Updates the state of an invitation for a new replica.
     AdvanceInvitation {
         id: String,
         step: InvitationStep,
@@ -380,8 +376,8 @@ pub enum Command {
     RecordEvents {
         events: Vec<ClusterEvent>,
     },
-    /// Everything that is due at the command's time: key expiry, ephemeral
-    /// nodes, pending logins, SSH checks and approvals, answers to CAs, remembered outcomes.
+    /// Expires everything that is due at the command's time, including node keys, ephemeral nodes, pending logins, SSH
+    /// checks and approvals, ACME challenge responses and stored outcomes.
     Tick,
 }
 
@@ -393,36 +389,36 @@ pub enum Expiry {
     At(Time),
 }
 
-/// What a client sends to register.
+/// A client's registration request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registration {
     pub machine_key: MachineKey,
     pub node_key: NodeKey,
     pub hostinfo: Hostinfo,
     pub cap_ver: CapVer,
-    /// What the client asked for.
+    /// The expiry that the client requested.
     pub expiry: Option<Time>,
-    /// Randomness for the choice of an address.
+    /// The random seed for address allocation.
     pub seed: u64,
-    /// Where the policy wants a new node's IPv4 address to come from: the first of them
-    /// that has a free one. Empty: from the tailnet's whole prefix.
+    /// The policy's IPv4 pools for a new node. The first pool with a free address is used. If empty, the address comes
+    /// from the tailnet's whole prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub v4_pools: Vec<Ipv4Net>,
-    /// Whether a machine that has its node already may ask for any tags, which it does not get, and has its expiry
-    /// renewed by a good key. Registrations say so since format 7.
+    /// Enables the rules of format 7: an already registered machine may request any tags, which are ignored, and a
+    /// valid key renews its expiry.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub renews: bool,
-    /// Whether the key decides as a whole: its tags replace others, whoever made it says whose personal node may
-    /// become tagged, and only a login that changes something uses it up. Registrations say so since format 8.
+    /// Enables the rules of format 8: the key's tags replace the node's, the key's creator determines whose personal
+    /// node can become tagged, and a single-use key is consumed only if the login changes something.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub applies_key: bool,
-    /// Whether the client wants its node to be deleted when it is no longer active, whatever its key says.
+    /// Whether the client requested an ephemeral node, regardless of its auth key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ephemeral: bool,
 }
 
 impl Registration {
-    /// What a machine sends that asks for nothing in particular.
+    /// Creates a registration with default options.
     pub fn new(machine_key: MachineKey, node_key: NodeKey, hostinfo: Hostinfo, cap_ver: CapVer) -> Self {
         Self {
             machine_key,
@@ -439,14 +435,14 @@ impl Registration {
     }
 }
 
-/// One thing that a client told a replica.
+/// An event that a replica received from a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClientReport {
-    /// A stream begins; what came with it is stored in the same step.
+    /// A map stream opened. The update is stored atomically with the session.
     Open { session: SessionId, update: NodeUpdate },
     /// A lite update.
     Update(NodeUpdate),
-    /// A stream ended, and its node did not come back to this replica in time.
+    /// A map stream closed, and the node did not reconnect to this replica in time.
     Close { session: SessionId },
 }
 
@@ -457,7 +453,7 @@ pub struct Probe {
     pub answered: bool,
 }
 
-/// What a map request says about its node. `None`: not said, so unchanged.
+/// The node's data from a map request. Fields that are `None` stay unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeUpdate {
     pub node: NodeId,
@@ -470,10 +466,10 @@ pub struct NodeUpdate {
 }
 
 impl Proposal {
-    /// The first format in which [`Proposal::origin`] says something.
+    /// The first format that supports [`Proposal::origin`].
     pub const ORIGIN_FORMAT: u32 = 3;
 
-    /// The format that a replica must know to apply `command`, with an origin or without.
+    /// Returns the format that a replica must support to apply `command` with this origin.
     pub fn format_of(command: &Command, origin: Option<&Origin>) -> u32 {
         command.format().max(if origin.is_some() { Self::ORIGIN_FORMAT } else { 1 })
     }
@@ -486,7 +482,7 @@ impl Command {
     }
 }
 
-/// Where a login came from, for the bound on pending ones: IPv6 by /64.
+/// Returns the address that a login counts against for per-source limits. IPv6 addresses are grouped by /64.
 pub fn login_source(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(_) => address,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// A browser that is signed in to the console, or a sign-in link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsoleSession {
-    /// Unique and public; 12 hex digits.
+    /// A unique, public identifier of 12 hex digits.
     pub id: String,
     pub hash: SecretHash,
     pub kind: ConsoleSessionKind,
@@ -27,11 +27,11 @@ pub struct ConsoleSession {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ConsoleSessionKind {
-    /// A link that signs in once.
+    /// A single-use sign-in link.
     Link,
     /// The cookie of a browser that signed in with a link or an API key.
     Browser,
-    /// The cookie of a user who signed in through the identity provider, whatever their role.
+    /// The cookie of a user who signed in through the identity provider, with any role.
     Member(UserId),
 }
 

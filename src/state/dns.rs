@@ -30,7 +30,7 @@ impl ManagedDns {
         self.records.range(first..).take_while(move |record| record.name == *name)
     }
 
-    /// Returns the name that the CNAME records from `name` on lead to, or `None` if they form a loop or a long chain.
+    /// Follows CNAME records from `name` and returns the final name, or `None` if the chain loops or is too long.
     pub fn canonical<'a>(&'a self, mut name: &'a DnsName) -> Option<&'a DnsName> {
         for _ in 0..=Self::MAX_CHAIN {
             match self.records_of(name).find_map(|record| record.data.target()) {
@@ -46,15 +46,15 @@ impl ManagedDns {
         self.records.iter().filter(|record| record.data.target().is_some())
     }
 
-    /// The most CNAME records in a row. Resolvers have similar limits.
+    /// The maximum length of a CNAME chain. Resolvers have similar limits.
     pub const MAX_CHAIN: usize = 8;
 }
 
-/// One change of the DNS settings.
+/// A change to the DNS settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DnsEdit {
     AddRecord(DnsRecord),
-    /// Removes the records of a name. `kind` and `value` select among them.
+    /// Removes the records with this name, optionally filtered by `kind` and `value`.
     RemoveRecords {
         name: DnsName,
         kind: Option<String>,
@@ -81,7 +81,7 @@ pub enum DnsEdit {
 pub struct DnsRecord {
     pub name: DnsName,
     pub data: RecordData,
-    /// Whether the replicas' authoritative name servers answer it to everybody.
+    /// Whether the replicas' authoritative name servers serve the record publicly.
     pub public: bool,
 }
 
@@ -102,10 +102,10 @@ pub enum RecordData {
 }
 
 impl RecordData {
-    /// The longest text in bytes. A DKIM key of 4,096 bits fits.
+    /// The maximum length of a TXT value in bytes. Large enough for a 4,096-bit DKIM key.
     const MAX_TEXT: usize = 2048;
 
-    /// Parses a value of a type. Without a type, the value has to be an address.
+    /// Parses a value of the given record type. If `kind` is empty, the value must be an IP address.
     pub fn parse(kind: &str, value: &str) -> Result<Self, String> {
         Self::new(kind, value).map_err(|error| error.to_string())
     }
@@ -152,7 +152,7 @@ impl RecordData {
     }
 }
 
-/// Shows the value.
+/// Formats the value without its type.
 impl fmt::Display for RecordData {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

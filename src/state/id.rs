@@ -1,4 +1,4 @@
-//! Identifiers. Each kind counts from 1 for itself, and no number is used twice.
+//! Identifiers. Each type has its own sequence that starts at 1, and IDs are never reused.
 
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
@@ -44,7 +44,7 @@ id! {
     NodeId
 }
 id! {
-    /// A pre-authenticated key.
+    /// An auth key.
     AuthKeyId
 }
 id! {
@@ -60,7 +60,7 @@ impl UserId {
     /// The synthetic user that tagged nodes are shown under (Headscale's number).
     pub const TAGGED_DEVICES: UserId = UserId(2_147_455_555);
 
-    /// The synthetic users of jailed WireGuard peers are numbered from here on.
+    /// The base ID for the synthetic users of jailed WireGuard peers.
     const JAILED_PEERS: u64 = 3_000_000_000;
 
     /// Returns the synthetic user that a jailed WireGuard peer is shown under.
@@ -74,21 +74,19 @@ impl UserId {
     }
 }
 
-/// The id of a pending login: `hskey-authreq-` and 24 hex digits.
+/// The ID of a pending login: `hskey-authreq-` followed by 24 hex digits.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct AuthId(String);
 
-/// A text was not an [`AuthId`]. The words are Headscale's.
+/// An error from parsing an [`AuthId`]. The messages match Headscale's.
 #[derive(Debug, thiserror::Error)]
 pub enum AuthIdError {
-    /// It starts with something else.
     #[error("auth ID has invalid prefix: expected prefix \"hskey-authreq-\"")]
     Prefix,
-    /// It is too short or too long.
     #[error("auth ID has invalid length: expected 38, got {0}")]
     Length(usize),
-    /// It has something else than hex digits after the prefix.
+    /// The part after the prefix is not lowercase hex.
     #[error("auth ID has invalid characters: expected 24 lower-case hex digits after the prefix")]
     Digits,
 }
@@ -96,18 +94,18 @@ pub enum AuthIdError {
 impl AuthId {
     const PREFIX: &'static str = "hskey-authreq-";
 
-    /// A new, unguessable id (96 random bits).
+    /// Generates an unguessable ID from 96 random bits.
     pub fn generate() -> Self {
         let random: [u8; 12] = rand::random();
         Self(format!("{}{}", Self::PREFIX, hex::encode(random)))
     }
 
-    /// Sorts before every id: where a search among ids starts.
+    /// Returns a value that sorts before every ID, for use as a range bound.
     pub(super) fn lowest() -> Self {
         Self(String::new())
     }
 
-    /// The text form.
+    /// Returns the ID as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }

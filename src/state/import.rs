@@ -1,4 +1,4 @@
-//! What another server held, brought in as a whole.
+//! Data imported from another server.
 
 use super::User;
 use super::record::{ApiKey, Node, Owner, PreAuthKey, Settings, Tag};
@@ -10,28 +10,28 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::io::Read;
 
-/// Everything that an import brings, but for the server's private key. Records keep their
-/// numbers; of nodes, `version`, `expired` and `idle_since` are set when it is applied.
+/// The contents of an import, except for the server's private key. Records keep their IDs. Each node's `version`,
+/// `expired` and `idle_since` are set when the import is applied.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Import {
-    /// Where it comes from, for people: `Headscale 0.29.2`.
+    /// A human-readable name for the source, such as `Headscale 0.29.2`.
     pub source: String,
     pub settings: Settings,
-    /// What the nodes know the server by.
+    /// The server's public key, which existing nodes have pinned.
     pub noise_public: MachineKey,
     pub users: Vec<User>,
     pub pre_auth_keys: Vec<PreAuthKey>,
     pub api_keys: Vec<ApiKey>,
     pub nodes: Vec<Node>,
-    /// HuJSON; `None`: there was none.
+    /// The policy as HuJSON, if the source had one.
     pub policy: Option<String>,
-    /// The last numbers that the other server gave out.
+    /// The last IDs that the source assigned.
     pub last: LastNumbers,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub oauth_clients: Vec<OauthClient>,
 }
 
-/// The last number of each kind, records that are gone included.
+/// The last ID assigned for each record type, including deleted records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LastNumbers {
@@ -42,12 +42,13 @@ pub struct LastNumbers {
 }
 
 impl Import {
-    /// The same for the same content: a repetition is known by it.
+    /// Returns a hash of the content, which is used to detect a repeated import.
     pub fn fingerprint(&self) -> SecretHash {
         SecretHash::of(&serde_json::to_string(self).expect("records have string keys and no failing serialisers"))
     }
 
-    /// The first format of commands whose releases know all that is in it, and would not skip or refuse a part.
+    /// Returns the oldest command format that supports all of the content. Older releases would skip or reject parts of
+    /// it.
     fn format(&self) -> u32 {
         let of_keys = self.pre_auth_keys.iter().map(|key| &key.owner);
         let mut owners = of_keys.chain(self.nodes.iter().map(|node| &node.owner));
@@ -64,7 +65,7 @@ impl Import {
         }
     }
 
-    /// Whether there is something in it that came with format 7.
+    /// Returns true if the content uses a feature introduced in format 7.
     fn has_news(&self) -> bool {
         let is_new_hash = |hash: &KeyHash| hash.slow().is_some_and(|slow| slow.argon2id().is_some());
         let is_news = |key: &PreAuthKey| !key.note.is_empty() || key.revoked.is_some() || is_new_hash(&key.hash);
@@ -74,31 +75,30 @@ impl Import {
     }
 }
 
-/// An [`Import`] on its way to every replica: its JSON, compressed, as base64. That is a fifth
-/// of it, and what an entry of the log can hold is bounded.
+/// An [`Import`] encoded for the log as base64 of compressed JSON. Log entries are limited in size, and this encoding
+/// is about a fifth as large as the JSON.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct PackedImport(String);
 
 impl PackedImport {
-    /// Of the levels of compression, the last that costs little time for what it saves.
+    /// The zstd level. Higher levels take much longer for little gain.
     const LEVEL: i32 = 9;
-    /// The largest JSON that is unpacked, in bytes: it is in memory as a whole. Replicas have to
-    /// agree on it.
+    /// The maximum size of the decompressed JSON in bytes, which is held in memory. Must be the same on all replicas.
     const MAX: u64 = 512 << 20;
 
-    /// What begins a text, by [`Import::format`]: releases that do not know the format cannot read it. No base64
-    /// begins so.
+    /// The prefix for each [`Import::format`]. The prefixes are not valid base64, so a release that does not support
+    /// the format fails to read the import.
     const MARKS: [(&str, u32); 2] = [("2:", 7), ("3:", 8)];
 
-    /// Packs it.
+    /// Serializes and compresses an import.
     pub fn of(import: &Import) -> Self {
         let json = serde_json::to_vec(import).expect("records have string keys and no failing serialisers");
         let packed = zstd::encode_all(json.as_slice(), Self::LEVEL).expect("memory can be written to");
         Self(format!("{}{}", Self::mark(import.format()), STANDARD.encode(packed)))
     }
 
-    /// The format that a replica must know to read it.
+    /// Returns the format that a replica must support to read the import.
     pub fn format(&self) -> u32 {
         Self::MARKS.iter().find(|(mark, _)| self.0.starts_with(mark)).map_or(5, |(_, format)| *format)
     }
@@ -153,14 +153,14 @@ impl fmt::Debug for PackedImport {
     }
 }
 
-/// That there was an import.
+/// The record of a completed import.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Imported {
     pub fingerprint: SecretHash,
-    /// As [`Import::source`].
+    /// See [`Import::source`].
     pub source: String,
     pub at: Time,
-    /// Who asked, as in [`PolicyText::author`](super::PolicyText::author).
+    /// The requester, in the format of [`PolicyText::author`](super::PolicyText::author).
     pub author: String,
 }
 
@@ -169,21 +169,21 @@ pub struct Imported {
 pub enum AdoptedKey {
     PreAuth(AuthKeyId),
     Api(ApiKeyId),
-    /// By its id.
+    /// The client's ID.
     OauthClient(String),
 }
 
-/// Why a user cannot have this name; `None`: it can.
+/// Returns the reason why a user name is invalid, or `None` if it is valid.
 pub fn user_name_fault(name: &str) -> Option<String> {
     super::apply::users::validate(name).err().map(|refused| refused.to_string())
 }
 
-/// Why a node cannot have this name in MagicDNS; `None`: it can.
+/// Returns the reason why a node's MagicDNS name is invalid, or `None` if it is valid.
 pub fn given_name_fault(name: &str, base_domain: &str) -> Option<String> {
     super::names::validate(name, base_domain).err().map(|error| error.to_string())
 }
 
-/// The MagicDNS label that a host name gives, before it is made unique.
+/// Returns the MagicDNS label for a host name, without the suffix that makes it unique.
 pub fn label_of(host_name: &str) -> String {
     super::names::sanitize(host_name)
 }

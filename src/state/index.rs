@@ -1,5 +1,4 @@
-//! What is derived from records so that they are found without a search. Not
-//! stored: [`State::load`](super::State::load) makes it anew.
+//! Secondary indexes. They are not stored: [`State::load`](super::State::load) rebuilds them from the records.
 
 use super::bookkeeping::{Incarnation, RememberedRequest};
 use super::dns::{ClaimKind, DnsIndex};
@@ -14,23 +13,24 @@ use std::sync::Arc;
 /// All indexes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Indexes {
-    /// Whether a provider knows them: of those who share a name, the local user comes first.
+    /// The flag is true for users from an identity provider, so a local user sorts first among users with the same
+    /// name.
     pub user_by_name: OrdSet<(String, bool, UserId)>,
-    /// Of users that came from an identity provider.
+    /// Contains only users from an identity provider.
     pub user_by_provider_id: OrdSet<(String, UserId)>,
     pub auth_key_by_prefix: OrdMap<SmolStr, AuthKeyId>,
     pub revoked_auth_key: OrdSet<(Time, AuthKeyId)>,
     pub api_key_by_prefix: OrdMap<String, ApiKeyId>,
 
     pub node_by_key: OrdMap<NodeKey, NodeId>,
-    /// With the names in the tree itself: a copy of its path allocates none, and a search follows no pointers.
+    /// Names are stored inline, so copying a tree path does not allocate them and lookups do not follow pointers.
     pub node_by_name: OrdMap<SmolStr, NodeId>,
     pub node_by_v4: OrdMap<Ipv4Addr, NodeId>,
     pub node_by_v6: OrdMap<Ipv6Addr, NodeId>,
     pub node_of_machine: OrdSet<(MachineKey, NodeId)>,
     pub node_of_user: OrdSet<(UserId, NodeId)>,
     pub node_of_auth_key: OrdSet<(AuthKeyId, NodeId)>,
-    /// Which nodes announce which approved subnet route.
+    /// Approved subnet routes and the nodes that advertise them.
     pub router: OrdSet<(IpNet, NodeId)>,
     pub primary_of_node: OrdSet<(NodeId, IpNet)>,
     pub names: names::FreeSuffixes,
@@ -42,17 +42,17 @@ pub(super) struct Indexes {
     pub node_awaiting_approval: OrdSet<NodeId>,
     pub ephemeral_nodes: usize,
 
-    /// Keys that will expire.
+    /// Upcoming node key expiries.
     pub expiry: OrdSet<(Time, NodeId)>,
-    /// Ephemeral nodes without a session, and since when.
+    /// Ephemeral nodes without a session, by the time they became idle.
     pub idle: OrdSet<(Time, NodeId)>,
     /// How many sessions each run of a replica has.
     pub sessions_of_run: OrdMap<(ReplicaId, u64), u64>,
     pub login_deadline: OrdSet<(Time, AuthId)>,
-    /// Logins that wait for a decision.
+    /// Undecided logins, by source address.
     pub waiting_login: OrdSet<(IpAddr, Time, AuthId)>,
     pub ssh_check_deadline: OrdSet<(Time, AuthId)>,
-    /// SSH checks that wait for a decision, by the node that the session comes from.
+    /// Undecided SSH checks, by source node.
     pub waiting_ssh_check: OrdSet<(NodeId, NodeId, Time, AuthId)>,
     pub ssh_approval_end: OrdSet<(Time, NodeId, NodeId)>,
     pub console_session_end: OrdSet<(Time, String)>,
@@ -72,7 +72,7 @@ pub(super) fn console_sessions(ix: &mut Indexes, id: &str, old: Option<&ConsoleS
 }
 
 pub(super) fn settings(ix: &mut Indexes, _: &(), _: Option<&Settings>, _: Option<&Settings>) {
-    // With another base domain, DNS records occupy other names.
+    // The base domain determines which node names conflict with DNS records.
     ix.names = Default::default();
 }
 
@@ -249,8 +249,10 @@ pub(super) fn remembered_requests(
     move_member(&mut ix.remembered_request, old.map(member), new.map(member));
 }
 
-/// Follows a value that only one record may have. Who writes a record makes sure
-/// of that before; a replica where it failed stops rather than serve two owners.
+/// Updates a unique index.
+///
+/// Writers must check uniqueness first. A violation panics, because stopping the replica is safer than serving a value
+/// with two owners.
 fn move_unique<K: Ord + Clone + std::fmt::Debug, I: Copy + PartialEq + std::fmt::Debug>(
     map: &mut OrdMap<K, I>,
     id: I,

@@ -1,69 +1,70 @@
-//! Invitations: how a machine that has nothing of the cluster yet becomes one of its replicas.
+//! Invitations, which let a new server join the cluster as a replica.
 
 use super::{ReplicaId, SecretHash, State, Time};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// Somebody may join once with the key that was given with it.
+/// A single-use invitation to join the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invitation {
-    /// Unique, shown; a number of 32 bits.
+    /// A unique, public 32-bit identifier.
     pub id: String,
-    /// Of its one-time key.
+    /// The hash of the invitation's one-time key.
     pub hash: SecretHash,
     pub created: Time,
-    /// Until then it can be accepted.
+    /// The deadline for accepting the invitation.
     pub expires: Time,
-    /// A replica that did not answer when this was made: the new one takes its place.
+    /// The replica to replace, which was unreachable when the invitation was created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<ReplicaId>,
-    /// Who accepted it.
+    /// Set once a server has accepted the invitation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admission: Option<Admission>,
 }
 
-/// A machine that accepted an invitation, and has the cluster's secret since.
+/// A server that has accepted an invitation and received the cluster secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Admission {
-    /// The number that it was given.
+    /// The replica ID assigned to the server.
     pub replica: ReplicaId,
-    /// Where its peers reach it: `host:port`.
+    /// The server's peer address, as `host:port`.
     pub address: String,
-    /// Of a random number of its own, by which it can ask again when the answer was lost.
+    /// The hash of a random value chosen by the server, which lets it retry if the response is lost.
     pub applicant: SecretHash,
     pub at: Time,
-    /// Whether it votes, or was given up: the leader has nothing more to do for it.
+    /// Whether the leader has finished with this join, by promoting the server to voter or giving up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub settled: bool,
 }
 
 impl Admission {
-    /// How long a machine can repeat its request. After a lost response it tries each member once, for 29 s at most.
+    /// How long a server can retry its request. After a lost response it tries each member once, for 29 s at most.
     const RETRY_WINDOW: Duration = Duration::from_secs(5 * 60);
 
-    /// Returns true if the machine may still be waiting for the cluster secret. A replica that has started has it.
+    /// Returns true if the server may still be waiting for the cluster secret. A replica that has started already has
+    /// it.
     pub fn is_in_progress(&self, state: &State, now: Time) -> bool {
         !self.settled && now < self.at + Self::RETRY_WINDOW && state.replica(self.replica).is_none()
     }
 }
 
-/// What may become of an invitation.
+/// A state transition of an invitation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum InvitationStep {
-    /// It is made.
+    /// Creates the invitation.
     Issue { hash: SecretHash, expires: Time, replaces: Option<ReplicaId> },
-    /// A machine accepts it. Only that machine can repeat the request, and only while its join is in progress.
+    /// Accepts the invitation. Only the same server can retry, and only while its join is in progress.
     Accept {
         hash: SecretHash,
-        /// No replica has or had this number or a higher one, as far as its proposer knows.
+        /// An ID higher than that of any current or former replica known to the proposer.
         replica: ReplicaId,
         address: String,
         applicant: SecretHash,
-        /// As [`Invitation::replaces`]; `None`: what that says.
+        /// Overrides [`Invitation::replaces`] if set.
         replaces: Option<ReplicaId>,
     },
-    /// The machine that accepted it votes, or was given up.
+    /// Records that the server became a voter, or that the leader gave up on it.
     Settle,
-    /// It is deleted. A machine that accepted it before stays.
+    /// Deletes the invitation. A server that has already joined stays in the cluster.
     Revoke,
 }

@@ -1,50 +1,51 @@
-//! How state knows the secret part of a key.
+//! Hashes of key secrets.
 
 use super::SecretHash;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde::{Deserialize, Serialize};
 
-/// The most work that a bcrypt hash may ask for, as a power of two: Headscale uses 10,
-/// and each step up doubles it.
+/// The maximum bcrypt cost. Headscale uses 10, and each increment doubles the work.
 const MAX_BCRYPT_COST: u32 = 14;
 
-/// The most that an Argon2id hash may ask for: KiB of memory, and passes over it. Headscale uses 19,456 and 2.
+/// The maximum Argon2id memory (in KiB) and number of passes. Headscale uses 19,456 and 2.
 const MAX_ARGON2ID: (u32, u32) = (64 << 10, 4);
 
-/// Characters of the part of a key's text that is shown.
+/// The length of a key's public prefix.
 const SHOWN: usize = 12;
 
-/// The two parts of a key's text, without what all of them begin with: the one that is shown, and the
-/// secret. Both may have dashes: Headscale 0.28 and 0.29 write them in URL-safe base64, and we in hex digits.
+/// Splits a key, without its type prefix, into the public prefix and the secret. Both can contain dashes, because
+/// Headscale 0.28 and 0.29 encode them as URL-safe base64. Our own keys use hex.
 pub fn key_parts(text: &str) -> Option<(&str, &str)> {
     let (shown, secret) = text.split_at_checked(SHOWN)?;
     Some((shown, secret.strip_prefix('-')?))
 }
 
-/// The part that is shown, of such a text that is there as a whole, masked, or has only this part.
+/// Returns the public prefix of a full key, a masked key or a bare prefix.
 pub fn shown_part(text: &str) -> &str {
     let text = text.strip_suffix("-***").unwrap_or(text);
     text.get(..SHOWN).unwrap_or(text)
 }
 
-/// What is kept of a key's secret part. Stored as one text: hex digits, or the hash of another server.
+/// The hash of a key's secret. Stored as a string: either hex digits or another server's hash format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum KeyHash {
-    /// A fast hash: of keys that were made here, or used here once.
+    /// The hash of a key that was created here, or was imported and has since been used.
     Fast(SecretHash),
     /// The slow hash of a key that was imported and has not been used since.
     Slow(SlowHash),
 }
 
-/// A hash as bcrypt writes it (`$2a$10$` and 53 characters), or Argon2id (`$argon2id$v=19$m=19456,t=2,p=1$`, the
-/// salt, `$`, and the hash); or Headscale 0.30's, which is not slow: `$sha256$` and 64 hex digits. Prints as redacted.
+/// An imported hash, which is redacted in debug output.
+///
+/// The supported formats are bcrypt (`$2a$10$` and 53 characters), Argon2id (`$argon2id$v=19$m=19456,t=2,p=1$`, the
+/// salt, `$` and the hash), and Headscale 0.30's SHA-256 (`$sha256$` and 64 hex digits), although the last is not slow.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct SlowHash(String);
 
-/// What a hash by Argon2id says.
+/// A parsed Argon2id hash.
 pub struct Argon2id {
     pub memory_kib: u32,
     pub passes: u32,
@@ -53,19 +54,19 @@ pub struct Argon2id {
     pub hash: Vec<u8>,
 }
 
-/// A text was no hash of a key. It is not repeated.
+/// An invalid key hash. The error does not include the input.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyHashError {
-    /// None of the three forms.
+    /// The format is not recognized.
     #[error(
         "not a key's hash: expected 64 hex digits, bcrypt's \"$2a$10$\" and 53 characters, or what begins with \
          \"$argon2id$v=19$\" or \"$sha256$\""
     )]
     Form,
-    /// It would keep a replica busy for seconds.
+    /// Verifying the hash would keep a replica busy for seconds.
     #[error("a bcrypt hash of cost {0}: at most {MAX_BCRYPT_COST} is accepted")]
     Cost(u32),
-    /// The same.
+    /// Verifying the hash would keep a replica busy for seconds.
     #[error(
         "an Argon2id hash that takes {memory_kib} KiB and {passes} passes: at most {} and {} are accepted",
         MAX_ARGON2ID.0,
@@ -75,13 +76,13 @@ pub enum KeyHashError {
 }
 
 impl KeyHash {
-    /// Whether it is the fast hash of this secret; in constant time.
+    /// Returns true if this is a fast hash equal to `secret`. Compares in constant time.
     pub fn is(&self, secret: &SecretHash) -> bool {
         use subtle::ConstantTimeEq;
         matches!(self, Self::Fast(hash) if bool::from(hash.0.ct_eq(&secret.0)))
     }
 
-    /// The slow hash, if that is all there is.
+    /// Returns the slow hash, unless the key has a fast one.
     pub fn slow(&self) -> Option<&SlowHash> {
         match self {
             Self::Fast(_) => None,
@@ -97,17 +98,17 @@ impl From<SecretHash> for KeyHash {
 }
 
 impl SlowHash {
-    /// The text, for a check.
+    /// Returns the encoded hash, for verification.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// What it says; `None`: it is by another algorithm.
+    /// Parses the hash, or returns `None` if it is not Argon2id.
     pub fn argon2id(&self) -> Option<Argon2id> {
         Argon2id::parse(&self.0)
     }
 
-    /// The SHA-256 of the secret; `None`: it is by another algorithm.
+    /// Returns the SHA-256 digest of the secret, or `None` if the hash uses another algorithm.
     pub fn sha256(&self) -> Option<[u8; 32]> {
         sha256(&self.0)
     }

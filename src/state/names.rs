@@ -6,11 +6,11 @@ use imbl::OrdMap;
 const MAX_LABEL: usize = 63;
 /// The longest name with all its labels and dots, in bytes (RFC 1035).
 const MAX_FQDN: usize = 255;
-/// The longest base whose numbered form is never cut, whatever the number.
+/// The longest base name that fits any numeric suffix without truncation.
 const MAX_UNCUT_BASE: usize = MAX_LABEL - 21;
-/// What a node is called whose host name has nothing that a label may hold.
+/// The fallback label for a host name with no usable characters.
 const NAMELESS: &str = "node";
-/// Suffixes that machines put behind their host name by themselves.
+/// Suffixes that operating systems append to host names automatically.
 const LOCAL_SUFFIXES: [&str; 3] = [".localdomain", ".local", ".lan"];
 
 /// Labels that software looks up in its search domains, and then trusts: proxy discovery, IPv6 tunnel discovery, mail
@@ -22,7 +22,7 @@ pub(super) fn is_reserved(label: &str) -> bool {
     RESERVED.contains(&label)
 }
 
-/// The label that a host name gives: lower case, letters, digits and dashes.
+/// Converts a host name to a label of lowercase letters, digits and dashes.
 pub(super) fn sanitize(hostname: &str) -> String {
     let hostname = hostname.trim().trim_end_matches('.');
     let name = LOCAL_SUFFIXES
@@ -46,7 +46,7 @@ pub(super) fn sanitize(hostname: &str) -> String {
     if label.is_empty() { NAMELESS.into() } else { label.into() }
 }
 
-/// A text is not a valid node name.
+/// An invalid node name.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum NameError {
     #[error("it is empty")]
@@ -86,14 +86,13 @@ pub(super) fn validate(name: &str, base_domain: &str) -> Result<(), NameError> {
     }
 }
 
-/// Where the search for a free `-N` starts, so that ten thousand machines of one
-/// host name do not cost a search of ten thousand each. A hint only: every
-/// suffix below it is taken, but without hints the search finds the same.
+/// Caches where the search for a free `-N` suffix starts, so that registering many nodes with the same host name does
+/// not take quadratic time. Every suffix below the hint is taken, so the result is the same without it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FreeSuffixes(OrdMap<String, u64>);
 
 impl FreeSuffixes {
-    /// `base` if it is free, else `base-N` with the smallest `N` from 1 that is free.
+    /// Returns `base` if it is free, or else `base-N` with the smallest free `N`, starting at 1.
     pub fn choose(&mut self, base: &str, is_taken: impl Fn(&str) -> bool) -> String {
         if !is_taken(base) {
             return base.into();
@@ -108,13 +107,13 @@ impl FreeSuffixes {
             }
         };
         if hinted {
-            // The name that was found may still not be used, so it stays possible.
+            // The caller may not use the name, so the next search starts with it.
             self.0.insert(base.into(), number - 1);
         }
         name
     }
 
-    /// A name is free again.
+    /// Marks a name as free.
     pub fn release(&mut self, name: &str) {
         let Some((base, digits)) = name.rsplit_once('-') else { return };
         let Ok(number) = digits.parse::<u64>() else { return };

@@ -1,27 +1,27 @@
-//! Programs that have tokens for the API.
+//! OAuth clients for the API.
 
 use super::record::Tag;
 use super::{KeyHash, Scope, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// An OAuth client: with its secret (`hskey-client-ID-SECRET`) a program gets tokens for the API that are good for
-/// an hour. Tokens themselves are not kept.
+/// An OAuth client, which exchanges its secret (`hskey-client-ID-SECRET`) for API tokens that are valid for an hour.
+/// Tokens are not stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OauthClient {
-    /// Unique, shown; 12 hex digits.
+    /// A unique, public identifier of 12 hex digits.
     pub id: String,
     pub hash: KeyHash,
-    /// What its tokens may do; not empty.
+    /// The scopes of the client's tokens. Never empty.
     pub scopes: BTreeSet<Scope>,
-    /// The tags that its tokens may give, with those that the policy lets these tags own.
+    /// The tags that the client's tokens can assign, in addition to the tags that these own in the policy.
     pub tags: BTreeSet<Tag>,
     pub created: Time,
     #[serde(default, skip_serializing_if = "KeyNote::is_empty")]
     pub note: KeyNote,
 }
 
-/// As records and logs name it: `OAuth client 0123456789ab (Terraform)`.
+/// Formats the client for logs and audit entries: `OAuth client 0123456789ab (Terraform)`.
 impl std::fmt::Display for OauthClient {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { id, note: KeyNote { description, .. }, .. } = self;
@@ -30,15 +30,15 @@ impl std::fmt::Display for OauthClient {
     }
 }
 
-/// What is kept of a key for people. Only of tagged keys for machines the creator decides something: whose personal
-/// node becomes tagged with it.
+/// Descriptive metadata for a key. It affects behavior only for auth keys: the creator determines whose personal node a
+/// tagged key can convert, and whether the key is a member's own.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KeyNote {
-    /// The user who made it, or for whom it was made. May be deleted since.
+    /// The user that the key was created by or for, who may have been deleted since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub creator: Option<UserId>,
-    /// In its maker's words, on one line, since it stands in tables and in the record of changes; may be empty.
+    /// Free text, which may be empty. Limited to one line because it appears in tables and the audit log.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub description: String,
 }
@@ -47,7 +47,7 @@ impl KeyNote {
     /// The longest description, in characters, as in Headscale.
     pub const MAX_DESCRIPTION: usize = 50;
 
-    /// Whether it says nothing.
+    /// Returns true if there is no creator or description.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }

@@ -1,4 +1,4 @@
-//! What became of a command: for the one who asked.
+//! The results of commands.
 
 use super::record::*;
 use super::{ConsoleSession, NodeId, OauthClient, ReplicaId, User, UserId};
@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 /// A command's outcome: the same on every replica, and for every retry.
 pub type Outcome = Result<Done, Refused>;
 
-/// The command was applied.
+/// The result of a successful command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Done {
-    /// There is nothing to tell.
+    /// The command has no return value.
     Nothing,
     User(User),
     PreAuthKey(PreAuthKey),
@@ -19,24 +19,25 @@ pub enum Done {
     ConsoleSession(ConsoleSession),
     /// The node that was registered or changed; read it from a view.
     Node(NodeId),
-    /// An ephemeral node logged out, and is gone.
+    /// An ephemeral node logged out and was deleted.
     NodeGone,
     PolicyVersion(u64),
     /// One for each [`ClientReport`](super::ClientReport), in order.
     Reports(Vec<Result<(), Refused>>),
-    /// What `BackfillIps` changed, in words.
+    /// Human-readable descriptions of the changes made by `BackfillIps` or `Import`.
     Changes(Vec<String>),
 }
 
-/// The command was refused, and changed nothing. The texts are for people: an
-/// edge shows them as they are. Where Headscale has words for it, they are Headscale's.
+/// The reason a command was rejected. A rejected command changes nothing.
+///
+/// The messages are shown to users verbatim, and match Headscale's where it has an equivalent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refused {
     #[error("user already exists")]
     UserExists,
     #[error("user not found")]
     UserNotFound,
-    /// A name that no policy could name, or that would not print well.
+    /// The name cannot be referenced in a policy or displayed safely.
     #[error("invalid user name {name:?}: {reason}")]
     InvalidUserName { name: String, reason: String },
     #[error("user not empty: node(s) found")]
@@ -55,7 +56,7 @@ pub enum Refused {
     OauthClientNotFound,
     #[error("node not found")]
     NodeNotFound,
-    /// The node key that a client used is another node's, or no longer this node's.
+    /// The client's node key belongs to another node or has been replaced.
     #[error("node not found")]
     NodeKeyUnknown,
     #[error("given name is not a valid DNS label: {0}")]
@@ -67,7 +68,7 @@ pub enum Refused {
     #[error("failed to allocate IP: no address is free in {0}")]
     AddressesExhausted(String),
 
-    /// No pre-authenticated key has this text.
+    /// No auth key matches.
     #[error(
         "invalid pre auth key: it was deleted, or is another server's; make a new one with \"quorumscale preauthkeys create\""
     )]
@@ -82,10 +83,10 @@ pub enum Refused {
     TagsNotPermitted(String),
     #[error("node key already in use by another machine")]
     NodeKeyInUse,
-    /// The same machine, with the key of a node that another owner has on it.
+    /// The node key belongs to another owner's node on the same machine.
     #[error("this machine is logged in with this key for another owner: run \"tailscale logout\" on it first")]
     NodeKeyOfOtherOwner,
-    /// Another key got the same random prefix: one in 2^48.
+    /// The random prefix collided with another key's, which has a probability of 1 in 2^48.
     #[error("a key with this prefix exists already: try again")]
     KeyPrefixTaken,
     /// Several users have a node on this machine, and the tagged key names none of them.
@@ -98,13 +99,12 @@ pub enum Refused {
     ExtendingKey,
     #[error("node not found in registration cache")]
     LoginNotFound,
-    /// A stream of an earlier run of a replica, or of one that is gone.
+    /// The stream belongs to an earlier run of a replica, or to a removed replica.
     #[error("this replica was restarted or removed meanwhile: connect again")]
     ReplicaGone,
-    /// It was decided before.
     #[error("this login was already decided: run \"tailscale up\" on the machine again for a new one")]
     LoginDecided,
-    /// No SSH check has this id, or it expired.
+    /// The SSH check does not exist or has expired.
     #[error("no SSH session waits under this id: connect again for a new one")]
     SshCheckNotFound,
     #[error("this SSH session was already decided: connect again for a new one")]
@@ -113,11 +113,11 @@ pub enum Refused {
     TooManySshChecks(u64),
     #[error("too many logins are waiting for a decision: try again in {0} seconds")]
     TooManyLogins(u64),
-    /// The machine key of a request is not the one that the record belongs to.
+    /// The request's machine key differs from the record's.
     #[error("machine key does not match")]
     MachineMismatch,
 
-    /// No invitation has this id and key.
+    /// No invitation matches the ID and key.
     #[error(
         "there is no such invitation (any more): run \"quorumscale cluster invite\" on a member, and use the new token"
     )]
@@ -132,7 +132,7 @@ pub enum Refused {
     #[error("there are {0} invitations already, and no more are kept: revoke some (\"cluster invitations\")")]
     TooManyInvitations(usize),
 
-    /// What the decision relied on has changed: look again.
+    /// The state that the command was based on has changed. The caller should read it again and retry.
     #[error("the policy changed meanwhile: try again")]
     Stale,
     #[error("this cluster is already set up")]
@@ -148,13 +148,13 @@ pub enum Refused {
     ImportInvalid(String),
     #[error("this cluster is not set up yet: try again in a moment")]
     NotBootstrapped,
-    /// Its deadline passed, or its answer was already acknowledged.
+    /// The request's deadline has passed, or its outcome was already acknowledged.
     #[error("the request came too late to be applied: try again")]
     TooLate,
-    /// The change does not fit the current state. The text names the value and the remedy.
+    /// The change conflicts with the current state. The message includes the value and how to fix it.
     #[error("{0}")]
     Conflict(String),
-    /// What is to be removed does not exist. The text names it.
+    /// The item to remove does not exist. The message identifies it.
     #[error("{0}")]
     Missing(String),
     #[error("Idempotency-Key {0:?} was used for another request: use a new one")]
@@ -162,13 +162,13 @@ pub enum Refused {
 }
 
 impl Refused {
-    /// Whether the same request may succeed in a moment, without anybody's doing.
+    /// Returns true if a retry may succeed without any intervention.
     pub fn is_temporary(&self) -> bool {
         matches!(self, Self::Stale | Self::TooLate | Self::NotBootstrapped | Self::ReplicaGone)
     }
 }
 
-/// The synthetic user that tagged nodes are shown under.
+/// Returns the synthetic user that tagged nodes are shown under.
 pub fn tagged_devices() -> User {
     User {
         id: UserId::TAGGED_DEVICES,

@@ -1,19 +1,19 @@
-//! People as an identity provider knows them.
+//! User profiles from an identity provider.
 
 use serde::{Deserialize, Serialize};
 
-/// What a provider said of somebody who logged in, checked at the edge.
+/// The provider's claims about a user who logged in, already validated by the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderUser {
-    /// The issuer and the subject there: this, and nothing else, makes the user.
+    /// The issuer and subject. This is the only field that identifies the user.
     pub provider_id: String,
-    /// What they would be called; `None`: the provider gave no name that a user can have.
+    /// The preferred user name, or `None` if the provider sent no valid one.
     pub name: Option<String>,
     pub display_name: String,
-    /// `None`: there is none that can be trusted, and what was known before stays.
+    /// The trusted email address. If `None`, the stored address is kept.
     pub email: Option<String>,
     pub profile_pic_url: String,
-    /// Whether they keep their name where a local user has the same one. (Format 8.)
+    /// Whether the user keeps their name even if a local user has the same one. Requires format 8.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_name: bool,
 }

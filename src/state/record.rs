@@ -1,13 +1,11 @@
-//! What the cluster replicates, one type for each kind of record.
+//! The replicated record types.
 //!
-//! Records are stored and sent as JSON with named fields, so that the version
-//! before and the version after can read them: a new field has a default, and
-//! no field changes its meaning.
+//! Records are stored and sent as JSON with named fields, so that older and newer releases can read them. New fields
+//! must have a default, and existing fields must not change their meaning.
 //!
-//! Replicas of different releases must also write the same bytes for the same record, as
-//! they are compared with each other. So a new field comes after the others and is left out
-//! while it has its default (`#[serde(default, skip_serializing_if = "…")]`), and only a
-//! command of a format that all members know sets it ([`Command::format`](super::Command::format)).
+//! Replicas compare their state, so different releases must also serialize a record to the same bytes. Add new fields
+//! last, omit them while they have their default value (`#[serde(default, skip_serializing_if = "…")]`), and set them
+//! only from a command whose format all members support ([`Command::format`](super::Command::format)).
 //! `tests/fixtures/golden` holds the bytes that each release writes.
 
 use super::{ApiKeyId, AuthId, AuthKeyId, KeyHash, KeyNote, NodeId, ReplicaId, Role, Time, UserId, Wireguard};
@@ -18,21 +16,19 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-/// A tag, `tag:` included: a letter, then anything but spaces and control characters.
+/// A tag: `tag:`, a letter, and then any characters except whitespace and control characters.
 ///
-/// That is what Headscale takes in policies and keys (`tag:location:sgp1`). Tailscale's clients ask for fewer
-/// (`tailcfg.CheckTag`): letters of either case, digits and dashes.
+/// This matches the tags that Headscale accepts in policies and keys, such as `tag:location:sgp1`. Tailscale's clients
+/// are stricter (`tailcfg.CheckTag`), and allow only letters, digits and dashes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Tag(String);
 
-/// A text was not a [`Tag`]. The words are Headscale's.
+/// An error from parsing a [`Tag`]. The messages match Headscale's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TagError {
-    /// No `tag:` in front.
     #[error("tag must start with the string 'tag:'")]
     Prefix,
-    /// Something else than a letter in front.
     #[error("tag names must start with a letter, after 'tag:'")]
     FirstLetter,
     #[error("tags must not contain spaces or control characters")]
@@ -40,12 +36,12 @@ pub enum TagError {
 }
 
 impl Tag {
-    /// The text form, `tag:` included.
+    /// Returns the tag, including the `tag:` prefix.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether releases before format 8 can read it: they know small letters, digits and dashes only.
+    /// Returns true if releases before format 8 can read the tag. They allow only lowercase letters, digits and dashes.
     pub(super) fn is_plain(&self) -> bool {
         let name = self.0.strip_prefix("tag:").unwrap_or_default();
         name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
@@ -85,8 +81,7 @@ impl std::fmt::Display for Tag {
     }
 }
 
-/// Who owns a node, or what a pre-authenticated key makes its nodes belong to:
-/// a user, or tags, never both.
+/// The owner of a node, or of the nodes that an auth key registers: either a user or a set of tags.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Owner {
     /// A personal node.
@@ -96,7 +91,7 @@ pub enum Owner {
 }
 
 impl Owner {
-    /// Whether releases before format 8 can read it.
+    /// Returns true if releases before format 8 can read this value.
     pub(super) fn is_plain(&self) -> bool {
         match self {
             Self::User(_) => true,
@@ -105,14 +100,14 @@ impl Owner {
     }
 }
 
-/// A BLAKE2s-256 hash of a key's secret part. Keys are 256 random bits, so a
-/// fast hash gives nothing away. Two are compared in constant time.
+/// A BLAKE2s-256 hash of a key's secret. Secrets have 256 random bits, so a fast hash is safe. Comparison takes
+/// constant time.
 #[derive(Clone, Copy, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct SecretHash(pub [u8; 32]);
 
 impl SecretHash {
-    /// The hash of a secret's text.
+    /// Hashes a secret.
     pub fn of(secret: &str) -> Self {
         Self(*blake2s_simd::blake2s(secret.as_bytes()).as_array())
     }
@@ -146,11 +141,11 @@ impl From<SecretHash> for String {
     }
 }
 
-/// A pre-authenticated key: `hskey-auth-PREFIX-SECRET`.
+/// An auth key: `hskey-auth-PREFIX-SECRET`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PreAuthKey {
     pub id: AuthKeyId,
-    /// Unique, shown; 12 hex digits.
+    /// A unique, public identifier of 12 hex digits.
     pub prefix: String,
     pub hash: KeyHash,
     pub owner: Owner,
@@ -158,16 +153,16 @@ pub struct PreAuthKey {
     pub ephemeral: bool,
     /// Whether a single-use key was used; never set for a reusable one (as in Headscale).
     pub used: bool,
-    /// `None`: never.
+    /// `None` if the key never expires.
     pub expiration: Option<Time>,
     pub created: Time,
     #[serde(default, skip_serializing_if = "KeyNote::is_empty")]
     pub note: KeyNote,
-    /// When it was revoked, as Tailscale's API does it: such a key is expired, and kept for
+    /// When the key was revoked. As in Tailscale's API, a revoked key is expired and remains visible for
     /// [`REVOKED_KEPT`](super::REVOKED_KEPT).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoked: Option<Time>,
-    /// Whether its nodes need no approval.
+    /// Whether nodes that register with the key skip device approval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub preapproved: bool,
 }
@@ -183,10 +178,10 @@ impl PreAuthKey {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiKey {
     pub id: ApiKeyId,
-    /// Unique, shown; 12 hex digits, or 7 characters of an old one that was imported.
+    /// A unique, public identifier: 12 hex digits, or 7 characters for an imported legacy key.
     pub prefix: String,
     pub hash: KeyHash,
-    /// `None`: never.
+    /// `None` if the key never expires.
     pub expiration: Option<Time>,
     pub created: Time,
     #[serde(
@@ -198,7 +193,7 @@ pub struct ApiKey {
     /// A label for the key's holder, for the audit log; may be empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub owner: String,
-    /// When it last let somebody in, to the minute; `None`: never.
+    /// When the key was last used, rounded down to the minute.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_used: Option<Time>,
     /// The user who created the key in the console. The key never has more rights than this user.
@@ -206,7 +201,7 @@ pub struct ApiKey {
     pub user: Option<UserId>,
 }
 
-/// How a node came in.
+/// How a node was registered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RegisterMethod {
     AuthKey,
@@ -229,43 +224,41 @@ pub struct Node {
     pub machine_key: MachineKey,
     /// Unique among nodes.
     pub node_key: NodeKey,
-    /// Unknown until the node's first map request.
+    /// `None` until the node's first map request.
     pub disco_key: Option<DiscoKey>,
     pub owner: Owner,
     /// The MagicDNS label, unique among nodes.
     pub given_name: String,
-    /// Whether an administrator chose `given_name`; else it follows the host name.
+    /// Whether an admin chose `given_name`. Otherwise it follows the host name.
     pub renamed: bool,
     pub ipv4: Option<Ipv4Addr>,
     pub ipv6: Option<Ipv6Addr>,
-    /// `net_info` and `preferred_derp` here are the last that the node sent.
+    /// `net_info` and `preferred_derp` keep the last values that the node sent.
     pub hostinfo: Hostinfo,
     pub endpoints: Vec<Endpoint>,
     pub cap_ver: CapVer,
     pub created: Time,
-    /// When the node key stops being valid; `None`: never.
+    /// When the node key expires, if ever.
     pub expiry: Option<Time>,
-    /// Whether the passing of `expiry` has been applied.
+    /// Whether the expiry has been applied.
     pub expired: bool,
     /// When the node was last online, or registered.
     pub last_seen: Option<Time>,
     pub register_method: RegisterMethod,
-    /// The key it registered with, as long as that exists.
+    /// The auth key that the node registered with, until that key is deleted.
     pub auth_key: Option<AuthKeyId>,
-    /// Deleted by itself some time after it went away.
+    /// Whether the node is deleted automatically after a period of inactivity.
     pub ephemeral: bool,
-    /// For ephemeral nodes without a session: since when its inactivity counts, by the
-    /// clock that stands still while there is no leader. For one that has registered
-    /// and not polled since, that is in the future.
+    /// When an ephemeral node without a session became inactive, on the leader clock, which pauses while there is no
+    /// leader. This is in the future for a node that has registered but not polled yet.
     pub idle_since: Option<Time>,
-    /// Approved by an administrator or a policy, announced or not.
+    /// The routes approved by an admin or the policy, whether or not they are advertised.
     pub approved_routes: BTreeSet<IpNet>,
-    /// The session in which its client did not answer when it was last asked, as subnet
-    /// routers are. One that is closed says nothing any more.
+    /// The session in which a subnet router failed to answer its last probe. Ignored once that session is closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_in: Option<SessionId>,
-    /// The log index of the last command that changed what others see of this node,
-    /// whether it is in this record, its sessions or its primary routes.
+    /// The log index of the last command that changed how peers see this node, through its record, its sessions or its
+    /// primary routes.
     pub version: u64,
     /// Whether it has no access until an administrator approves it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -288,24 +281,25 @@ impl Node {
         self.ipv4.map(IpAddr::V4).into_iter().chain(self.ipv6.map(IpAddr::V6))
     }
 
-    /// Returns whether it offers to be an app connector. Personal nodes cannot: any user could attract the queries of others.
+    /// Returns true if the node offers to be an app connector. Personal nodes cannot, because any user could then
+    /// intercept other users' queries.
     pub fn offers_app_connector(&self) -> bool {
         matches!(self.owner, Owner::Tags(_)) && self.hostinfo.is_app_connector()
     }
 }
 
-/// One stream of one node on one replica. A node is online while it has one.
+/// Identifies a node's map stream on a replica. A node is online while it has at least one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SessionId {
     pub node: NodeId,
     pub replica: ReplicaId,
-    /// Of the replica: a number that is new each time it starts.
+    /// Identifies the replica's process, and changes on every start.
     pub incarnation: u64,
-    /// Counts on one incarnation of a replica.
+    /// A sequence number within the incarnation.
     pub number: u64,
 }
 
-/// A login that waits for somebody's decision (docs/contributing/protocol.md, "Logins that wait for a person").
+/// An interactive login that is waiting for approval (docs/contributing/protocol.md, "Logins that wait for a person").
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingLogin {
     pub id: AuthId,
@@ -313,48 +307,47 @@ pub struct PendingLogin {
     pub node_key: NodeKey,
     pub hostinfo: Hostinfo,
     pub cap_ver: CapVer,
-    /// What the client asked for.
+    /// The expiry that the client requested.
     pub expiry: Option<Time>,
-    /// Where the request came from; logins are bounded for each address.
+    /// The client's address. Pending logins are limited per address.
     pub source: IpAddr,
     pub created: Time,
-    /// Forgotten at this time, decided or not.
+    /// When the login is deleted, whether or not it has been decided.
     pub deadline: Time,
     pub verdict: LoginDecision,
-    /// As [`Registration::ephemeral`](super::Registration::ephemeral).
+    /// See [`Registration::ephemeral`](super::Registration::ephemeral).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ephemeral: bool,
 }
 
-/// What became of a pending login.
+/// The status of a pending login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LoginDecision {
     Waiting,
-    /// The node that it became.
+    /// The login registered this node.
     Registered(NodeId),
-    /// `auth approve` without a node: the client starts again (Headscale's behaviour).
+    /// Approved by `auth approve` without registering a node. The client starts a new login, as with Headscale.
     Approved,
     Rejected,
 }
 
-/// The policy in force, as its author wrote it.
+/// A version of the policy, exactly as it was submitted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PolicyText {
-    /// Counts from 1.
+    /// Starts at 1.
     pub version: u64,
     /// HuJSON.
     pub text: String,
     pub updated: Time,
-    /// Who set it: an API key by its prefix, an operating system's user on a replica, or
-    /// a replica's file.
+    /// The prefix of an API key, an OS user on a replica, or a replica's policy file.
     pub author: String,
-    /// The earlier version that it restored.
+    /// The earlier version that this one restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restores: Option<u64>,
 }
 
-/// What configuration decides about outcomes. From the first replica's file at
-/// bootstrap; the same on all replicas since.
+/// The settings that affect the outcome of commands. They are initialized from the first replica's file at bootstrap,
+/// and replicated from then on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     pub prefix_v4: Option<Ipv4Net>,
@@ -362,12 +355,12 @@ pub struct Settings {
     pub allocation: Allocation,
     /// Without a trailing dot; may be empty (no MagicDNS names).
     pub base_domain: String,
-    /// Default key expiry of personal nodes; zero: none.
+    /// The default key expiry for personal nodes. Zero disables expiry.
     pub node_expiry: Duration,
     pub ephemeral_timeout: Duration,
 }
 
-/// Addresses that new nodes do not get. An administrator can still assign them.
+/// A range excluded from automatic allocation. An admin can still assign its addresses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reservation {
     pub comment: String,
@@ -383,32 +376,31 @@ pub enum Allocation {
     Random,
 }
 
-/// The cluster's own identity and keys, made once at bootstrap.
+/// The cluster's identity and keys, generated at bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerKeys {
-    /// A random name that replicas check in each other.
+    /// A random ID with which replicas verify that they belong to the same cluster.
     pub cluster_id: String,
-    /// What clients know the server by: the Noise static key.
+    /// The Noise static key, which identifies the server to clients.
     pub noise_public: MachineKey,
-    /// Never used, but not zero: a client that is told a zero key asks for it again
-    /// and again (docs/contributing/protocol.md, "Server key").
+    /// Unused, but must be nonzero, because a client that receives a zero key keeps requesting it
+    /// (docs/contributing/protocol.md, "Server key").
     pub legacy_public: MachineKey,
     /// The private keys, encrypted under the data key; base64.
     pub sealed: String,
     /// The data key, encrypted under the cluster's shared secret; base64.
     pub wrapped_data_key: String,
-    /// The names of the clusters that this one was recovered from: their
-    /// replicas' data is out of date, and must not come back.
+    /// The IDs of the clusters that this one was recovered from. Their replicas have stale data and must not rejoin.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_cluster_ids: Vec<String>,
 }
 
-/// What a replica tells the others about itself when it starts.
+/// The information that a replica announces when it starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replica {
     pub id: ReplicaId,
     pub incarnation: u64,
-    /// When this incarnation said that it is up.
+    /// When this incarnation announced itself.
     pub since: Time,
     /// The release that it runs.
     pub version: String,
@@ -418,31 +410,31 @@ pub struct Replica {
     pub client_addresses: Vec<IpAddr>,
     /// Its relay, if it has one.
     pub relay: Option<Relay>,
-    /// Replicated settings that its own file contradicts: `key: here X, cluster Y`.
+    /// Replicated settings that differ from the replica's file, as `key: here X, cluster Y`.
     pub config_differs: Vec<String>,
-    /// How far it can be counted on; a new run starts with [`Standing::Serving`].
+    /// The replica's availability. Each run starts as [`Standing::Serving`].
     #[serde(default)]
     pub standing: Standing,
-    /// `devices.approval` in its file. New nodes need an approval if any replica has it.
+    /// The value of `devices.approval` in the replica's file. Unless the setting is stored in the cluster, new nodes
+    /// need approval if any replica enables it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub device_approval: bool,
 }
 
-/// How far a run of a replica can be counted on.
+/// The availability of one run of a replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Standing {
-    /// It serves clients.
+    /// The replica is serving clients.
     #[default]
     Serving,
-    /// It is stopping: its clients are going elsewhere.
+    /// The replica is shutting down, and its clients are moving to other replicas.
     Leaving,
-    /// The leader has not heard of it for the offline grace: whether its clients still
-    /// reach it is not known, so nobody is sent there, and a router that another one
-    /// can stand in for is not primary there.
+    /// The leader has had no contact with the replica for the offline grace period. Clients may be unable to reach it,
+    /// so none are directed to it, and its subnet routers lose their routes to any standby router.
     Away,
 }
 
-/// A replica's embedded DERP server: a region of its own (docs/contributing/protocol.md, "DERP map").
+/// A replica's embedded DERP server, which forms its own region (docs/contributing/protocol.md, "DERP map").
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relay {
     pub region_id: u32,
@@ -452,9 +444,9 @@ pub struct Relay {
     pub ipv4: Option<Ipv4Addr>,
     pub ipv6: Option<Ipv6Addr>,
     pub derp_port: u16,
-    /// 0: no STUN.
+    /// Zero if STUN is disabled.
     pub stun_port: u16,
-    /// SHA-256 of the certificate's DER, hex; `None`: the certificate has a CA that clients trust.
+    /// The hex SHA-256 digest of the DER certificate, or `None` if it is signed by a CA that clients trust.
     pub cert_sha256: Option<String>,
     /// For tests with a client that cannot pin a certificate.
     pub insecure_for_tests: bool,

@@ -15,7 +15,7 @@ pub enum Role {
     Admin,
 }
 
-/// A text is not the name of a [`Role`].
+/// An error from parsing a [`Role`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a role: use admin, network-admin, auditor or member")]
 pub struct RoleError(pub String);

@@ -1,36 +1,37 @@
-//! What a program may do with the API, by the names that Tailscale gives to it.
+//! OAuth scopes for the API, using Tailscale's names.
 
 use serde::{Deserialize, Serialize};
 
-/// The longest name, in characters: Tailscale's have up to 30.
+/// The maximum length of a scope. Tailscale's have up to 30 characters.
 const MAX_LENGTH: usize = 64;
 
-/// What it ends in if it lets nobody change anything.
+/// The suffix of read-only scopes.
 const READ: &str = ":read";
 
-/// One thing that an OAuth client may do: `auth_keys`, or only look at them: `auth_keys:read`.
-/// Names that no operation here asks for are kept, since programs for Tailscale's service may have them.
+/// A permission of an OAuth client, such as `auth_keys` or its read-only form `auth_keys:read`. Unknown scopes are
+/// accepted, because tools written for Tailscale's service may request them.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Scope(String);
 
-/// A text cannot be a [`Scope`]: requests separate them by spaces (RFC 6749, section 3.3).
+/// An invalid [`Scope`]. A scope must be one word, because requests separate scopes with spaces (RFC 6749, section
+/// 3.3).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is no scope: expected one word of at most {MAX_LENGTH} characters, such as auth_keys")]
 pub struct ScopeError(pub String);
 
 impl Scope {
-    /// What operations here ask for. Each is also there with `:read` at its end.
+    /// The scopes that this server's operations require. Each also has a `:read` form.
     pub const ASKED_FOR: [&str; 7] =
         ["auth_keys", "oauth_keys", "devices:core", "devices:routes", "policy_file", "feature_settings", "users"];
 
-    /// The text form.
+    /// Returns the scope as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether its holder may do what needs `wanted`: `all` is good for everything, `all:read` for all that
-    /// only looks, and every other one for itself and for looking.
+    /// Returns true if this scope grants `wanted`. `all` grants everything, `all:read` grants every read-only scope,
+    /// and any other scope grants itself and its read-only form.
     pub fn gives(&self, wanted: &str) -> bool {
         match self.0.as_str() {
             "all" => true,
@@ -39,13 +40,13 @@ impl Scope {
         }
     }
 
-    /// Whether any operation here asks for it, or for a part of it.
+    /// Returns true if the scope grants access to any operation on this server.
     pub fn is_of_use(&self) -> bool {
         let area = self.0.strip_suffix(READ).unwrap_or(&self.0);
         area == "all" || Self::ASKED_FOR.contains(&area)
     }
 
-    /// Whether its holder makes keys or nodes, which then need tags to belong to.
+    /// Returns true if the scope allows creating keys or nodes, which need tags as their owner.
     pub fn needs_tags(&self) -> bool {
         ["auth_keys", "devices:core"].contains(&self.as_str())
     }

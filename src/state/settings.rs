@@ -1,4 +1,4 @@
-//! Tailnet-wide settings that are stored in the cluster. `config` defines what they mean.
+//! Tailnet-wide settings that are stored in the cluster. The `config` crate interprets them.
 
 use super::{Settings, State};
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ pub enum StoredValue {
     Sealed(String),
 }
 
-/// A change to several settings, which is applied as a whole.
+/// An atomic change to one or more settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingsEdit {
     /// The [`State::settings_version`] that the change was validated against.

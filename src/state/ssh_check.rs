@@ -1,30 +1,30 @@
-//! SSH sessions that somebody has to let through (docs/contributing/protocol.md, "SSH checks").
+//! SSH sessions that require approval (docs/contributing/protocol.md, "SSH checks").
 
 use super::{AuthId, NodeId, Owner, Time};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// A session that waits for somebody's decision, on whichever replica.
+/// An SSH session that is waiting for approval through any replica.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SshCheck {
     pub id: AuthId,
-    /// The node that the session comes from.
+    /// The node that opens the session.
     pub source: NodeId,
-    /// The node that it goes to: it alone may wait for the verdict.
+    /// The target node. Only this node may wait for the verdict.
     pub destination: NodeId,
-    /// Whom the session becomes there.
+    /// The login name on the destination.
     pub local_user: String,
-    /// For how long an approval lets later sessions through; zero: this session alone.
+    /// How long an approval also covers later sessions. If zero, it covers only this session.
     pub period: Duration,
-    /// The policy that asked for the check.
+    /// The version of the policy that required the check.
     pub policy_version: u64,
     pub created: Time,
-    /// Forgotten at this time, decided or not.
+    /// When the check is deleted, whether or not it has been decided.
     pub deadline: Time,
     pub verdict: SshVerdict,
 }
 
-/// What became of a check.
+/// The status of an SSH check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SshVerdict {
     Waiting,
@@ -32,15 +32,15 @@ pub enum SshVerdict {
     Rejected,
 }
 
-/// That sessions from one node to another were let through, and until when they are.
+/// A temporary approval of SSH sessions from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SshApproval {
-    /// Who approved, as in [`PolicyText::author`](super::PolicyText::author).
+    /// The approver, in the format of [`PolicyText::author`](super::PolicyText::author).
     pub by: String,
     pub approved: Time,
-    /// Forgotten at this time.
+    /// When the approval expires.
     pub until: Time,
-    /// Whose nodes they were: one that changed hands is asked anew.
+    /// The nodes' owners at the time of approval. A change of owner invalidates the approval.
     pub source_owner: Owner,
     pub destination_owner: Owner,
 }

@@ -1,23 +1,21 @@
-//! A hash over all records that is kept up to date with each command: equal on
-//! replicas that have the same, at the cost of hashing what a command wrote.
+//! An incremental hash of all records, for comparing replicas. Each command hashes only the records that it writes.
 
 use super::table;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Number and hash of the records of each kind. Cloning is cheap.
+/// The record count and hash of each table. Cloning is cheap.
 ///
-/// A kind's hash is the sum of its records' BLAKE2s-256 hashes, as four little-endian
-/// 64-bit numbers, each modulo 2^64: the order in which records came does not matter, and
-/// a record is taken out by subtraction. It finds damage and wrong code; it is no proof
-/// against somebody who can choose records at will.
+/// A table's hash is the sum of its records' BLAKE2s-256 hashes, taken as four little-endian 64-bit words modulo 2^64.
+/// The sum is independent of insertion order, and a record is removed by subtraction. It detects corruption and bugs,
+/// but is not secure against an attacker who can choose records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StateHash {
-    /// By the first byte of the stored keys. Kinds without records are not there.
+    /// Keyed by table number, the first byte of a stored key. Empty tables are omitted.
     kinds: Arc<BTreeMap<u8, KindHash>>,
 }
 
-/// Of the records of one kind.
+/// The record count and hash of one table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KindHash {
     pub records: u64,
@@ -25,7 +23,7 @@ pub struct KindHash {
 }
 
 impl StateHash {
-    /// Counts a stored record in.
+    /// Adds a stored record to the hash.
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
         let kind = self.kind(key);
         kind.records = kind.records.wrapping_add(1);
@@ -34,7 +32,7 @@ impl StateHash {
         }
     }
 
-    /// Takes a stored record out.
+    /// Removes a stored record from the hash.
     pub fn remove(&mut self, key: &[u8], value: &[u8]) {
         let kind = self.kind(key);
         kind.records = kind.records.wrapping_sub(1);
@@ -46,17 +44,17 @@ impl StateHash {
         }
     }
 
-    /// Each kind's number and hash, by number.
+    /// Returns each table's number and hash, sorted by number.
     pub fn kinds(&self) -> impl Iterator<Item = (u8, KindHash)> + '_ {
         self.kinds.iter().map(|(number, kind)| (*number, *kind))
     }
 
-    /// The hash that [`StateHash::kinds`] came from.
+    /// Rebuilds a hash from the output of [`StateHash::kinds`].
     pub fn from_kinds(kinds: impl IntoIterator<Item = (u8, KindHash)>) -> Self {
         Self { kinds: Arc::new(kinds.into_iter().filter(|(_, kind)| *kind != KindHash::default()).collect()) }
     }
 
-    /// The names of the kinds that are not the same in both.
+    /// Returns the names of the tables that differ.
     pub fn differences(&self, other: &Self) -> BTreeSet<&'static str> {
         let numbers = self.kinds.keys().chain(other.kinds.keys());
         let different = numbers.filter(|number| self.kinds.get(number) != other.kinds.get(number));

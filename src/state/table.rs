@@ -1,7 +1,7 @@
-//! How records are kept: one ordered map for each kind, all declared in one place.
+//! The tables: one ordered map per record type.
 //!
-//! A stored key is the table's number and the record's key in a form whose bytes
-//! sort as the keys do; a stored value is the record as JSON.
+//! A stored key is the table's number followed by an order-preserving encoding of the record's key. A stored value is
+//! the record as JSON.
 
 use super::bookkeeping::{Clock, Counters, Incarnation, RememberedRequest};
 use super::index::{self, Indexes};
@@ -21,20 +21,20 @@ type ById<K, R> = IdMap<K, Arc<R>>;
 
 /// A kind of record.
 pub(super) trait Table {
-    /// The first byte of its stored keys. Never changes, never used again.
+    /// The first byte of the table's stored keys. Must never be changed or reused.
     const NUMBER: u8;
     type Key: RowKey;
     type Record: Serialize + DeserializeOwned + PartialEq + Send + Sync + 'static;
 
     fn get<'t>(tables: &'t Tables, key: &Self::Key) -> Option<&'t Arc<Self::Record>>;
-    /// Writes a record, or deletes it, and leaves the indexes as they are.
+    /// Writes or deletes a record without updating the indexes.
     fn set(tables: &mut Tables, key: Self::Key, record: Option<Arc<Self::Record>>);
-    /// Keeps what is derived from the records of this table.
+    /// Updates the indexes after a record has changed.
     fn reindex(indexes: &mut Indexes, key: &Self::Key, old: Option<&Self::Record>, new: Option<&Self::Record>);
-    /// Notes that a command wrote this record.
+    /// Adds the key to a command's write set.
     fn touch(touched: &mut WriteSet, key: &Self::Key);
 
-    /// Replaces the record `old` in the table and in the indexes. `None`: there is none.
+    /// Replaces `old` with `new` in the table and its indexes. `None` means that the record is absent.
     fn replace(state: &mut State, key: Self::Key, old: Option<&Self::Record>, new: Option<Arc<Self::Record>>) {
         Self::reindex(&mut state.indexes, &key, old, new.as_deref());
         Self::set(&mut state.tables, key, new);
@@ -76,13 +76,13 @@ macro_rules! tables {
         )*
 
         impl Tables {
-            /// All records in the order of their stored keys.
+            /// Returns all records, sorted by stored key.
             pub fn rows(&self) -> impl Iterator<Item = Row> + '_ {
                 std::iter::empty()$(.chain(self.$field.iter().map(|(key, record)| row::<$Table>(key, record))))*
             }
         }
 
-        /// The kind of record that has this stored key.
+        /// Returns the name of the table that a stored key belongs to.
         pub(super) fn kind(key: &[u8]) -> &'static str {
             match key.first() {
                 $(Some($number) => stringify!($field),)*
@@ -153,28 +153,28 @@ fn load_into<T: Table>(state: &mut State, name: &str, key: &[u8], value: &[u8]) 
     let error = |reason: String| LoadError { table: name.into(), key: hex::encode(key), reason };
     let row_key = T::Key::read(&key[1..]).ok_or_else(|| error("its key is malformed".into()))?;
     let record: T::Record = serde_json::from_slice(value).map_err(|e| error(e.to_string()))?;
-    // As this release writes it: an older one may have written it in another form.
+    // Hash this release's encoding, because an older release may have encoded the record differently.
     state.state_hash.add(key, &stored_value(&record));
     T::replace(state, row_key, None, Some(Arc::new(record)));
     Ok(())
 }
 
-/// The key under which a record is stored.
+/// Encodes a record's key for storage.
 pub(super) fn stored_key<T: Table>(key: &T::Key) -> Vec<u8> {
     let mut bytes = vec![T::NUMBER];
     key.write(&mut bytes);
     bytes
 }
 
-/// A record as it is stored.
+/// Encodes a record for storage.
 pub(super) fn stored_value<R: Serialize + ?Sized>(record: &R) -> Vec<u8> {
     serde_json::to_vec(record).expect("records have string keys and no failing serialisers")
 }
 
-/// A key whose stored bytes sort as the key does.
+/// A key with an order-preserving encoding.
 pub(super) trait RowKey: Ord + Clone + 'static {
     fn write(&self, bytes: &mut Vec<u8>);
-    /// `None`: these bytes were not written by [`RowKey::write`].
+    /// Decodes the output of [`RowKey::write`]. Returns `None` if the bytes are malformed.
     fn read(bytes: &[u8]) -> Option<Self>;
 }
 
@@ -263,7 +263,7 @@ impl RowKey for (ReplicaId, String) {
     }
 }
 
-/// A zero byte is in no URL, and so tells the two apart.
+/// A zero byte separates the two fields, because it cannot occur in a URL.
 impl RowKey for CertificateId {
     fn write(&self, bytes: &mut Vec<u8>) {
         bytes.extend([self.directory.as_bytes(), &[0], self.host_name.as_bytes()].concat());
@@ -326,7 +326,7 @@ mod tests {
         assert!(stored.is_sorted(), "stored keys sort as the keys do: {keys:?}");
     }
 
-    /// What a release knows of a record, and what a later one knows of it.
+    /// A record as an older release defines it. `After` adds the fields of a newer release.
     #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
     struct Before {
         id: u64,
@@ -347,7 +347,7 @@ mod tests {
         let (before, after) =
             (Before { id: 7, name: None }, After { id: 7, name: None, novelty: None, more: Vec::new() });
         assert_eq!(stored_value(&before), stored_value(&after));
-        // Each reads what the other wrote, and writes the same bytes again.
+        // Each release can read the other's record and writes back identical bytes.
         let read: After = serde_json::from_slice(&stored_value(&before)).expect("read");
         assert_eq!((&read, stored_value(&read)), (&after, stored_value(&before)));
         let read: Before = serde_json::from_slice(&stored_value(&after)).expect("read");

@@ -1,14 +1,14 @@
-//! Records that tests in all parts of the crate begin with.
+//! Fixtures shared by the tests of this and other crates.
 
 use super::{COMMAND_FORMAT, Replica, ReplicaId, Standing, Time};
 
-/// A run of a replica as it announces itself, without addresses and a relay. A test that needs more says
-/// what: `Replica { client_addresses, ..replica(2, 1) }`.
+/// Returns a replica without addresses or a relay. Override fields as needed:
+/// `Replica { client_addresses, ..replica(2, 1) }`.
 pub fn replica(id: u64, incarnation: u64) -> Replica {
     Replica {
         id: ReplicaId(id),
         incarnation,
-        // When it is applied, the log's time takes this one's place.
+        // Replaced with the command's time when it is applied.
         since: Time(0),
         version: "test".into(),
         command_format: COMMAND_FORMAT,

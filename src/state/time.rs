@@ -1,4 +1,4 @@
-//! Points in time as state keeps them. State reads no clock: they come in commands.
+//! Timestamps. The state never reads a clock, and takes the time from commands instead.
 
 use serde::{Deserialize, Serialize};
 use std::{fmt, time::Duration};
@@ -9,12 +9,12 @@ use std::{fmt, time::Duration};
 pub struct Time(pub i64);
 
 impl Time {
-    /// This machine's clock. For edges and the proposer; never inside `state`.
+    /// Returns the system time. For request handlers and the proposer only; never call it while applying a command.
     pub fn now() -> Self {
         Self(jiff::Timestamp::now().as_millisecond())
     }
 
-    /// This time as the time library's type (clamped to the years that it knows).
+    /// Converts to a `jiff` timestamp, clamped to its supported range.
     pub fn to_jiff(self) -> jiff::Timestamp {
         jiff::Timestamp::from_millisecond(self.0).unwrap_or(if self.0 < 0 {
             jiff::Timestamp::MIN
@@ -23,12 +23,12 @@ impl Time {
         })
     }
 
-    /// How long after another time this is; nothing, if it is not.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
     pub fn since(self, earlier: Time) -> Duration {
         Duration::from_millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
 
-    /// From the time library's type; what is finer than a millisecond is cut.
+    /// Converts from a `jiff` timestamp, truncating to milliseconds.
     pub fn from_jiff(t: jiff::Timestamp) -> Self {
         Self(t.as_millisecond())
     }

@@ -3,7 +3,7 @@
 use super::{Time, UserAccess, UserId};
 use serde::{Deserialize, Serialize};
 
-/// A person. Names are unique.
+/// A user. Names are unique, except that a user from an identity provider can share a local user's name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
     pub id: UserId,
@@ -11,7 +11,7 @@ pub struct User {
     pub display_name: String,
     pub email: String,
     pub profile_pic_url: String,
-    /// `oidc`, or empty for a user that an administrator made.
+    /// `oidc`, or empty for a local user.
     pub provider: String,
     pub provider_id: String,
     pub created: Time,

@@ -4,18 +4,18 @@ use super::{Node, Owner, Role, STRICT_ACCESS_FORMAT, State, Time, UserId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// What decides about a user's access, in addition to their name.
+/// A user's groups, role and status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserAccess {
     /// The groups at the identity provider, as policies name them: `group:NAME@PROVIDER`.
     pub groups: BTreeSet<String>,
     pub role: Role,
-    /// Whether the identity provider no longer confirms them. Their personal nodes have no access then.
+    /// Whether the identity provider has rejected the user. If so, their personal nodes have no access.
     pub disabled: bool,
 }
 
 impl UserAccess {
-    /// Returns whether it is that of an ordinary member without groups.
+    /// Returns true for an enabled member without groups.
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
@@ -29,7 +29,7 @@ impl UserAccess {
     }
 }
 
-/// The token with which the leader asks the identity provider about a user.
+/// The token that the leader uses to revalidate a user with the identity provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefreshToken {
     pub issuer: String,
@@ -37,7 +37,7 @@ pub struct RefreshToken {
     pub subject: String,
     /// The token, encrypted under the cluster's data key.
     pub sealed: String,
-    /// When the provider last described the user.
+    /// When the user's claims were last refreshed.
     pub refreshed: Time,
     /// The `oidc.client_id` that the token was issued to. Releases before 0.3.0 did not record it.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,4 @@
-//! The state itself, and how it is read.
+//! The replicated state and its queries.
 
 use super::index::Indexes;
 use super::table::{self, Tables};
@@ -20,19 +20,18 @@ pub struct State {
     pub(super) state_hash: StateHash,
 }
 
-/// What applying one command gave.
+/// The result of applying a command.
 #[derive(Debug)]
 pub struct Applied {
-    /// For the one who asked.
+    /// The result for the proposer.
     pub outcome: Outcome,
-    /// For everyone else. Empty when nothing changed.
+    /// The notifications for subscribers. Empty if nothing changed.
     pub changes: Vec<Change>,
     /// The records to store, in the same batch as the applied index.
     pub rows: Vec<Row>,
 }
 
-/// One stored record: a key that starts with its table's number, and a value;
-/// no value: the record is deleted.
+/// A stored record. The key starts with the table's number, and a value of `None` deletes the record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
     pub key: Vec<u8>,
@@ -40,7 +39,7 @@ pub struct Row {
 }
 
 impl Row {
-    /// The name of the kind of record that has this stored key.
+    /// Returns the name of the table that a stored key belongs to.
     pub fn kind(key: &[u8]) -> &'static str {
         table::kind(key)
     }
@@ -56,17 +55,17 @@ pub struct LoadError {
 }
 
 impl State {
-    /// Applies the command at `index` of the log, which is higher than the last one's.
+    /// Applies the command at log position `index`, which must be higher than the last applied index.
     pub fn apply(&mut self, index: u64, proposal: &Proposal) -> Applied {
         apply::apply(self, index, proposal)
     }
 
-    /// All records, in the order of their keys: what a snapshot holds.
+    /// Returns all records, sorted by key. This is the content of a snapshot.
     pub fn rows(&self) -> impl Iterator<Item = Row> + '_ {
         self.tables.rows()
     }
 
-    /// The state that [`State::rows`] came from.
+    /// Rebuilds a state from the output of [`State::rows`].
     pub fn load(rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<Self, LoadError> {
         let mut state = Self::default();
         for (key, value) in rows {
@@ -75,13 +74,13 @@ impl State {
         Ok(state)
     }
 
-    /// What [`State::hash`] says, kind by kind, without reading everything: it is kept
-    /// up to date by each command.
+    /// Returns the per-table hashes. Unlike [`State::hash`], this reads no records, because each command updates them
+    /// incrementally.
     pub fn state_hash(&self) -> &StateHash {
         &self.state_hash
     }
 
-    /// BLAKE2s-256 over all records in order: equal on replicas at one index.
+    /// Computes a BLAKE2s-256 hash of all records in order. Replicas at the same index have the same hash.
     pub fn hash(&self) -> [u8; 32] {
         let mut hash = blake2s_simd::State::new();
         for row in self.rows() {
@@ -94,7 +93,7 @@ impl State {
         *hash.finalize().as_array()
     }
 
-    /// Changes one byte of the first user's name, as bad memory might.
+    /// Flips a bit in the first user's name to simulate memory corruption.
     #[cfg(any(test, feature = "testing"))]
     pub fn corrupt_a_user(&mut self) {
         let (id, user) = self.tables.users.iter().next().map(|(id, user)| (id, user.clone())).expect("a user");
@@ -104,22 +103,22 @@ impl State {
         self.tables.users.insert(id, Arc::new(user));
     }
 
-    /// The log index of the last applied command; 0 for none.
+    /// Returns the log index of the last applied command, or 0 if there is none.
     pub fn index(&self) -> u64 {
         self.tables.clock.get(&()).map_or(0, |clock| clock.index)
     }
 
-    /// The latest time that a command brought: the cluster's clock.
+    /// Returns the cluster's time, which is the latest timestamp of any applied command.
     pub fn clock(&self) -> Time {
         self.tables.clock.get(&()).map_or(Time::default(), |clock| clock.time)
     }
 
-    /// When a [`Command::Tick`] next has something to do.
+    /// Returns the next time at which a [`Command::Tick`] is needed.
     pub fn next_due(&self) -> Option<Time> {
         apply::tick::next_due(self)
     }
 
-    /// `None` before bootstrap.
+    /// Returns the settings, or `None` before bootstrap.
     pub fn settings(&self) -> Option<&Arc<Settings>> {
         self.tables.settings.get(&())
     }
@@ -129,52 +128,52 @@ impl State {
         self.settings().map_or("", |settings| &settings.base_domain)
     }
 
-    /// Returns the nodes that offer to be app connectors. The policy says for which domains they are.
+    /// Returns the nodes that offer to be app connectors. The policy assigns their domains.
     pub fn app_connectors(&self) -> impl Iterator<Item = &Arc<Node>> + '_ {
         self.indexes.app_connector.iter().filter_map(|id| self.node(*id))
     }
 
-    /// `None` before bootstrap.
+    /// Returns the server's keys, or `None` before bootstrap.
     pub fn server_keys(&self) -> Option<&Arc<ServerKeys>> {
         self.tables.server_keys.get(&())
     }
 
-    /// The import that filled this cluster; `None`: there was none.
+    /// Returns the import that populated this cluster, if any.
     pub fn imported(&self) -> Option<&Arc<Imported>> {
         self.tables.imports.get(&())
     }
 
-    /// `None`: nobody has asked for it yet.
+    /// Returns the state of a certificate, or `None` if it has not been requested yet.
     pub fn certificate(&self, id: &CertificateId) -> Option<&Arc<Certificate>> {
         self.tables.certificates.get(id)
     }
 
-    /// All that a CA was asked for and that are of use.
+    /// Returns all certificates that have been requested and not yet pruned.
     pub fn certificates(&self) -> impl Iterator<Item = (&CertificateId, &Arc<Certificate>)> + '_ {
         self.tables.certificates.iter()
     }
 
-    /// The policy in force; `None`: none was ever set.
+    /// Returns the current policy, or `None` if none has been set.
     pub fn policy(&self) -> Option<&Arc<PolicyText>> {
         self.tables.policy.get(&())
     }
 
-    /// The version of the policy in force, 0 for none: what a decision names.
+    /// Returns the current policy's version, or 0 if there is none. Commands use it to detect stale decisions.
     pub fn policy_version(&self) -> u64 {
         self.policy().map_or(0, |p| p.version)
     }
 
-    /// The policies that are known, from the newest, which is in force, to the oldest.
+    /// Returns the current policy followed by the earlier versions, newest first.
     pub fn policy_versions(&self) -> impl Iterator<Item = &Arc<PolicyText>> + '_ {
         self.policy().into_iter().chain(self.tables.policy_history.values().rev())
     }
 
-    /// The policy of this version, if it is kept.
+    /// Returns a version of the policy, if it is still in the history.
     pub fn policy_of_version(&self, version: u64) -> Option<&Arc<PolicyText>> {
         self.policy().filter(|policy| policy.version == version).or_else(|| self.tables.policy_history.get(&version))
     }
 
-    /// By id, ascending.
+    /// Returns all users, sorted by ID.
     pub fn users(&self) -> impl Iterator<Item = &Arc<User>> + '_ {
         self.tables.users.values()
     }
@@ -187,32 +186,32 @@ impl State {
         self.tables.refresh_tokens.get(&user)
     }
 
-    /// By user, ascending.
+    /// Returns all refresh tokens, sorted by user ID.
     pub fn refresh_tokens(&self) -> impl Iterator<Item = (UserId, &Arc<RefreshToken>)> + '_ {
         self.tables.refresh_tokens.iter().map(|(user, token)| (*user, token))
     }
 
-    /// Where a provider's user shares the name of a local one: the local one.
+    /// Looks up a user by name. A local user takes precedence over a provider's user with the same name.
     pub fn user_by_name(&self, name: &str) -> Option<&Arc<User>> {
         let first = (name.to_owned(), false, UserId(0));
         let (_, _, id) = self.indexes.user_by_name.range(first..).next().filter(|(found, ..)| found == name)?;
         self.user(*id)
     }
 
-    /// The user that an identity provider knows by this identity.
+    /// Looks up a user by their identity at the provider.
     pub fn user_by_provider_id(&self, provider_id: &str) -> Option<&Arc<User>> {
         let first = (provider_id.to_owned(), UserId(0));
         let (found, id) = self.indexes.user_by_provider_id.range(first..).next()?;
         self.user(*id).filter(|_| found == provider_id)
     }
 
-    /// By id, ascending.
+    /// Returns all nodes, sorted by ID.
     pub fn nodes(&self) -> impl Iterator<Item = &Arc<Node>> + '_ {
         self.tables.nodes.values()
     }
 
-    /// The nodes that are not the same record in both states, as they are in this and in
-    /// the other one. The work follows the differences.
+    /// Returns the nodes that differ between two states, as pairs of the record in `self` and in `other`. The cost is
+    /// proportional to the number of differences.
     pub fn differing_nodes<'s>(
         &'s self,
         other: &'s Self,
@@ -220,7 +219,7 @@ impl State {
         self.tables.nodes.diff(&other.tables.nodes).into_iter().map(sides)
     }
 
-    /// As [`State::differing_nodes`].
+    /// Returns the users that differ between two states. See [`State::differing_nodes`].
     pub fn differing_users<'s>(
         &'s self,
         other: &'s Self,
@@ -232,7 +231,8 @@ impl State {
         self.tables.nodes.len()
     }
 
-    /// Returns how many nodes are [shown online](Self::is_shown_online). This reads the sessions, but no node.
+    /// Returns how many nodes are [shown online](Self::is_shown_online). Scans the sessions without reading node
+    /// records.
     pub fn online_count(&self) -> usize {
         let mut previous = None;
         let nodes = self.sessions().map(|session| session.node).filter(|node| previous.replace(*node) != Some(*node));
@@ -247,7 +247,7 @@ impl State {
         self.indexes.ephemeral_nodes
     }
 
-    /// By id, ascending.
+    /// Returns the nodes that are waiting for approval, sorted by ID.
     pub fn nodes_awaiting_approval(&self) -> impl Iterator<Item = &Arc<Node>> + '_ {
         self.indexes.node_awaiting_approval.iter().filter_map(|id| self.node(*id))
     }
@@ -289,18 +289,18 @@ impl State {
         prefix.contains(&address).then_some(*prefix)
     }
 
-    /// Whether there was a node with this id that is deleted: no other will have it.
+    /// Returns true if this ID belonged to a node that has been deleted. IDs are never reused.
     pub fn is_deleted_node(&self, id: NodeId) -> bool {
         let last = self.tables.counters.get(&()).map_or(0, |counters| counters.nodes);
         (1..=last).contains(&id.0) && self.node(id).is_none()
     }
 
-    /// The nodes of one machine: one for each user that logged in on it.
+    /// Returns a machine's nodes. It has one for each user who has logged in on it.
     pub fn nodes_of_machine(&self, key: &MachineKey) -> impl Iterator<Item = &Arc<Node>> + '_ {
         members(&self.indexes.node_of_machine, *key).filter_map(|id| self.node(id))
     }
 
-    /// The personal nodes of one user.
+    /// Returns a user's personal nodes.
     pub fn nodes_of_user(&self, user: UserId) -> impl Iterator<Item = &Arc<Node>> + '_ {
         members(&self.indexes.node_of_user, user).filter_map(|id| self.node(id))
     }
@@ -313,18 +313,18 @@ impl State {
         }
     }
 
-    /// Whether the node has a session.
+    /// Returns true if the node has a session.
     pub fn is_online(&self, node: NodeId) -> bool {
         self.sessions_of(node).next().is_some()
     }
 
-    /// Whether others see the node as online: it has a session, and its key has not expired. The client of an expired
-    /// node stays connected, but nobody reaches it.
+    /// Returns true if peers see the node as online: it has a session and its key has not expired. An expired node's
+    /// client stays connected but is unreachable.
     pub fn is_shown_online(&self, node: &Node) -> bool {
         !node.expired && self.is_online(node.id)
     }
 
-    /// All open sessions, by node.
+    /// Returns all open sessions, sorted by node.
     pub fn sessions(&self) -> impl Iterator<Item = SessionId> + '_ {
         self.tables.sessions.keys().copied()
     }
@@ -339,13 +339,12 @@ impl State {
         sessions.chunk_by(|a, b| a.0 == b.0).filter(|of_node| of_node.iter().all(|(_, there)| *there)).count()
     }
 
-    /// The runs of replicas (replica and incarnation) that have open sessions.
+    /// Returns the replica ID and incarnation of each run that has open sessions.
     pub fn runs_with_sessions(&self) -> impl Iterator<Item = (ReplicaId, u64)> + '_ {
         self.indexes.sessions_of_run.keys().copied()
     }
 
-    /// Whether a node has a session on a replica that can be counted on, in which its client
-    /// is not known to be silent.
+    /// Returns true if the node has a session that is on an available replica and has not failed a probe.
     pub fn is_reached(&self, node: NodeId) -> bool {
         let silent_in = self.node(node).and_then(|node| node.silent_in);
         let is_away = |session: &SessionId| {
@@ -355,7 +354,7 @@ impl State {
         self.sessions_of(node).any(|session| Some(session) != silent_in && !is_away(&session))
     }
 
-    /// The highest format of the commands so far: what a replica must know to apply the log.
+    /// Returns the highest command format applied so far. A replica must support it to apply the log.
     pub fn command_format(&self) -> u32 {
         self.tables.clock.get(&()).map_or(1, |clock| clock.format.max(1))
     }
@@ -369,38 +368,37 @@ impl State {
         self.command_format() >= STRICT_ACCESS_FORMAT
     }
 
-    /// The open sessions of one node.
+    /// Returns a node's open sessions.
     pub fn sessions_of(&self, node: NodeId) -> impl Iterator<Item = SessionId> + '_ {
         self.tables.sessions.range(session_range(node)).map(|(id, _)| *id)
     }
 
-    /// Routes that the node announces and that are approved, exit routes included.
+    /// Returns the node's routes that are both advertised and approved, including exit routes.
     pub fn effective_routes(&self, node: &Node) -> Vec<IpNet> {
         apply::routes::effective_routes(node)
     }
 
-    /// The nodes that announce this approved subnet route, by id.
+    /// Returns the nodes that advertise this subnet route and are approved for it, sorted by ID.
     pub fn routers(&self, route: IpNet) -> impl Iterator<Item = NodeId> + '_ {
         members(&self.indexes.router, route)
     }
 
-    /// The nodes that could stand in for each other: each announces an approved subnet route
-    /// that another one announces too.
+    /// Returns the nodes that share an approved subnet route with another node, and can therefore fail over.
     pub fn redundant_routers(&self) -> BTreeSet<NodeId> {
         let routers = &self.indexes.router;
         let pairs = routers.iter().zip(routers.iter().skip(1));
         pairs.filter(|((one, _), (other, _))| one == other).flat_map(|((_, a), (_, b))| [*a, *b]).collect()
     }
 
-    /// The subnet routes (no exit routes) that go through this node: of several
-    /// online routers of one approved prefix exactly one has it.
+    /// Returns the subnet routes for which this node is the primary router. Each route has at most one primary, and
+    /// exit routes have none.
     pub fn primary_routes(&self, node: NodeId) -> Vec<IpNet> {
         let first = IpNet::V4(Default::default());
         let from_first = self.indexes.primary_of_node.range((node, first)..);
         from_first.take_while(|(n, _)| *n == node).map(|(_, route)| *route).collect()
     }
 
-    /// By id, ascending.
+    /// Returns all auth keys, sorted by ID.
     pub fn pre_auth_keys(&self) -> impl Iterator<Item = &Arc<PreAuthKey>> + '_ {
         self.tables.pre_auth_keys.values()
     }
@@ -413,7 +411,7 @@ impl State {
         self.pre_auth_key(*self.indexes.auth_key_by_prefix.get(prefix)?)
     }
 
-    /// By id, ascending.
+    /// Returns all API keys, sorted by ID.
     pub fn api_keys(&self) -> impl Iterator<Item = &Arc<ApiKey>> + '_ {
         self.tables.api_keys.values()
     }
@@ -426,7 +424,7 @@ impl State {
         self.api_key(*self.indexes.api_key_by_prefix.get(prefix)?)
     }
 
-    /// By id.
+    /// Returns all console sessions and links, sorted by ID.
     pub fn console_sessions(&self) -> impl Iterator<Item = &Arc<ConsoleSession>> + '_ {
         self.tables.console_sessions.values()
     }
@@ -443,7 +441,7 @@ impl State {
         self.tables.oauth_clients.get(id)
     }
 
-    /// Invitations of new replicas, by id. One that is past its end may still be here.
+    /// Returns all invitations, sorted by ID. May include expired ones.
     pub fn invitations(&self) -> impl Iterator<Item = &Arc<Invitation>> + '_ {
         self.tables.invitations.values()
     }
@@ -469,7 +467,7 @@ impl State {
         })
     }
 
-    /// Those that wait, and those that were decided and are not forgotten yet.
+    /// Returns the pending logins, including decided ones that have not been deleted yet.
     pub fn logins(&self) -> impl Iterator<Item = &Arc<PendingLogin>> + '_ {
         self.tables.logins.values()
     }
@@ -478,8 +476,9 @@ impl State {
         self.tables.logins.get(id)
     }
 
-    /// In how many seconds from `now` on another login of this source ([`login_source`])
-    /// could be taken, if so many of it may wait and so many be kept in all; `None`: now.
+    /// Returns how many seconds after `now` another login from `source` (see [`login_source`]) can be accepted, or
+    /// `None` if it can be accepted now. `per_source` limits the source's undecided logins, and `in_all` limits all
+    /// stored logins.
     pub fn wait_for_login(&self, now: Time, source: IpAddr, per_source: usize, in_all: usize) -> Option<u64> {
         let first = (source, Time(i64::MIN), AuthId::lowest());
         let of_source = self.indexes.waiting_login.range(first..).take_while(|(other, _, _)| *other == source);
@@ -491,12 +490,12 @@ impl State {
             kept if kept >= in_all => self.indexes.login_deadline.get_min().map(|(deadline, _)| *deadline),
             _ => return None,
         };
-        // With a bound of nothing there is nobody to wait for.
+        // With a limit of zero, there may be no login to wait for.
         let free_at = free_at.unwrap_or(now);
         Some(free_at.since(now).as_secs() + 1)
     }
 
-    /// Those that wait, and those that were decided and are not forgotten yet.
+    /// Returns the SSH checks, including decided ones that have not been deleted yet.
     pub fn ssh_checks(&self) -> impl Iterator<Item = &Arc<SshCheck>> + '_ {
         self.tables.ssh_checks.values()
     }
@@ -505,8 +504,8 @@ impl State {
         self.tables.ssh_checks.get(id)
     }
 
-    /// Whether, and until when, sessions from one node to another were let through.
-    /// One that is past its end may still be here.
+    /// Returns the approval for SSH sessions from one node to another, unless either has changed owner. The approval
+    /// may have expired.
     pub fn ssh_approval(&self, source: NodeId, destination: NodeId) -> Option<&Arc<SshApproval>> {
         let approval = self.tables.ssh_approvals.get(&(source, destination))?;
         let is_owned = |node: NodeId, owner: &Owner| self.node(node).is_some_and(|node| node.owner == *owner);
@@ -514,7 +513,7 @@ impl State {
         (is_owned(source, from) && is_owned(destination, to)).then_some(approval)
     }
 
-    /// By id, ascending.
+    /// Returns all replicas, sorted by ID.
     pub fn replicas(&self) -> impl Iterator<Item = &Arc<Replica>> + '_ {
         self.tables.replicas.values()
     }
@@ -524,17 +523,17 @@ impl State {
     }
 }
 
-/// A record before and after.
+/// Returns the old and new record of a difference.
 fn sides<K, V>((_, old, new): Difference<'_, K, Arc<V>>) -> (Option<&V>, Option<&V>) {
     (old.map(Arc::as_ref), new.map(Arc::as_ref))
 }
 
-/// The nodes that a set of pairs has for `key`.
+/// Returns the nodes that an index lists under `key`.
 pub(super) fn members<K: Ord + Copy>(set: &OrdSet<(K, NodeId)>, key: K) -> impl Iterator<Item = NodeId> + '_ {
     set.range((key, NodeId(0))..=(key, NodeId(u64::MAX))).map(|(_, id)| *id)
 }
 
-/// All ids that a node's sessions can have.
+/// Returns the range that covers all of a node's session IDs.
 pub(super) fn session_range(node: NodeId) -> RangeInclusive<SessionId> {
     let bound = |n: u64| SessionId { node, replica: ReplicaId(n), incarnation: n, number: n };
     bound(0)..=bound(u64::MAX)

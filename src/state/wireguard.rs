@@ -1,4 +1,4 @@
-//! Plain WireGuard peers: nodes without a Tailscale client, which an administrator describes.
+//! Plain WireGuard peers: nodes that an admin configures and that run no Tailscale client.
 
 use super::{NodeId, Owner};
 use ipnet::Ipv4Net;
@@ -7,26 +7,26 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// What a WireGuard peer has in addition to other nodes.
+/// The settings specific to a WireGuard peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Wireguard {
-    /// For clients that have none of their own.
+    /// The default for clients without an entry in `masquerade_by_node`.
     pub masquerade: Masquerade,
     pub masquerade_by_node: BTreeMap<NodeId, Masquerade>,
-    /// The resolvers that clients use while it is their exit node.
+    /// The resolvers that clients use while the peer is their exit node.
     pub dns: Vec<IpAddr>,
-    /// Whether clients refuse connections from it, whatever the policy says.
+    /// Whether clients reject connections from the peer, regardless of the policy.
     pub jailed: bool,
 }
 
 impl Wireguard {
-    /// Returns the addresses under which the peer knows a client.
+    /// Returns the source addresses that a client uses for this peer.
     pub fn masquerade_of(&self, client: NodeId) -> Masquerade {
         self.masquerade_by_node.get(&client).copied().unwrap_or(self.masquerade)
     }
 }
 
-/// The source addresses that a client uses towards a peer instead of its own.
+/// The source addresses that a client uses instead of its own for traffic to a peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Masquerade {
     pub ipv4: Option<Ipv4Addr>,
@@ -47,9 +47,9 @@ pub struct WireguardPeer {
     pub public_key: NodeKey,
     pub owner: Owner,
     pub endpoints: Vec<SocketAddr>,
-    /// With its routes and its location, as a client would report them.
+    /// Includes the peer's routes and location, as a client would report them.
     pub hostinfo: Hostinfo,
     pub settings: Wireguard,
-    /// As [`Registration::v4_pools`](super::Registration::v4_pools).
+    /// See [`Registration::v4_pools`](super::Registration::v4_pools).
     pub v4_pools: Vec<Ipv4Net>,
 }

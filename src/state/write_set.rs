@@ -1,11 +1,10 @@
-//! What a command wrote to, as far as somebody wants to know: the places to
-//! look at for [`Change`](super::Change)s.
+//! Tracks the records that a command wrote, from which its [`Change`](super::Change)s are derived.
 
 use super::{AuthId, NodeId, ReplicaId, SessionId, UserId};
 use ipnet::IpNet;
 use std::collections::BTreeSet;
 
-/// Keys of written records. A written record need not differ.
+/// The keys of written records. A listed record may be unchanged.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WriteSet {
     pub nodes: BTreeSet<NodeId>,
@@ -22,13 +21,13 @@ pub(super) struct WriteSet {
 }
 
 impl WriteSet {
-    /// Whether something was written that decides, beside a node's record and sessions, how others see the node.
+    /// Returns true if the command wrote anything besides node records and sessions that affects how peers see a node.
     pub fn has_node_context(&self) -> bool {
         self.settings || self.dns || self.primaries || !self.users.is_empty()
     }
 }
 
-/// For tables whose records nobody is told about.
+/// For tables that produce no change notifications.
 pub(super) fn none<K>(_: &mut WriteSet, _: &K) {}
 
 pub(super) fn settings(touched: &mut WriteSet, _: &()) {

@@ -5,7 +5,8 @@ use super::super::*;
 use super::transaction::Transaction;
 use std::time::Duration;
 
-/// The maximum number of responses of a node. A wildcard certificate needs two at a time. The rest is for failed attempts.
+/// The maximum number of responses per node. A wildcard certificate needs two at once, and the rest allow for failed
+/// attempts.
 const MAX_CHALLENGES: usize = 8;
 /// The maximum lifetime of a response. CAs validate within minutes, and may repeat that for some hours.
 const LONGEST: Duration = Duration::from_secs(24 * 60 * 60);

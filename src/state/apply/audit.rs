@@ -1,14 +1,14 @@
-//! The record of what people change.
+//! Creates audit log entries for commands.
 
 use super::super::table::Nodes;
 use super::super::*;
 use super::transaction::Transaction;
 use std::collections::BTreeSet;
 
-/// The longest text of each field of a record, in characters.
+/// The maximum length of each field of an entry, in characters.
 const MAX_TEXT: usize = 200;
 
-/// Records a command that was applied, if it says on whose behalf it is and changed something.
+/// Records an applied command, if it has an origin and changed something.
 pub(super) fn record(step: &mut Transaction, proposal: &Proposal, done: &Done) {
     let Some(origin) = &proposal.origin else { return };
     let Some(AuditEvent { action, subject, detail }) = describe(step, &proposal.command, done) else { return };
@@ -25,7 +25,7 @@ pub(super) fn record(step: &mut Transaction, proposal: &Proposal, done: &Done) {
     super::audit_quota::append(step, proposal, done, record);
 }
 
-/// What a record says.
+/// The command-specific fields of an entry.
 pub(super) struct AuditEvent {
     action: String,
     subject: String,
@@ -36,9 +36,9 @@ pub(super) fn event(action: &str, subject: impl Into<String>, detail: impl Into<
     Some(AuditEvent { action: action.into(), subject: subject.into(), detail: detail.into() })
 }
 
-/// `None`: nothing changed, or it is not what the record is for. Every kind of command is
-/// named, so that a new one is thought about.
-#[allow(clippy::too_many_lines)] // One line for each kind.
+/// Describes a command, or returns `None` if it changed nothing or is not audited. The match is exhaustive so that
+/// every new command needs an explicit decision.
+#[allow(clippy::too_many_lines)] // One arm per command.
 fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditEvent> {
     match command {
         Command::CreateUser { .. } => match done {
@@ -187,8 +187,7 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
         Command::EditDns { edit } => super::dns::describe(step.before(), edit),
         Command::EditSettings { edit } => super::settings::describe(step.before(), edit),
 
-        // The cluster's own doings, and what clients report of themselves. A login that
-        // waits is recorded when somebody decides.
+        // Internal commands and client reports are not audited. A pending login is recorded when it is decided.
         Command::Bootstrap { .. }
         | Command::WrapDataKey { .. }
         | Command::ReplicaUp(_)
@@ -212,7 +211,7 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
     }
 }
 
-/// What becomes of it afterwards is the leader's own doing.
+/// Describes a change to an invitation. Settling is internal to the leader and is not audited.
 fn invitation(step: &Transaction, id: &str, what: &InvitationStep) -> Option<AuditEvent> {
     let subject = format!("invitation {id}");
     match what {
@@ -221,7 +220,7 @@ fn invitation(step: &Transaction, id: &str, what: &InvitationStep) -> Option<Aud
             event("invitation.create", subject, format!("until {expires}{instead}"))
         }
         InvitationStep::Accept { .. } => {
-            // The same machine asked again.
+            // Don't record a retry.
             step.before().invitation(id).filter(|before| before.admission.is_none())?;
             let admission = step.invitation(id)?.admission.as_ref()?;
             event("invitation.accept", subject, format!("replica {} at {}", admission.replica, admission.address))
@@ -231,7 +230,7 @@ fn invitation(step: &Transaction, id: &str, what: &InvitationStep) -> Option<Aud
     }
 }
 
-/// A machine that comes back as it was is nothing new.
+/// Describes a registration, unless an existing node reconnected unchanged.
 fn registration(step: &Transaction, done: &Done) -> Option<AuditEvent> {
     let Done::Node(id) = done else { return None };
     let node = step.node(*id)?;
@@ -243,7 +242,7 @@ fn registration(step: &Transaction, done: &Done) -> Option<AuditEvent> {
     event(action, node_name(step, *id), belongs(step, &node.owner))
 }
 
-/// Who logs in as they were is nothing new.
+/// Describes a login through the identity provider, unless the user is unchanged.
 fn provider_user(step: &Transaction, user: &User) -> Option<AuditEvent> {
     let action = match step.before().user(user.id) {
         None => "user.create",
@@ -253,7 +252,7 @@ fn provider_user(step: &Transaction, user: &User) -> Option<AuditEvent> {
     event(action, user_name(step, user.id), format!("as {} says", user.provider_id))
 }
 
-/// The text that is in force already is no change.
+/// Describes a policy update, unless the text is unchanged.
 fn policy(step: &Transaction, restores: Option<u64>) -> Option<AuditEvent> {
     let version = step.policy_version();
     if version == step.before().policy_version() {
@@ -319,7 +318,7 @@ fn joined<T: ToString>(set: &BTreeSet<T>) -> String {
     set.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// Short enough to be kept, and safe on a terminal.
+/// Truncates a field and replaces control characters, so that it is safe to print on a terminal.
 fn clip(text: &str) -> String {
     let shown = text.chars().map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c });
     match text.chars().count() {

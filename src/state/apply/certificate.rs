@@ -1,4 +1,4 @@
-//! Certificates that a CA gives the cluster.
+//! Applies changes to the cluster's ACME certificates.
 
 use super::super::table::Certificates;
 use super::super::*;
@@ -35,7 +35,7 @@ pub(super) fn advance(step: &mut Transaction, id: &CertificateId, what: &Certifi
     Ok(Done::Nothing)
 }
 
-/// Those beside `id` that have ended, or never came.
+/// Deletes the certificates other than `id` that have expired or were never issued.
 fn forget_useless(step: &mut Transaction, id: &CertificateId) {
     let now = step.now();
     let is_useless = |known: &Certificate| known.issued.as_ref().is_none_or(|issued| issued.not_after <= now);

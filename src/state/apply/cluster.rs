@@ -1,4 +1,4 @@
-//! The cluster itself: its identity, and its replicas.
+//! Applies changes to the cluster's keys and replicas.
 
 use super::super::table::{Replicas, ServerKeysTable, SettingsTable};
 use super::super::*;
@@ -21,8 +21,8 @@ pub(super) fn wrap_data_key(step: &mut Transaction, wrapped_data_key: &str) -> O
     Ok(Done::Nothing)
 }
 
-/// Sessions of earlier runs stay: their clients may come back within the grace,
-/// and the leader closes them after it.
+/// Records that a replica has started. Sessions from earlier runs stay open so that their clients can reconnect within
+/// the grace period, after which the leader closes them.
 pub(super) fn replica_up(step: &mut Transaction, replica: &Replica) -> Outcome {
     let since = step.now();
     step.put::<Replicas>(replica.id, Replica { since, standing: Standing::Serving, ..replica.clone() });
@@ -34,7 +34,7 @@ pub(super) fn set_standing(step: &mut Transaction, id: ReplicaId, incarnation: u
         return Ok(Done::Nothing);
     };
     step.put::<Replicas>(id, Replica { standing, ..Replica::clone(&replica) });
-    // Routes of the nodes there may go to others, or need not any more.
+    // Re-elect the primary routers for the routes of this replica's nodes.
     let nodes: Vec<_> = step.sessions().filter(|session| session.replica == id).map(|session| session.node).collect();
     nodes.into_iter().for_each(|node| step.touch_node(node));
     Ok(Done::Nothing)

@@ -4,11 +4,12 @@ use super::super::table::{ConsoleSessions, Users};
 use super::super::*;
 use super::transaction::Transaction;
 
-/// The number of browsers that one user can be signed in with. The oldest is signed out for the next.
+/// The maximum number of browser sessions per user. A new session evicts the oldest.
 const MAX_PER_USER: usize = 20;
-/// The same limit for the sessions and links of one API key or session.
+/// The maximum number of sessions and links issued by one API key or session.
 const MAX_PER_ISSUER: usize = 100;
-/// The longest chain of sessions that each come from a link of the one before. Every request walks its chain.
+/// The maximum length of a chain of sessions, each opened by a link from the previous one. Every request walks its
+/// chain.
 const MAX_DEPTH: usize = 4;
 
 /// Stores a session or link. With `link`, the session takes over that link's role and issuer, and the link is used up.

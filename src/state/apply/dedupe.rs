@@ -1,4 +1,4 @@
-//! No request is applied twice, however often it is retried.
+//! Deduplicates retries, so that each request is applied at most once.
 
 use super::super::bookkeeping::{Incarnation, RememberedRequest};
 use super::super::table::{Incarnations, RememberedRequests, Requests};
@@ -6,17 +6,17 @@ use super::super::*;
 use super::transaction::Transaction;
 use std::time::Duration;
 
-/// How long a process that asks for nothing is remembered; deadlines are far shorter.
+/// How long an idle proposer's outcomes are kept. Request deadlines are much shorter.
 pub(super) const INCARNATION_IDLE: Duration = Duration::from_secs(10 * 60);
-/// How many outcomes are kept for a process that acknowledges none. Proposers
-/// have far fewer requests under way; the oldest are then refused as too late.
+/// The maximum number of unacknowledged outcomes per proposer, far more than it has requests in flight. Retries of
+/// older requests are rejected as too late.
 const MAX_OUTCOMES: u64 = 65_536;
 /// How long an `Idempotency-Key` is remembered.
 pub(super) const IDEMPOTENCY_AGE: Duration = Duration::from_secs(24 * 60 * 60);
-/// How many are remembered: a few megabytes. The oldest go first.
+/// The maximum number of stored keys, which take a few megabytes. The oldest are evicted first.
 const MAX_IDEMPOTENCY_KEYS: usize = 10_000;
 
-/// Applies a proposal unless it was applied before; its first outcome otherwise.
+/// Applies a proposal, or returns the original outcome if it has already been applied.
 pub(super) fn once(
     step: &mut Transaction,
     proposal: &Proposal,
@@ -42,7 +42,7 @@ pub(super) fn once(
     outcome
 }
 
-/// Forgets what a process has acknowledged, or (`u64::MAX`) all that it asked.
+/// Deletes a proposer's outcomes up to a sequence number. `u64::MAX` deletes all of them.
 pub(super) fn forget_outcomes(step: &mut Transaction, incarnation: u64, up_to: u64) {
     let range = step.tables.requests.range((incarnation, 0)..=(incarnation, up_to));
     let forgotten: Vec<_> = range.map(|(key, _)| *key).collect();
@@ -87,7 +87,7 @@ impl State {
     }
 }
 
-/// What was asked for: the command without what each proposer adds to it anew.
+/// Hashes a command, excluding the fields that can differ between retries of the same request.
 fn fingerprint(command: &Command) -> SecretHash {
     let mut command = command.clone();
     match &mut command {
@@ -96,7 +96,7 @@ fn fingerprint(command: &Command) -> SecretHash {
             v4_pools.clear();
         }
         Command::SetTags { policy_version, .. } => *policy_version = 0,
-        // Left out while a member runs a release that does not know it: a repetition may have what the first lacks.
+        // The creator is omitted while any member runs an older release, so a retry after an upgrade may add it.
         Command::CreatePreAuthKey { note, .. } => note.creator = None,
         Command::StartConsoleSession { session, .. } if session.issuer.is_some() => session.expires = Time::default(),
         Command::BackfillIps { seed } => *seed = 0,

@@ -1,4 +1,4 @@
-//! Changes of DNS records, name servers and the base domain.
+//! Applies changes to DNS records, name servers and the base domain.
 
 use super::super::dns::{ClaimKind, DnsValueError};
 use super::super::table::{ConfiguredDnsNames, DnsRecords, DnsTable, SettingsTable};
@@ -8,10 +8,10 @@ use super::transaction::Transaction;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Every client gets all records and name servers with each full map.
+/// Limited because every full map includes all records and name servers.
 const MAX_RECORDS: usize = 2000;
 const MAX_NAMESERVERS: usize = 500;
-/// With this many texts of the largest size, a response still fits into a DNS message.
+/// This many TXT records of the maximum size still fit in one DNS message.
 const MAX_RECORDS_OF_NAME: usize = 30;
 
 /// An edit conflicts with the nodes, the other records or a limit.

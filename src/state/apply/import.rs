@@ -1,4 +1,4 @@
-//! What another server held comes in, whole or not at all; and its keys, once they are used.
+//! Imports another server's data atomically, and upgrades the hashes of imported keys on first use.
 
 use super::super::table::{
     ApiKeys, CountersTable, Imports, Logins, Nodes, OauthClients, PreAuthKeys, ServerKeysTable, SettingsTable, Users,
@@ -10,15 +10,15 @@ use super::{policy, users};
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-/// How an import is asked for, beside its content.
+/// The options of an import.
 pub(super) struct ImportOptions<'a> {
-    /// The private keys with the imported Noise key among them, as in [`ServerKeys::sealed`].
+    /// The new [`ServerKeys::sealed`], which includes the imported Noise key.
     pub sealed: &'a str,
     pub with_policy: bool,
     pub author: &'a str,
 }
 
-/// The same content again changes nothing; anything else is refused once there is something.
+/// Imports data into an empty cluster. Repeating the same import has no effect, and a different one is rejected.
 pub(super) fn import(step: &mut Transaction, content: &PackedImport, terms: &ImportOptions) -> Outcome {
     let import = &content.unpack().map_err(|error| Refused::ImportInvalid(error.to_string()))?;
     let fingerprint = import.fingerprint();
@@ -55,7 +55,7 @@ pub(super) fn import(step: &mut Transaction, content: &PackedImport, terms: &Imp
     Ok(Done::Changes(changes))
 }
 
-/// The key was used, so its secret is known: from now on a fast hash checks it.
+/// Replaces a key's slow hash with a fast one, now that a client has presented the secret.
 pub(super) fn adopt_key(step: &mut Transaction, key: &AdoptedKey, hash: SecretHash) -> Outcome {
     match key {
         AdoptedKey::PreAuth(id) => {
@@ -80,7 +80,7 @@ pub(super) fn adopt_key(step: &mut Transaction, key: &AdoptedKey, hash: SecretHa
     Ok(Done::Nothing)
 }
 
-/// API keys may be there: with one, somebody asks for the import.
+/// Checks that the cluster is empty. API keys are allowed, because one may be needed to request the import.
 fn check_empty(step: &Transaction) -> Result<(), Refused> {
     let kinds = [
         ("nodes", step.nodes().count()),
@@ -101,13 +101,13 @@ fn take_settings(step: &mut Transaction, import: &Import, sealed: &str) -> Resul
     }
     let keys = ServerKeys { noise_public: import.noise_public, sealed: sealed.into(), ..ServerKeys::clone(&keys) };
     step.put::<ServerKeysTable>((), keys);
-    // Whoever waits for a decision knows the server by the key before, and would not find it again.
+    // Clients with a pending login have pinned the old server key and cannot complete the login.
     let waiting: Vec<_> = step.tables.logins.keys().cloned().collect();
     waiting.iter().for_each(|id| step.delete::<Logins>(id));
     Ok(())
 }
 
-/// A number that one of the cluster's own keys has is not taken from it.
+/// Imports the API keys. An imported key gets a new ID if an existing key already has its ID.
 fn take_api_keys(step: &mut Transaction, import: &Import) -> Result<Vec<String>, Refused> {
     let mut changes = Vec::new();
     let own = step.api_keys().map(|key| key.id.0).max().unwrap_or(0);
@@ -131,7 +131,7 @@ fn take_api_keys(step: &mut Transaction, import: &Import) -> Result<Vec<String>,
 
 fn take_nodes(step: &mut Transaction, import: &Import) {
     let now = step.now();
-    // Their machines come when they are told of the new server, which may take its time.
+    // Clients may take a while to switch to the new server, so don't treat ephemeral nodes as inactive yet.
     let first_poll_due = first_poll_due(step);
     for node in &import.nodes {
         let node = Node {
@@ -230,12 +230,12 @@ fn check_owner(kind: &'static str, id: u64, owner: &Owner, users: &BTreeSet<User
     }
 }
 
-/// What may be there once.
+/// Tracks the values that must be unique.
 #[derive(Default)]
 struct UniqueValues(BTreeSet<(&'static str, &'static str, String)>);
 
 impl UniqueValues {
-    /// Numbers that one more can be added to, and that mean nothing else.
+    /// Checks that an ID is unique, can be incremented, and has no special meaning.
     fn number(&mut self, kind: &'static str, number: u64) -> Result<(), ContentError> {
         let end = if kind == "user" { UserId::TAGGED_DEVICES.0 } else { i64::MAX as u64 };
         if number == 0 || number >= end {

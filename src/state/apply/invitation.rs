@@ -1,14 +1,14 @@
-//! Invitations of new replicas.
+//! Applies changes to invitations for new replicas.
 
 use super::super::table::Invitations;
 use super::super::*;
 use super::transaction::Transaction;
 use std::time::Duration;
 
-/// How long an invitation is kept after its end: until then whoever comes with it is told why it is of no use.
+/// How long an invitation is kept after it expires, so that a late attempt to use it gets a specific error.
 pub const INVITATION_KEPT: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// As many invitations are kept at most: more machines than a cluster ever has.
+/// The maximum number of stored invitations, which is more than any cluster has replicas.
 pub const MAX_INVITATIONS: usize = 50;
 
 pub(super) fn advance(step: &mut Transaction, id: &str, what: &InvitationStep) -> Outcome {
@@ -70,7 +70,7 @@ fn accept(
     if invitation.expires <= step.now() {
         return Err(Refused::InvitationExpired(invitation.expires));
     }
-    // Machines that come at the same time ask for the same number.
+    // Servers that join concurrently propose the same ID.
     let given = step.invitations().filter_map(|invitation| Some(invitation.admission.as_ref()?.replica.0)).max();
     let replica = ReplicaId(admission.replica.0.max(given.unwrap_or(0) + 1));
     let replaces = replaces.or(invitation.replaces);

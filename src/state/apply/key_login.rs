@@ -1,5 +1,5 @@
-//! A machine logs in with a pre-authenticated key (docs/contributing/protocol.md, "Pre-auth keys"). Registrations
-//! from before format 8 are judged by [`register::with_key`].
+//! Logins with an auth key (docs/contributing/protocol.md, "Pre-auth keys"). Registrations from before format 8 are
+//! handled by [`register::with_key`].
 
 use super::super::table::PreAuthKeys;
 use super::super::*;
@@ -8,8 +8,8 @@ use super::transaction::Transaction;
 use quorumscale_tailcfg::Hostinfo;
 use std::sync::Arc;
 
-/// With a good key the machine's node becomes what the key says. Without one it stays as it is, as
-/// long as it has not expired: the machine has proven itself with its machine key and its node key.
+/// Registers or updates a node according to its auth key. If the key is invalid, an existing node that has not expired
+/// stays logged in, because its machine key and node key authenticate it.
 pub(super) fn log_in(step: &mut Transaction, prefix: &str, hash: &SecretHash, registration: &Registration) -> Outcome {
     let holder = step.node_by_key(&registration.node_key).cloned();
     if holder.as_ref().is_some_and(|node| node.machine_key != registration.machine_key) {
@@ -36,7 +36,7 @@ pub(super) fn log_in(step: &mut Transaction, prefix: &str, hash: &SecretHash, re
         let address_seed = AddressSeed { seed: registration.seed, v4_pools: &registration.v4_pools };
         return register::create(step, registration.machine_key, &arrival, terms, address_seed).map(Done::Node);
     };
-    // A tagged node is not the member's, and an expiry that an admin set is not theirs to extend.
+    // A member's key cannot take over a tagged node or extend an expiry that an admin set.
     if step.has_strict_access() && key.is_self_service() && (node.expiry_set_by_admin || node.owner != key.owner) {
         return match present {
             Some(_) => keep_node(step, &node, &arrival),
@@ -67,15 +67,15 @@ fn use_up(step: &mut Transaction, key: &PreAuthKey) {
     }
 }
 
-/// The node comes back with what its machine says now. Its key may expire sooner, if the client asks for that; a
-/// tagged node has no expiry, or one that an administrator chose.
+/// Keeps a node's registration and updates its host info. A personal node's client can shorten its expiry. A tagged
+/// node has no expiry unless an admin set one.
 fn keep_node(step: &mut Transaction, node: &Node, arrival: &JoiningMachine) -> Outcome {
     let sooner = arrival.expiry.filter(|_| matches!(node.owner, Owner::User(_)));
     register::come_back(step, node.id, arrival, sooner)
 }
 
-/// The node that a login with `key` is about; `None`: a new one. A machine can have a node for each
-/// user, so a tagged key that a user made takes nobody else's.
+/// Returns the node that a login with `key` applies to, or `None` if a new node is needed. A machine can have one node
+/// per user, so a tagged key that a user created never converts another user's node.
 fn node_for_key(
     step: &Transaction,
     registration: &Registration,
@@ -101,8 +101,8 @@ fn node_for_key(
     }
 }
 
-/// A node that has tags keeps them if the key has none, or is the one that it came in with: an administrator may
-/// have given it others since.
+/// Returns the terms for an existing node. A tagged node keeps its tags if the key has none or is the key it registered
+/// with, because an admin may have changed the tags since.
 fn terms_for(node: &Node, key: &PreAuthKey, registration: &Registration) -> RegistrationTerms {
     let keeps_tags = match (&node.owner, &key.owner) {
         (Owner::Tags(_), Owner::User(_)) => true,
@@ -121,7 +121,7 @@ fn terms_for(node: &Node, key: &PreAuthKey, registration: &Registration) -> Regi
     }
 }
 
-/// Whether a node that is in would be another one after this login.
+/// Returns true if this login would change a node that is already logged in.
 fn changes(step: &Transaction, node: &Node, terms: &RegistrationTerms, arrival: &JoiningMachine) -> bool {
     let renews = || match terms.owner {
         Owner::User(_) => register::expiry(step, &terms.owner, arrival) != node.expiry,
@@ -130,8 +130,8 @@ fn changes(step: &Transaction, node: &Node, terms: &RegistrationTerms, arrival: 
     terms.owner != node.owner || terms.ephemeral != node.ephemeral || renews() || terms.approve(step, node)
 }
 
-/// Tags of a new node come from its key. Clients that make a key by themselves, with an OAuth client's secret, ask for
-/// the same tags once more.
+/// Checks that a new node requests only tags that its key grants. Clients that create their own key from an OAuth
+/// client secret also request the key's tags.
 fn check_request_tags(hostinfo: &Hostinfo, owner: &Owner) -> Result<(), Refused> {
     let gives = |tag: &String| match owner {
         Owner::Tags(tags) => tags.iter().any(|own| own.as_str() == tag),

@@ -1,4 +1,4 @@
-//! Pre-authenticated keys and API keys.
+//! Applies changes to auth keys and API keys.
 
 use super::super::table::{ApiKeys, PreAuthKeys};
 use super::super::view::members;
@@ -7,10 +7,10 @@ use super::transaction::Transaction;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long a revoked key can still be looked at, as in Headscale.
+/// How long a revoked key remains visible, as in Headscale.
 pub const REVOKED_KEPT: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// What registrations a pre-authenticated key allows.
+/// The options of an auth key.
 pub(super) struct PreAuthKeyKind {
     pub reusable: bool,
     pub ephemeral: bool,
@@ -61,7 +61,7 @@ pub(super) fn create_pre_auth_key(
     Ok(Done::PreAuthKey(key))
 }
 
-/// A key that expired before keeps its time.
+/// Expires a key now. An already expired key keeps its expiration time.
 pub(super) fn expire_pre_auth_key(step: &mut Transaction, id: AuthKeyId) -> Outcome {
     let key = step.pre_auth_key(id).ok_or(Refused::AuthKeyNotFound)?;
     let key = PreAuthKey { expiration: Some(now_or_before(step, key.expiration)), ..PreAuthKey::clone(key) };
@@ -69,7 +69,7 @@ pub(super) fn expire_pre_auth_key(step: &mut Transaction, id: AuthKeyId) -> Outc
     Ok(Done::PreAuthKey(key))
 }
 
-/// Once: the second time it is not there any more, as far as who revokes keys can tell.
+/// Revokes a key. Revoking it again reports that it was not found.
 pub(super) fn revoke_pre_auth_key(step: &mut Transaction, id: AuthKeyId) -> Outcome {
     let key = step.pre_auth_key(id).filter(|key| key.revoked.is_none()).ok_or(Refused::AuthKeyNotFound)?;
     let expiration = Some(now_or_before(step, key.expiration));
@@ -78,7 +78,7 @@ pub(super) fn revoke_pre_auth_key(step: &mut Transaction, id: AuthKeyId) -> Outc
     Ok(Done::PreAuthKey(key))
 }
 
-/// Nodes that registered with it stay, and stay ephemeral if they were.
+/// Deletes a key. Its nodes stay registered, and ephemeral ones remain ephemeral.
 pub(super) fn delete_pre_auth_key(step: &mut Transaction, id: AuthKeyId) -> Outcome {
     if step.pre_auth_key(id).is_none() {
         return Err(Refused::AuthKeyNotFound);
@@ -141,7 +141,7 @@ pub(super) fn delete_api_key(step: &mut Transaction, id: ApiKeyId) -> Outcome {
     Ok(Done::Nothing)
 }
 
-/// Notes the minute in which keys were used last.
+/// Sets the keys' last-used time to the current minute.
 pub(super) fn use_api_keys(step: &mut Transaction, ids: &BTreeSet<ApiKeyId>) -> Outcome {
     const MINUTE: i64 = 60_000;
     let minute = Time(step.now().0.div_euclid(MINUTE) * MINUTE);

@@ -1,4 +1,4 @@
-//! Logins that wait for somebody's decision (docs/contributing/protocol.md, "Logins that wait for a person").
+//! Interactive logins that wait for approval (docs/contributing/protocol.md, "Logins that wait for a person").
 
 use super::super::table::Logins;
 use super::super::*;
@@ -7,25 +7,25 @@ use super::transaction::Transaction;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How many logins of one address may wait: an office behind one address fits,
-/// and a flood from it cannot use up what all share.
+/// The default limit on pending logins per address. It is enough for an office behind NAT, but keeps one address from
+/// exhausting the global limit.
 pub const MAX_LOGINS_PER_SOURCE: usize = 64;
-/// How many logins are kept in all, decided ones included: some megabytes.
+/// The default limit on stored logins, including decided ones. They take a few megabytes.
 pub const MAX_LOGINS: usize = 10_000;
-/// The most that [`Command::StartBoundedLogin`] may allow for one address.
-/// Each registration counts those that wait.
+/// The highest per-address limit that [`Command::StartBoundedLogin`] can set. It is bounded because each registration
+/// counts the address's pending logins.
 pub const LOGINS_PER_SOURCE_BOUND: usize = 1000;
-/// The most that it may allow in all: some hundred megabytes.
+/// The highest global limit that can be set. This many logins take a few hundred megabytes.
 pub const LOGINS_BOUND: usize = 100_000;
-/// The longest time that a login may wait, whatever its deadline says.
+/// The maximum lifetime of a pending login, regardless of its deadline.
 pub const LONGEST_LOGIN: Duration = Duration::from_secs(60 * 60);
 
-/// A waiting login is never pushed out: when there are too many, new ones are refused.
+/// Stores a pending login. At the limit, new logins are rejected and existing ones are never evicted.
 pub(super) fn start(step: &mut Transaction, login: &PendingLogin) -> Outcome {
     start_within(step, login, MAX_LOGINS_PER_SOURCE, MAX_LOGINS)
 }
 
-/// The same with other bounds than the usual ones, as far as memory allows.
+/// Stores a pending login under custom limits, which are capped to bound memory use.
 pub(super) fn start_bounded(step: &mut Transaction, login: &PendingLogin, per_source: u64, in_all: u64) -> Outcome {
     let at_most = |asked: u64, most: usize| usize::try_from(asked).unwrap_or(most).min(most);
     start_within(step, login, at_most(per_source, LOGINS_PER_SOURCE_BOUND), at_most(in_all, LOGINS_BOUND))
@@ -39,14 +39,14 @@ fn start_within(step: &mut Transaction, login: &PendingLogin, per_source: usize,
     if let Some(seconds) = step.wait_for_login(now, login.source, per_source, in_all) {
         return Err(Refused::TooManyLogins(seconds));
     }
-    // The edge's clock said when; how long is what counts.
+    // The timestamps come from another replica's clock, so use only their difference.
     let wait = login.deadline.since(login.created).min(LONGEST_LOGIN);
     let login = PendingLogin { created: now, deadline: now + wait, verdict: LoginDecision::Waiting, ..login.clone() };
     step.put::<Logins>(login.id.clone(), login);
     Ok(Done::Nothing)
 }
 
-/// Who approved, and what was decided.
+/// The parameters of an approved login.
 pub(super) struct Approval<'a> {
     pub user: UserId,
     pub owner: &'a Owner,
@@ -56,9 +56,9 @@ pub(super) struct Approval<'a> {
     pub address_seed: AddressSeed<'a>,
 }
 
-/// The login becomes a node: one that its machine has already, if the owner
-/// fits, so that a node that logs in again stays what it is. With tags asked for a
-/// personal node becomes tagged, and without a tagged one goes back to the user.
+/// Approves a login and registers its node. Reuses the machine's existing node if the owner matches, so that a node
+/// keeps its identity when it logs in again. Requesting tags converts a personal node to a tagged one, and requesting
+/// none returns a tagged node to the user.
 pub(super) fn approve(step: &mut Transaction, id: &AuthId, approval: Approval) -> Outcome {
     let login = waiting(step, id)?;
     if approval.policy_version != step.policy_version() {

@@ -1,9 +1,8 @@
-//! How commands change state: one file for each kind of thing.
+//! Applies commands to the state, with one module per topic.
 //!
-//! A command runs in a [`Transaction`]: it reads the state, and writes records;
-//! stored rows, derived primaries and [`Change`]s follow from what was written, so
-//! no command can forget them. What a command refuses leaves nothing behind but
-//! the clock and the memory of the request.
+//! Each command reads and writes records through a [`Transaction`]. Stored rows, primary routers and [`Change`]s are
+//! derived from those writes, so a command cannot omit them. A rejected command updates only the clock and the
+//! deduplication records.
 
 mod acme_challenge;
 mod audit;

@@ -1,4 +1,4 @@
-//! Nodes that are there: names, tags, expiry, addresses, and their end.
+//! Applies changes to existing nodes: names, tags, expiry, addresses and deletion.
 
 use super::super::table::{AcmeChallengeTable, Nodes, Sessions};
 use super::super::*;
@@ -71,7 +71,7 @@ pub(super) fn rename(step: &mut Transaction, id: NodeId, given_name: &str) -> Ou
     Ok(Done::Node(id))
 }
 
-/// Replaces a node's tags. A personal node loses its expiry with its user, unless it has expired already.
+/// Replaces a node's tags. Tagging a personal node clears its expiry, unless it has already expired.
 pub(super) fn set_tags(step: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>, policy_version: u64) -> Outcome {
     if step.node(id).is_none() {
         return Err(Refused::NodeNotFound);
@@ -84,8 +84,7 @@ pub(super) fn set_tags(step: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>,
     }
     let (is_strict, now) = (step.has_strict_access(), step.now());
     step.edit_node(id, |node| {
-        // Headscale's administrators may set an expiry on a tagged node; it stays
-        // when only the tags change.
+        // As in Headscale, an expiry that an admin set on a tagged node survives a change of tags.
         if matches!(node.owner, Owner::User(_)) && !(is_strict && node.is_expired(now)) {
             node.expiry = None;
             node.expiry_set_by_admin = false;
@@ -104,7 +103,7 @@ pub(super) fn delete(step: &mut Transaction, id: NodeId) -> Outcome {
     Ok(Done::Nothing)
 }
 
-/// The end of a node, and of its sessions.
+/// Deletes a node with its sessions and ACME challenge responses.
 pub(super) fn remove(step: &mut Transaction, id: NodeId) {
     let sessions: Vec<_> = step.sessions_of(id).collect();
     for session in sessions {
@@ -143,7 +142,7 @@ pub(super) fn backfill_ips(step: &mut Transaction, seed: u64) -> Outcome {
     Ok(Done::Changes(changes))
 }
 
-/// A free IPv4 address, out of `pools` if there are any; `None`: the tailnet has no IPv4.
+/// Allocates an IPv4 address, from `pools` if any are given. Returns `None` if the tailnet has no IPv4 prefix.
 pub(super) fn allocate_v4(step: &mut Transaction, seed: u64, pools: &[Ipv4Net]) -> Result<Option<Ipv4Addr>, Refused> {
     let Some(settings) = step.settings().cloned() else { return Err(Refused::NotBootstrapped) };
     let Some(prefix) = settings.prefix_v4 else { return Ok(None) };
@@ -159,7 +158,7 @@ pub(super) fn allocate_v4(step: &mut Transaction, seed: u64, pools: &[Ipv4Net]) 
     Ok(Some(address))
 }
 
-/// A free IPv6 address; `None`: the tailnet has no IPv6.
+/// Allocates an IPv6 address. Returns `None` if the tailnet has no IPv6 prefix.
 pub(super) fn allocate_v6(step: &mut Transaction, seed: u64) -> Result<Option<Ipv6Addr>, Refused> {
     let Some(settings) = step.settings().cloned() else { return Err(Refused::NotBootstrapped) };
     let Some(prefix) = settings.prefix_v6 else { return Ok(None) };
@@ -174,7 +173,7 @@ fn prefixes(step: &Transaction) -> (Option<Ipv4Net>, Option<Ipv6Net>) {
     step.settings().map_or((None, None), |settings| (settings.prefix_v4, settings.prefix_v6))
 }
 
-/// The node that a client speaks of as its own.
+/// Returns the node with this node key, if it belongs to the client's machine.
 fn own_node(step: &Transaction, node_key: &NodeKey, machine_key: &MachineKey) -> Result<Arc<Node>, Refused> {
     let node = step.node_by_key(node_key).ok_or(Refused::NodeKeyUnknown)?;
     if node.machine_key != *machine_key {

@@ -4,7 +4,7 @@ use super::super::table::OauthClients;
 use super::super::*;
 use super::transaction::Transaction;
 
-/// `client` as it is to be, but for the time.
+/// Stores `client` with the current time as its creation time.
 pub(super) fn create(step: &mut Transaction, client: OauthClient) -> Outcome {
     if step.oauth_client(&client.id).is_some() {
         return Err(Refused::KeyPrefixTaken);
@@ -17,7 +17,7 @@ pub(super) fn create(step: &mut Transaction, client: OauthClient) -> Outcome {
     Ok(Done::OauthClient(client))
 }
 
-/// Its tokens are good as long as it is there.
+/// Deletes a client, which invalidates its tokens.
 pub(super) fn delete(step: &mut Transaction, id: &str) -> Outcome {
     if step.oauth_client(id).is_none() {
         return Err(Refused::OauthClientNotFound);

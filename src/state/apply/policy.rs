@@ -1,22 +1,22 @@
-//! The policy's text, and those that were in force before it.
+//! Stores the policy and its history.
 
 use super::super::table::{PolicyHistory, PolicyTable, SshApprovals};
 use super::super::*;
 use super::transaction::Transaction;
 
-/// How many earlier policies are kept: a year of weekly changes and more.
+/// The maximum number of earlier policies, enough for more than a year of weekly changes.
 const MAX_KEPT: usize = 100;
-/// How many bytes of earlier policies are kept: they are part of every snapshot.
+/// The maximum total size of earlier policies, which are part of every snapshot.
 const MAX_KEPT_BYTES: usize = 16 << 20;
 
-/// Without a memory of what was in force before: what the first release did.
+/// Replaces the policy without keeping history, as the first release did.
 pub(super) fn set(step: &mut Transaction, text: &str, author: &str, expected_version: Option<u64>) -> Outcome {
     check_version(step, expected_version)?;
     let policy = next(step, text, author, None);
     replace(step, policy)
 }
 
-/// With a memory. The text that is in force already is no new version.
+/// Replaces the policy and adds the previous one to the history. Unchanged text does not create a new version.
 pub(super) fn put(
     step: &mut Transaction,
     text: &str,
@@ -50,7 +50,7 @@ fn next(step: &Transaction, text: &str, author: &str, restores: Option<u64>) -> 
     PolicyText { version, text: text.into(), updated: step.now(), author: author.into(), restores }
 }
 
-/// Another policy is in force. What was approved under the one before is asked anew.
+/// Activates a policy, and deletes the SSH approvals granted under the previous one.
 fn replace(step: &mut Transaction, policy: PolicyText) -> Outcome {
     let version = policy.version;
     let approvals: Vec<_> = step.tables.ssh_approvals.keys().copied().collect();

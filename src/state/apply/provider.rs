@@ -1,17 +1,17 @@
-//! Users that an identity provider brings.
+//! Creates and updates users from an identity provider.
 
 use super::super::table::{RefreshTokens, Users};
 use super::super::*;
 use super::transaction::Transaction;
 use super::{console, users};
 
-/// As the records of users that came from a provider have it.
+/// The value of `User::provider` for these users.
 const PROVIDER: &str = "oidc";
 
-/// Makes the user that the provider knows by this identity, or brings it up to date.
+/// Creates or updates the user with this provider identity.
 ///
-/// Nobody is taken for somebody else because of a name or an e-mail address: those can be
-/// chosen, or given to another person. A name that means somebody already is not taken.
+/// Users are never matched by name or email address, because those can be chosen freely or reassigned. A name that
+/// already refers to another user is not assigned.
 pub(super) fn put(step: &mut Transaction, new: &ProviderUser) -> Outcome {
     if new.provider_id.is_empty() {
         let reason = "the provider gave no identity".into();
@@ -66,7 +66,7 @@ pub(super) fn set_access(
         step.delete::<RefreshTokens>(&id);
     }
     step.put::<Users>(id, user);
-    // They may have lost their access, or have it again.
+    // The user's nodes may have lost or regained access.
     let nodes: Vec<_> = step.nodes_of_user(id).map(|node| node.id).collect();
     nodes.into_iter().for_each(|node| step.touch_node(node));
     Ok(Done::Nothing)
@@ -85,14 +85,15 @@ fn choose_email(txn: &Transaction, new: &ProviderUser, known: Option<&User>) -> 
     email.clone()
 }
 
-/// The name that the provider gave, else the one from before, else the first that is free.
+/// Returns the provider's name for the user if it is available, or else their current name, or else the first free
+/// fallback.
 fn choose_name(step: &Transaction, id: UserId, new: &ProviderUser, known: Option<&User>) -> String {
     let is_free = |name: &String| users::validate(name).is_ok() && !means_another(step, id, name, false);
     let is_theirs = |name: &String| users::validate(name).is_ok() && !means_another(step, id, name, new.shares_name);
     if let Some(name) = new.name.clone().filter(is_theirs) {
         return name;
     }
-    // A name that somebody had stays theirs.
+    // An existing user keeps their current name.
     if let Some(known) = known {
         return known.name.clone();
     }
@@ -104,8 +105,8 @@ fn choose_name(step: &Transaction, id: UserId, new: &ProviderUser, known: Option
     candidates.find(is_free).expect("one of endlessly many names is free")
 }
 
-/// Whether a policy, or an administrator, would find another user under this name. Where a local user shares it, both
-/// find the local one.
+/// Returns true if this name would resolve to another user in a policy or an admin command. With `shares_name`, a local
+/// user's name is not a conflict, because it still resolves to the local user.
 fn means_another(step: &Transaction, id: UserId, name: &str, shares_name: bool) -> bool {
     let named = |user: &User| {
         let shares = shares_name && user.provider_id.is_empty();

@@ -1,4 +1,4 @@
-//! Nodes come in: with a pre-authenticated key, or by a login that was approved.
+//! Registers nodes with an auth key or an approved login.
 
 use super::super::table::{Nodes, PreAuthKeys};
 use super::super::*;
@@ -10,18 +10,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A machine polls within seconds of its registration, but may have to wait for a
-/// server that it reaches: an ephemeral node is not taken for inactive between the two,
-/// unless it has not come for so long that it never will.
+/// How long a newly registered ephemeral node has to send its first poll before it counts as inactive. Clients normally
+/// poll within seconds, but may have to wait for a reachable server.
 const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A registration with a pre-authenticated key, from before format 8: later ones are judged by
+/// Applies an auth key registration from before format 8. Newer ones are handled by
 /// [`log_in`](super::key_login::log_in).
 ///
-/// A machine that comes back as it was (a container that runs `up --authkey` at
-/// each start) is let in even if the key is spent by now, as long as it exists:
-/// it then gains nothing that it did not have, and does not live longer. A good key
-/// renews it, where the registration says so.
+/// A machine that registers again unchanged, such as a container that runs `up --authkey` on every start, is accepted
+/// even if the key is no longer valid, as long as the key exists. It gains no access and its expiry is not extended. A
+/// valid key renews the expiry if the registration has `renews` set.
 pub(super) fn with_key(
     step: &mut Transaction,
     prefix: &str,
@@ -39,7 +37,7 @@ pub(super) fn with_key(
     let arrival = JoiningMachine::from(registration);
     let checked = check_key(step, &key);
     if let Some(node) = existing.as_ref().filter(|node| is_unchanged(step, node, registration, &key)) {
-        // A tagged node has no expiry, or one that an administrator chose.
+        // A tagged node has no expiry unless an admin set one.
         let renews = registration.renews && matches!(node.owner, Owner::User(_));
         if !renews || checked.is_err() {
             let sooner = registration.expiry.filter(|_| renews);
@@ -51,7 +49,7 @@ pub(super) fn with_key(
         step.put::<PreAuthKeys>(key.id, PreAuthKey { used: true, ..PreAuthKey::clone(&key) });
     }
     let terms = RegistrationTerms {
-        // A node that is tagged keeps its tags, whatever the key says.
+        // A tagged node keeps its tags regardless of the key.
         owner: match &existing {
             Some(node) if matches!(node.owner, Owner::Tags(_)) => node.owner.clone(),
             _ => key.owner.clone(),
@@ -73,7 +71,7 @@ pub(super) fn with_key(
     Ok(Done::Node(id))
 }
 
-/// What a machine brings.
+/// The values that a registering client supplies.
 pub(super) struct JoiningMachine<'a> {
     pub node_key: NodeKey,
     pub hostinfo: &'a Hostinfo,
@@ -91,7 +89,7 @@ impl<'a> From<&'a Registration> for JoiningMachine<'a> {
     }
 }
 
-/// On what terms a node is let in.
+/// The owner and options that a node is registered with.
 pub(super) struct RegistrationTerms {
     pub owner: Owner,
     pub method: RegisterMethod,
@@ -100,7 +98,7 @@ pub(super) struct RegistrationTerms {
 }
 
 impl RegistrationTerms {
-    /// Returns whether an administrator has decided already, by registering the node or with a pre-approved key.
+    /// Returns true if an admin has already approved the node, by registering it or by issuing a pre-approved key.
     pub fn are_approved(&self, state: &State) -> bool {
         self.method == RegisterMethod::Cli
             || self.auth_key.and_then(|id| state.pre_auth_key(id)).is_some_and(|key| key.preapproved)
@@ -136,14 +134,14 @@ fn is_revoked(state: &State, machine: &MachineKey) -> bool {
     state.nodes_of_machine(machine).any(|node| node.awaits_approval && !node.never_approved)
 }
 
-/// What decides about a new node's addresses.
+/// The inputs for allocating a new node's addresses.
 pub(super) struct AddressSeed<'a> {
     pub seed: u64,
-    /// As [`Registration::v4_pools`].
+    /// See [`Registration::v4_pools`].
     pub v4_pools: &'a [Ipv4Net],
 }
 
-/// A new node.
+/// Creates a node.
 pub(super) fn create(
     step: &mut Transaction,
     machine_key: MachineKey,
@@ -233,8 +231,8 @@ pub(super) fn renew(
     Ok(id)
 }
 
-/// Refuses a node key that is another node's: node keys are public, so anyone
-/// could take a node's place with one.
+/// Rejects a node key that belongs to another node. Node keys are public, so anyone could otherwise use one to displace
+/// its node.
 pub(super) fn check_node_key(
     step: &Transaction,
     node_key: NodeKey,
@@ -248,7 +246,7 @@ pub(super) fn check_node_key(
     }
 }
 
-/// The node that a machine's registration for `owner` is about.
+/// Returns the machine's existing node that a registration for `owner` applies to.
 fn node_for_key(
     step: &Transaction,
     machine: &MachineKey,
@@ -265,14 +263,13 @@ fn node_for_key(
     }
 }
 
-/// A machine's tagged node: with several, the one whose key it is, else the oldest.
+/// Returns a machine's tagged node. If there are several, prefers the one with this node key, and then the oldest.
 pub(super) fn tagged_node(nodes: &[Arc<Node>], node_key: &NodeKey) -> Option<Arc<Node>> {
     let tagged = || nodes.iter().filter(|node| matches!(node.owner, Owner::Tags(_)));
     tagged().find(|node| node.node_key == *node_key).or_else(|| tagged().next()).cloned()
 }
 
-/// Tags of a node that registers with a key come from the key alone. A node that
-/// has the tags already may go on asking for them.
+/// Rejects requested tags, unless the node already has them. With an auth key, only the key can grant tags.
 fn check_request_tags(hostinfo: &Hostinfo, existing: Option<&Node>) -> Result<(), Refused> {
     let has = |tag: &String| match existing.map(|node| &node.owner) {
         Some(Owner::Tags(tags)) => tags.iter().any(|own| own.as_str() == tag),
@@ -289,7 +286,7 @@ fn is_unchanged(step: &Transaction, node: &Node, registration: &Registration, ke
     node.node_key == registration.node_key && !node.is_expired(step.now()) && !converts
 }
 
-/// `sooner`: an expiry that counts if it is before the one that the node has.
+/// Updates a node that registered again unchanged. `sooner` replaces its expiry only if it is earlier.
 pub(super) fn come_back(step: &mut Transaction, id: NodeId, arrival: &JoiningMachine, sooner: Option<Time>) -> Outcome {
     session::merge_hostinfo(step, id, arrival.hostinfo)?;
     let first_poll_due = first_poll_due(step);
@@ -303,8 +300,7 @@ pub(super) fn come_back(step: &mut Transaction, id: NodeId, arrival: &JoiningMac
     Ok(Done::Node(id))
 }
 
-/// From when on the inactivity of an ephemeral node counts that registers now and has
-/// not polled yet.
+/// Returns when an ephemeral node that registers now starts to count as inactive if it never polls.
 pub(super) fn first_poll_due(step: &Transaction) -> Time {
     step.led() + FIRST_POLL_TIMEOUT
 }

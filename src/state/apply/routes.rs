@@ -1,4 +1,4 @@
-//! Routes: what is approved, what is in effect, and which router has it.
+//! Route approval and the election of primary routers.
 
 use super::super::table::{Nodes, Primaries};
 use super::super::view::members;
@@ -7,7 +7,7 @@ use super::transaction::Transaction;
 use ipnet::IpNet;
 use std::collections::BTreeSet;
 
-/// The two exit routes are always approved together (Headscale's rule).
+/// Replaces a node's approved routes. As in Headscale, the two exit routes are always approved together.
 pub(super) fn set_approved(step: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>) -> Outcome {
     let mut approved: BTreeSet<IpNet> = routes.iter().map(IpNet::trunc).collect();
     if approved.iter().any(is_exit) {
@@ -18,7 +18,7 @@ pub(super) fn set_approved(step: &mut Transaction, id: NodeId, routes: &BTreeSet
     Ok(Done::Node(id))
 }
 
-/// Adds what a policy approved; see [`Command::ApproveRoutes`].
+/// Adds routes that the policy approved automatically. See [`Command::ApproveRoutes`].
 pub(super) fn approve(
     step: &mut Transaction,
     id: NodeId,
@@ -34,7 +34,7 @@ pub(super) fn approve(
     set_approved(step, id, &all)
 }
 
-/// Notes who answers and who does not. Sessions that are closed by now are skipped.
+/// Records probe results. Failures in sessions that have since closed are ignored.
 pub(super) fn probed(step: &mut Transaction, probes: &[Probe]) -> Outcome {
     for &Probe { session, answered } in probes {
         let Some(node) = step.node(session.node) else { continue };
@@ -48,13 +48,13 @@ pub(super) fn probed(step: &mut Transaction, probes: &[Probe]) -> Outcome {
     Ok(Done::Nothing)
 }
 
-/// What a node announces and is approved, exit routes included; sorted.
+/// Returns the node's routes that are both advertised and approved, sorted and including exit routes.
 pub(crate) fn effective_routes(node: &Node) -> Vec<IpNet> {
     let announced: BTreeSet<IpNet> = node.hostinfo.routable_ips.iter().map(IpNet::trunc).collect();
     announced.intersection(&node.approved_routes).copied().collect()
 }
 
-/// As [`effective_routes`], without exit routes.
+/// Returns the [`effective_routes`] without exit routes.
 pub(crate) fn subnet_routes(node: &Node) -> Vec<IpNet> {
     let mut routes = effective_routes(node);
     routes.retain(|route| !is_exit(route));
@@ -65,13 +65,11 @@ fn is_exit(route: &IpNet) -> bool {
     route.prefix_len() == 0
 }
 
-/// Decides anew who has the routes of the nodes that this command wrote to.
+/// Re-elects the primary router for each route of the nodes that this command touched.
 ///
-/// The router that has a route keeps it while it can serve it, so that nothing
-/// flaps; else it goes to the online router with the lowest id. A router whose
-/// replica has not been heard of for some time, or whose client does not answer
-/// there, is the last choice. When none is
-/// online it stays where it was, if that one is still a router for it.
+/// To avoid flapping, the current primary keeps a route as long as it can serve it. Otherwise the online router with
+/// the lowest ID takes over. A router whose replica is unreachable, or whose client fails probes, is the last choice.
+/// If no router is online, the current primary keeps the route as long as it is advertised and approved.
 pub(super) fn elect(step: &mut Transaction) {
     let mut routes = BTreeSet::new();
     for node in step.touched_nodes() {
@@ -99,7 +97,7 @@ fn choose(step: &Transaction, route: IpNet, old: Option<NodeId>) -> Option<NodeI
     let old = old.filter(|old| routers.contains(old));
     let is_valid = |id: &NodeId| step.node(*id).is_some_and(|node| step.node_access(node, step.now()).is_granted());
     let serves = |id: &NodeId| step.is_reached(*id) && is_valid(id);
-    // Nothing is known about the state of a plain WireGuard peer.
+    // The online status of a plain WireGuard peer is unknown.
     let is_wireguard = |id: &NodeId| step.node(*id).is_some_and(|node| node.wireguard.is_some());
     let may_serve = |id: &NodeId| (step.is_online(*id) || is_wireguard(id)) && is_valid(id);
     let first = |able: &dyn Fn(&NodeId) -> bool| routers.iter().copied().find(able);

@@ -1,11 +1,11 @@
-//! What clients report: streams that begin and end, and news of themselves.
+//! Applies client reports: opened and closed streams, and node updates.
 
 use super::super::table::{Nodes, Sessions};
 use super::super::*;
 use super::transaction::Transaction;
 use quorumscale_tailcfg::Hostinfo;
 
-/// Each report is accepted or refused for itself.
+/// Applies reports in order. Each is accepted or rejected independently.
 pub(super) fn report(step: &mut Transaction, reports: &[ClientReport]) -> Vec<Result<(), Refused>> {
     let one = |report: &ClientReport| match report {
         ClientReport::Open { session, update: news } => open(step, *session, news),
@@ -24,7 +24,7 @@ pub(super) fn close_all_of(step: &mut Transaction, replica: ReplicaId, incarnati
     Ok(Done::Nothing)
 }
 
-/// Closes the sessions that `is_over` picks.
+/// Closes the sessions for which `is_over` returns true.
 pub(super) fn close_where(step: &mut Transaction, is_over: impl Fn(&SessionId) -> bool) {
     let sessions: Vec<_> = step.sessions().filter(is_over).collect();
     for session in sessions {
@@ -32,9 +32,8 @@ pub(super) fn close_where(step: &mut Transaction, is_over: impl Fn(&SessionId) -
     }
 }
 
-/// Takes over what a client says about its machine. What it leaves out stays:
-/// most requests have no `NetInfo`, and a node without a home relay would be cut
-/// off (docs/contributing/protocol.md, "Map request").
+/// Merges a client's host info into its node. Omitted network info keeps its stored value, because most requests have
+/// no `NetInfo` and a node without a home relay would be unreachable (docs/contributing/protocol.md, "Map request").
 pub(super) fn merge_hostinfo(step: &mut Transaction, id: NodeId, news: &Hostinfo) -> Result<(), Refused> {
     let node = step.node(id).cloned().ok_or(Refused::NodeNotFound)?;
     let old = &node.hostinfo;
@@ -72,7 +71,7 @@ fn open(step: &mut Transaction, session: SessionId, news: &NodeUpdate) -> Result
     Ok(())
 }
 
-/// A session that is closed already is no error: its replica could not know.
+/// Closes a session. An already closed session is not an error, because its replica may not have seen the close yet.
 fn close(step: &mut Transaction, session: SessionId) {
     if !step.tables.sessions.contains_key(&session) {
         return;
@@ -87,8 +86,8 @@ fn close(step: &mut Transaction, session: SessionId) {
     step.put::<Nodes>(node.id, Node { last_seen: Some(now), idle_since, ..Node::clone(&node) });
 }
 
-/// Stores what is new, and never overwrites something with nothing: a stream and
-/// a lite update come in any order (docs/contributing/protocol.md, "Map request").
+/// Stores an update. Empty values never overwrite stored ones, because a stream and a lite update can arrive in either
+/// order (docs/contributing/protocol.md, "Map request").
 fn update(step: &mut Transaction, news: &NodeUpdate, also: impl FnOnce(&mut Node)) -> Result<(), Refused> {
     let node = step.node(news.node).ok_or(Refused::NodeNotFound)?;
     if node.node_key != news.node_key {

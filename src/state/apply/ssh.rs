@@ -1,25 +1,25 @@
-//! SSH sessions that wait for somebody's decision (docs/contributing/protocol.md, "SSH checks").
+//! SSH sessions that wait for approval (docs/contributing/protocol.md, "SSH checks").
 
 use super::super::table::{SshApprovals, SshChecks};
 use super::super::*;
 use super::transaction::Transaction;
 use std::time::Duration;
 
-/// How many sessions from one node to another may wait: a script that opens some at once fits.
+/// The maximum number of pending checks between two nodes, enough for a script that opens several sessions at once.
 const MAX_WAITING_PER_PAIR: usize = 16;
-/// How many sessions of one node may wait: it cannot use up what all share, and no single
-/// destination can use up what it has.
+/// The maximum number of pending checks per source node. One node cannot exhaust the global limit, and one destination
+/// cannot exhaust this one.
 const MAX_WAITING_PER_SOURCE: usize = 256;
-/// How many checks are kept in all, decided ones included: some megabytes.
+/// The maximum number of stored checks, including decided ones. They take a few megabytes.
 const MAX_CHECKS: usize = 10_000;
-/// How many approvals are remembered; beyond that those go first that end first.
+/// The maximum number of stored approvals. Those that expire first are evicted first.
 const MAX_APPROVALS: usize = 50_000;
-/// The longest time that a session may wait, whatever its deadline says.
+/// The maximum lifetime of a check, regardless of its deadline.
 const MAX_WAIT: Duration = Duration::from_secs(60 * 60);
-/// The longest time that an approval may hold, as in the policy language.
+/// The maximum lifetime of an approval, which matches the limit in the policy language.
 const MAX_PERIOD: Duration = Duration::from_secs(168 * 3600);
 
-/// A waiting check is never pushed out: when there are too many, new ones are refused.
+/// Stores a pending check. At the limit, new checks are rejected and existing ones are never evicted.
 pub(super) fn start(step: &mut Transaction, check: &SshCheck) -> Outcome {
     if step.ssh_check(&check.id).is_some() {
         return Err(Refused::SshCheckDecided);
@@ -32,14 +32,14 @@ pub(super) fn start(step: &mut Transaction, check: &SshCheck) -> Outcome {
     if let Some(free_at) = first_free_place(step, check) {
         return Err(Refused::TooManySshChecks(free_at.since(now).as_secs() + 1));
     }
-    // The edge's clock said when; how long is what counts.
+    // The timestamps come from another replica's clock, so use only their difference.
     let wait = check.deadline.since(check.created).min(MAX_WAIT);
     let check = SshCheck { created: now, deadline: now + wait, verdict: SshVerdict::Waiting, ..check.clone() };
     step.put::<SshChecks>(check.id.clone(), check);
     Ok(Done::Nothing)
 }
 
-/// When there will be room again; `None`: there is room.
+/// Returns when there will be room for this check, or `None` if there is room now.
 fn first_free_place(step: &Transaction, check: &SshCheck) -> Option<Time> {
     let waiting = |destination: NodeId| {
         let first = (check.source, destination, Time(i64::MIN), AuthId::lowest());
@@ -56,8 +56,8 @@ fn first_free_place(step: &Transaction, check: &SshCheck) -> Option<Time> {
     step.indexes.ssh_check_deadline.get_min().filter(|_| is_full).map(|(deadline, _)| *deadline)
 }
 
-/// Lets the session through, or not. An approval under a policy that is no longer in
-/// force is for this session alone.
+/// Approves or rejects a check. If the policy has changed since the check started, an approval covers only this
+/// session.
 pub(super) fn decide(step: &mut Transaction, id: &AuthId, approve: bool, by: &str) -> Outcome {
     let check = step.ssh_check(id).filter(|check| check.deadline > step.now()).ok_or(Refused::SshCheckNotFound)?;
     let check = SshCheck::clone(check);

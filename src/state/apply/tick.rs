@@ -1,4 +1,4 @@
-//! What becomes due with time.
+//! Time-based expiry.
 
 use super::super::bookkeeping::Clock;
 use super::super::table::{
@@ -14,7 +14,7 @@ use super::transaction::Transaction;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Everything that is due now.
+/// Expires or deletes everything that is due.
 pub(super) fn tick(step: &mut Transaction) -> Outcome {
     let now = step.now();
     while let Some((_, node)) = step.indexes.expiry.get_min().filter(|(time, _)| *time <= now).cloned() {
@@ -73,15 +73,15 @@ pub(crate) fn next_due(state: &State) -> Option<Time> {
         ix.revoked_auth_key.get_min().map(|(at, _)| *at + REVOKED_KEPT),
         ix.incarnation.get_min().map(|(time, _)| *time),
         ix.remembered_request.get_min().map(|(at, _)| *at + IDEMPOTENCY_AGE),
-        // A few at most.
+        // There are few invitations, so a scan is cheap.
         state.invitations().map(|invitation| invitation.expires + INVITATION_KEPT).min(),
-        // So that time without a leader can be told from time with one.
+        // Regular ticks make it possible to detect periods without a leader.
         ix.idle.get_min().map(|_| state.clock() + LEADER_TICK_INTERVAL),
     ];
     times.into_iter().flatten().min()
 }
 
-/// When a node goes that has been inactive since then, if there is a leader all the time.
+/// Returns when a node that has been idle since `since` is deleted, assuming no further leaderless periods.
 fn idle_end(state: &State, since: Time) -> Time {
     let timeout = state.settings().map_or(Duration::MAX, |settings| settings.ephemeral_timeout);
     let clock = state.tables.clock.get(&()).map_or(Clock::default(), |clock| **clock);

@@ -1,4 +1,4 @@
-//! One command on its way through state: everything is read and written through it.
+//! The transaction through which a command reads and writes the state.
 
 use super::super::bookkeeping::{Clock, Counters};
 use super::super::table::{ClockTable, CountersTable, Nodes, RefreshTokens, Sessions, Table, stored_key, stored_value};
@@ -13,25 +13,24 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// A command that is being applied. Reads go to the [`State`] behind it.
+/// A command that is being applied. Dereferences to [`State`] for reads.
 pub(super) struct Transaction<'a> {
     state: &'a mut State,
     undo: UndoLog,
     index: u64,
     clock: Clock,
-    /// By stored key.
+    /// Indexed by stored key.
     written: BTreeMap<Vec<u8>, WrittenRecord>,
     touched: WriteSet,
 }
 
-/// A record that a command wrote: before the command, and now; `None`: it was not
-/// there, it is deleted.
+/// A written record's original and current value. `None` means that the record is absent.
 struct WrittenRecord {
     before: Option<Arc<dyn StoredRecord>>,
     now: Option<Arc<dyn StoredRecord>>,
 }
 
-/// A record of any kind, for storing it.
+/// A type-erased record that can be serialized for storage.
 trait StoredRecord: Any + Send + Sync {
     fn value(&self) -> Vec<u8>;
 }
@@ -50,7 +49,7 @@ impl Deref for Transaction<'_> {
 }
 
 impl<'a> Transaction<'a> {
-    /// Starts a command; the clock moves, and never back.
+    /// Starts a transaction and advances the clock, which never moves backward.
     pub fn begin(state: &'a mut State, index: u64, time: Time, format: u32) -> Self {
         let clock = state.tables.clock.get(&()).map_or(Clock::default(), |clock| **clock).next(index, time, format);
         let (undo, written, touched) = Default::default();
@@ -59,17 +58,17 @@ impl<'a> Transaction<'a> {
         step
     }
 
-    /// The cluster's clock at this command.
+    /// Returns the cluster's time for this command.
     pub fn now(&self) -> Time {
         self.clock.time
     }
 
-    /// The same by the clock that stands still while there is no leader.
+    /// Returns the time on the leader clock, which pauses while there is no leader.
     pub fn led(&self) -> Time {
         self.clock.led()
     }
 
-    /// Runs the first change, which is made whole or, if it is refused, not at all.
+    /// Runs `change`, and rolls back its writes if it fails. Must be called before any other write.
     pub fn attempt(&mut self, change: impl FnOnce(&mut Self) -> Outcome) -> Outcome {
         debug_assert!(self.written.len() <= 1, "nothing but the clock was written before");
         let outcome = change(self);
@@ -82,7 +81,7 @@ impl<'a> Transaction<'a> {
         outcome
     }
 
-    /// Writes a record, if it differs from what is there.
+    /// Writes a record, unless it is unchanged.
     pub fn put<T: Table>(&mut self, key: T::Key, record: T::Record) {
         let old = T::get(&self.state.tables, &key).cloned();
         if old.as_deref() == Some(&record) {
@@ -91,7 +90,7 @@ impl<'a> Transaction<'a> {
         self.write::<T>(key, old, Some(Arc::new(record)));
     }
 
-    /// Deletes a record, if it is there.
+    /// Deletes a record if it exists.
     pub fn delete<T: Table>(&mut self, key: &T::Key) {
         let Some(old) = T::get(&self.state.tables, key).cloned() else { return };
         self.write::<T>(key.clone(), Some(old), None);
@@ -100,7 +99,7 @@ impl<'a> Transaction<'a> {
     fn write<T: Table>(&mut self, key: T::Key, old: Option<Arc<T::Record>>, new: Option<Arc<T::Record>>) {
         T::touch(&mut self.touched, &key);
         if self.touched.has_node_context() {
-            // For `context_before`.
+            // Capture the original state for `context_before`.
             self.before();
         }
         self.undo.add::<T>(&key, &old, &new);
@@ -110,14 +109,14 @@ impl<'a> Transaction<'a> {
     }
 
     fn note(&mut self, key: Vec<u8>, before: Option<Arc<dyn StoredRecord>>, now: Option<Arc<dyn StoredRecord>>) {
-        // What was there before the command is what was there before the first write.
+        // Keep the `before` value from the first write.
         self.written
             .entry(key)
             .and_modify(|written| written.now = now.clone())
             .or_insert(WrittenRecord { before, now });
     }
 
-    /// Changes a node that exists.
+    /// Modifies an existing node.
     pub fn edit_node(&mut self, id: NodeId, edit: impl FnOnce(&mut Node)) -> Result<(), Refused> {
         let mut node = Node::clone(self.node(id).ok_or(Refused::NodeNotFound)?);
         edit(&mut node);
@@ -142,17 +141,17 @@ impl<'a> Transaction<'a> {
         name
     }
 
-    /// The nodes whose records or sessions this command wrote.
+    /// Returns the nodes whose records or sessions this command wrote.
     pub fn touched_nodes(&self) -> Vec<NodeId> {
         self.touched.nodes.iter().copied().collect()
     }
 
-    /// The state before this command. Frequent commands use [`Self::record_before`], which costs less.
+    /// Returns the state before this command. Frequent commands should use the cheaper [`Self::record_before`].
     pub fn before(&self) -> &State {
         self.undo.before(self.state)
     }
 
-    /// A record as it was before this command.
+    /// Returns a record as it was before this command.
     pub fn record_before<T: Table>(&self, key: &T::Key) -> Option<Arc<T::Record>> {
         let Some(written) = self.written.get(&stored_key::<T>(key)) else {
             return T::get(&self.state.tables, key).cloned();
@@ -161,7 +160,7 @@ impl<'a> Transaction<'a> {
         Some(record.downcast().expect("a stored key begins with the number of its table"))
     }
 
-    /// A state whose users, settings, DNS records and primary routers are those from before this command.
+    /// Returns a state whose users, settings, DNS records and primary routers are those from before this command.
     fn context_before(&self) -> &State {
         if self.touched.has_node_context() { self.before() } else { self.state }
     }
@@ -171,12 +170,12 @@ impl<'a> Transaction<'a> {
         written.chain(self.sessions_of(node)).any(|session| self.record_before::<Sessions>(&session).is_some())
     }
 
-    /// Notes that others see a node differently.
+    /// Marks a node as possibly changed for its peers, even if its record was not written.
     pub fn touch_node(&mut self, id: NodeId) {
         self.touched.nodes.insert(id);
     }
 
-    /// Ends the command: settles what follows from what was written, and tells it.
+    /// Elects primary routers, updates the state hash, and returns the changes and the rows to store.
     pub fn finish(mut self, outcome: Outcome) -> Applied {
         routes::elect(&mut self);
         let changes = self.changes();
@@ -231,8 +230,8 @@ impl<'a> Transaction<'a> {
         changes
     }
 
-    /// The nodes that were added, and what else became of nodes. A node that others
-    /// see differently gets this command's version.
+    /// Returns the node additions and the other node changes. Sets the version of each visibly changed node to this
+    /// command's index.
     fn node_changes(&mut self) -> (Vec<Change>, Vec<Change>) {
         let (mut added, mut rest) = (Vec::new(), Vec::new());
         for id in self.touched_nodes() {
@@ -287,8 +286,7 @@ impl<'a> Transaction<'a> {
     }
 }
 
-/// Whether two states of a node are the same to others, as far as there is no
-/// smaller message than the whole record.
+/// Returns true if two versions of a node are equal in the fields that can only be sent to peers as a whole record.
 fn same_record(old: &Node, new: &Node) -> bool {
     let shown = |node: &Node| (node.ipv4, node.ipv6, node.cap_ver, node.machine_key, node.created);
     let (a, b) = (&old.hostinfo, &new.hostinfo);

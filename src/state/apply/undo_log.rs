@@ -1,7 +1,7 @@
-//! The state before a command, made only for commands that ask for it.
+//! Reconstructs the state before a command, on demand.
 //!
-//! While a clone of the state exists, every write copies its path in each tree. Without a clone for each command, the
-//! commands of one batch share these copies.
+//! While a clone of the state exists, every write copies its path in each tree. Avoiding a clone per command lets the
+//! commands in a batch share those copies.
 
 use super::super::State;
 use super::super::table::Table;
@@ -14,13 +14,13 @@ type Undo = Box<dyn Fn(&mut State)>;
 /// The writes of one command.
 #[derive(Default)]
 pub(super) struct UndoLog {
-    /// The oldest first. Once `before` is made, no more are needed.
+    /// Oldest first. Writes are no longer recorded once `before` is initialized.
     writes: Vec<Undo>,
     before: OnceCell<State>,
 }
 
 impl UndoLog {
-    /// Notes a write that is about to be made.
+    /// Records a write before it is made.
     pub fn add<T: Table>(&mut self, key: &T::Key, old: &Option<Arc<T::Record>>, new: &Option<Arc<T::Record>>) {
         if self.before.get().is_none() {
             let (key, old, new) = (key.clone(), old.clone(), new.clone());

@@ -5,7 +5,7 @@ use super::super::*;
 use super::transaction::Transaction;
 use super::{console, keys};
 
-/// The longest user name, in bytes: an e-mail address fits (RFC 5321).
+/// The maximum length of a user name in bytes, enough for an email address (RFC 5321).
 const MAX_NAME: usize = 254;
 
 pub(super) fn create(
@@ -94,8 +94,8 @@ pub(super) fn delete(step: &mut Transaction, id: UserId) -> Outcome {
     Ok(Done::Nothing)
 }
 
-/// Refuses names that a policy could not name, that would not survive a client's
-/// strict JSON (docs/contributing/protocol.md, "JSON"), or that mean somebody else.
+/// Rejects names that a policy cannot reference, that a client's strict JSON parser would not accept
+/// (docs/contributing/protocol.md, "JSON"), or that are reserved.
 pub(crate) fn validate(name: &str) -> Result<(), Refused> {
     let reason = if name.is_empty() {
         "it is empty"

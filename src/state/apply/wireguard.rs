@@ -52,7 +52,7 @@ fn put_one(step: &mut Transaction, peer: &WireguardPeer, replace: bool, seed: u6
 }
 
 fn create(step: &mut Transaction, peer: &WireguardPeer, seed: u64) -> Result<NodeId, Refused> {
-    // Nobody has the private key of a hash, so no client can log in as this node.
+    // No one has the private key for a hash, so no client can log in as this node.
     let machine_key = MachineKey(SecretHash::of(&format!("WireGuard peer {}", peer.public_key)).0);
     let machine = JoiningMachine {
         node_key: peer.public_key,

@@ -2,7 +2,7 @@
 
 use super::RecordData;
 
-/// A text is not a valid domain name or record value.
+/// An invalid domain name or record value.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DnsValueError {
     #[error("the name \"{:.40}…\" has {length} bytes: shorten it to 253", name.escape_debug().to_string())]
