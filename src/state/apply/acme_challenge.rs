@@ -12,33 +12,33 @@ const MAX_CHALLENGES: usize = 8;
 const LONGEST: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Adds a response, or extends the lifetime of one that exists. If there are too many, deletes those that expire first.
-pub(super) fn put(step: &mut Transaction, node: NodeId, digest: &AcmeDigest, lifetime: Duration) -> Outcome {
-    let record = step.node(node).ok_or(Refused::NodeNotFound)?;
-    if step.has_strict_access() {
-        step.check_certificate_access(record, step.now()).map_err(|denied| Refused::Conflict(denied.to_string()))?;
+pub(super) fn put(txn: &mut Transaction, node: NodeId, digest: &AcmeDigest, lifetime: Duration) -> Outcome {
+    let record = txn.node(node).ok_or(Refused::NodeNotFound)?;
+    if txn.has_strict_access() {
+        txn.check_certificate_access(record, txn.now()).map_err(|denied| Refused::Conflict(denied.to_string()))?;
     }
-    let expires = step.now() + lifetime.min(LONGEST);
-    let mut challenges = of(step, node);
+    let expires = txn.now() + lifetime.min(LONGEST);
+    let mut challenges = of(txn, node);
     challenges.retain(|known| known.digest != *digest);
     challenges.push(AcmeChallenge { digest: digest.clone(), expires });
     challenges.sort_by_key(|known| known.expires);
     challenges.drain(..challenges.len().saturating_sub(MAX_CHALLENGES));
-    step.put::<AcmeChallengeTable>(node, AcmeChallenges { challenges });
+    txn.put::<AcmeChallengeTable>(node, AcmeChallenges { challenges });
     Ok(Done::Nothing)
 }
 
 /// Deletes the expired responses of a node.
-pub(super) fn expire(step: &mut Transaction, node: NodeId) {
-    let now = step.now();
-    let mut challenges = of(step, node);
+pub(super) fn expire(txn: &mut Transaction, node: NodeId) {
+    let now = txn.now();
+    let mut challenges = of(txn, node);
     challenges.retain(|known| known.expires > now);
     if challenges.is_empty() {
-        step.delete::<AcmeChallengeTable>(&node);
+        txn.delete::<AcmeChallengeTable>(&node);
     } else {
-        step.put::<AcmeChallengeTable>(node, AcmeChallenges { challenges });
+        txn.put::<AcmeChallengeTable>(node, AcmeChallenges { challenges });
     }
 }
 
-fn of(step: &Transaction, node: NodeId) -> Vec<AcmeChallenge> {
-    step.acme_challenges(node).to_vec()
+fn of(txn: &Transaction, node: NodeId) -> Vec<AcmeChallenge> {
+    txn.acme_challenges(node).to_vec()
 }

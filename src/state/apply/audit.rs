@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 const MAX_TEXT: usize = 200;
 
 /// Records an applied command, if it has an origin and changed something.
-pub(super) fn record(step: &mut Transaction, proposal: &Proposal, done: &Done) {
+pub(super) fn record(txn: &mut Transaction, proposal: &Proposal, done: &Done) {
     let Some(origin) = &proposal.origin else { return };
-    let Some(AuditEvent { action, subject, detail }) = describe(step, &proposal.command, done) else { return };
+    let Some(AuditEvent { action, subject, detail }) = describe(txn, &proposal.command, done) else { return };
     let record = AuditRecord {
-        id: step.index(),
-        time: step.now(),
+        id: txn.index(),
+        time: txn.now(),
         by: clip(&origin.by),
         from: clip(&origin.from),
         action: clip(&action),
@@ -22,7 +22,7 @@ pub(super) fn record(step: &mut Transaction, proposal: &Proposal, done: &Done) {
         detail: clip(&detail),
         actor: None,
     };
-    super::audit_quota::append(step, proposal, done, record);
+    super::audit_quota::append(txn, proposal, done, record);
 }
 
 /// The command-specific fields of an entry.
@@ -39,81 +39,81 @@ pub(super) fn event(action: &str, subject: impl Into<String>, detail: impl Into<
 /// Describes a command, or returns `None` if it changed nothing or is not audited. The match is exhaustive so that
 /// every new command needs an explicit decision.
 #[allow(clippy::too_many_lines)] // One arm per command.
-fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditEvent> {
+fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEvent> {
     match command {
         Command::CreateUser { .. } => match done {
-            Done::User(user) => event("user.create", user_name(step, user.id), ""),
+            Done::User(user) => event("user.create", user_name(txn, user.id), ""),
             _ => None,
         },
-        Command::RenameUser { id, name } => event("user.rename", user_name(step.before(), *id), format!("now {name}")),
-        Command::DeleteUser { id } => event("user.delete", user_name(step.before(), *id), ""),
+        Command::RenameUser { id, name } => event("user.rename", user_name(txn.before(), *id), format!("now {name}")),
+        Command::DeleteUser { id } => event("user.delete", user_name(txn.before(), *id), ""),
         Command::SetUserAccess { user, access, .. } => {
-            step.before().user(*user).filter(|known| known.access != *access)?;
+            txn.before().user(*user).filter(|known| known.access != *access)?;
             match access.disabled {
-                true => event("user.disable", user_name(step, *user), "the identity provider no longer confirms them"),
+                true => event("user.disable", user_name(txn, *user), "the identity provider no longer confirms them"),
                 false => event(
                     "user.access",
-                    user_name(step, *user),
+                    user_name(txn, *user),
                     format!("role {} {}", access.role.name(), joined(&access.groups)).trim_end(),
                 ),
             }
         }
         Command::SetUserDisabled { user, disabled } => {
-            step.before().user(*user).filter(|before| step.user(*user) != Some(before))?;
-            event(if *disabled { "user.disable" } else { "user.enable" }, user_name(step, *user), "")
+            txn.before().user(*user).filter(|before| txn.user(*user) != Some(before))?;
+            event(if *disabled { "user.disable" } else { "user.enable" }, user_name(txn, *user), "")
         }
 
         Command::PutProviderUser(_) => match done {
-            Done::User(user) => provider_user(step, user),
+            Done::User(user) => provider_user(txn, user),
             _ => None,
         },
 
         Command::CreatePreAuthKey { .. } => match done {
-            Done::PreAuthKey(key) => event("preauthkey.create", auth_key(key), terms(step, key)),
+            Done::PreAuthKey(key) => event("preauthkey.create", auth_key(key), terms(txn, key)),
             _ => None,
         },
-        Command::ExpirePreAuthKey { id } => event("preauthkey.expire", auth_key(step.before().pre_auth_key(*id)?), ""),
-        Command::RevokePreAuthKey { id } => event("preauthkey.revoke", auth_key(step.before().pre_auth_key(*id)?), ""),
-        Command::DeletePreAuthKey { id } => event("preauthkey.delete", auth_key(step.before().pre_auth_key(*id)?), ""),
+        Command::ExpirePreAuthKey { id } => event("preauthkey.expire", auth_key(txn.before().pre_auth_key(*id)?), ""),
+        Command::RevokePreAuthKey { id } => event("preauthkey.revoke", auth_key(txn.before().pre_auth_key(*id)?), ""),
+        Command::DeletePreAuthKey { id } => event("preauthkey.delete", auth_key(txn.before().pre_auth_key(*id)?), ""),
 
         Command::CreateApiKey { .. } => match done {
-            Done::ApiKey(key) => event("apikey.create", api_key(key), api_key_terms(step, key)),
+            Done::ApiKey(key) => event("apikey.create", api_key(key), api_key_terms(txn, key)),
             _ => None,
         },
-        Command::ExpireApiKey { id } => event("apikey.expire", api_key(step.before().api_key(*id)?), ""),
-        Command::DeleteApiKey { id } => event("apikey.delete", api_key(step.before().api_key(*id)?), ""),
+        Command::ExpireApiKey { id } => event("apikey.expire", api_key(txn.before().api_key(*id)?), ""),
+        Command::DeleteApiKey { id } => event("apikey.delete", api_key(txn.before().api_key(*id)?), ""),
 
         Command::CreateOauthClient { .. } => match done {
             Done::OauthClient(client) => event("oauthclient.create", client.to_string(), oauth_terms(client)),
             _ => None,
         },
         Command::DeleteOauthClient { id } => {
-            event("oauthclient.delete", step.before().oauth_client(id)?.to_string(), "")
+            event("oauthclient.delete", txn.before().oauth_client(id)?.to_string(), "")
         }
 
         Command::StartConsoleSession { session, .. } => {
-            let session = step.console_session(&session.id)?;
+            let session = txn.console_session(&session.id)?;
             let who = if session.owner.is_empty() { "somebody" } else { &session.owner };
             let action = if session.is_link() { "console.link" } else { "console.signin" };
-            event(action, format!("session {} ({who})", session.id), role_terms(step, session.nominal_role(step)))
+            event(action, format!("session {} ({who})", session.id), role_terms(txn, session.nominal_role(txn)))
         }
         Command::EndConsoleSession { id } => {
-            let session = step.before().console_session(id)?;
+            let session = txn.before().console_session(id)?;
             event("console.signout", format!("session {id} ({})", session.owner), "")
         }
 
-        Command::RegisterWithKey { .. } => registration(step, done),
+        Command::RegisterWithKey { .. } => registration(txn, done),
         Command::ApproveLogin { .. } => match done {
-            Done::Node(id) => event("login.approve", node_name(step, *id), belongs(step, &step.node(*id)?.owner)),
+            Done::Node(id) => event("login.approve", node_name(txn, *id), belongs(txn, &txn.node(*id)?.owner)),
             _ => None,
         },
         Command::DecideLogin { auth_id, approve } => {
-            let login = step.before().login(auth_id)?;
+            let login = txn.before().login(auth_id)?;
             let action = if *approve { "login.approve" } else { "login.reject" };
             event(action, format!("machine {:?}", login.hostinfo.hostname), format!("asked from {}", login.source))
         }
         Command::Logout { node_key, .. } => {
-            event("node.logout", node_name(step.before(), step.before().node_by_key(node_key)?.id), "")
+            event("node.logout", node_name(txn.before(), txn.before().node_by_key(node_key)?.id), "")
         }
 
         Command::SetNodeExpiry { id, expiry } => {
@@ -122,27 +122,27 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
                 Expiry::Now => "now".into(),
                 Expiry::At(time) => format!("at {time}"),
             };
-            event("node.expire", node_name(step.before(), *id), detail)
+            event("node.expire", node_name(txn.before(), *id), detail)
         }
         Command::ShortenExpiry { node_key, expiry, .. } => {
-            let node = step.node_by_key(node_key).filter(|_| step.has_strict_access())?;
+            let node = txn.node_by_key(node_key).filter(|_| txn.has_strict_access())?;
             let detail = if node.expired { "now".into() } else { format!("at {expiry}") };
-            event("node.expire", node_name(step, node.id), detail)
+            event("node.expire", node_name(txn, node.id), detail)
         }
         Command::SetNodeApproval { id, approved } => {
-            event(if *approved { "node.approve" } else { "node.unapprove" }, node_name(step.before(), *id), "")
+            event(if *approved { "node.approve" } else { "node.unapprove" }, node_name(txn.before(), *id), "")
         }
         Command::RenameNode { id, given_name } => {
-            event("node.rename", node_name(step.before(), *id), format!("now {given_name}"))
+            event("node.rename", node_name(txn.before(), *id), format!("now {given_name}"))
         }
-        Command::SetTags { id, tags, .. } => event("node.tags", node_name(step.before(), *id), joined(tags)),
+        Command::SetTags { id, tags, .. } => event("node.tags", node_name(txn.before(), *id), joined(tags)),
         Command::SetApprovedRoutes { id, routes } => {
             let detail = if routes.is_empty() { "none".into() } else { joined(routes) };
-            event("node.routes", node_name(step.before(), *id), detail)
+            event("node.routes", node_name(txn.before(), *id), detail)
         }
         Command::PutWireguardPeers { peers, .. } => match &peers[..] {
             [peer] => {
-                event("node.wireguard", node_name(step, step.node_by_name(&peer.name)?.id), belongs(step, &peer.owner))
+                event("node.wireguard", node_name(txn, txn.node_by_name(&peer.name)?.id), belongs(txn, &peer.owner))
             }
             _ => event(
                 "node.wireguard",
@@ -150,13 +150,11 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
                 joined(&peers.iter().map(|peer| &peer.name).collect()),
             ),
         },
-        Command::DeleteNode { id } => event("node.delete", node_name(step.before(), *id), ""),
+        Command::DeleteNode { id } => event("node.delete", node_name(txn.before(), *id), ""),
         Command::SetNodeAddresses { id, .. } => {
-            let (old, new) = (
-                joined(&step.before().node(*id)?.addresses().collect()),
-                joined(&step.node(*id)?.addresses().collect()),
-            );
-            event("node.addresses", node_name(step.before(), *id), format!("now {new}; before {old}"))
+            let (old, new) =
+                (joined(&txn.before().node(*id)?.addresses().collect()), joined(&txn.node(*id)?.addresses().collect()));
+            event("node.addresses", node_name(txn.before(), *id), format!("now {new}; before {old}"))
         }
         Command::ReserveAddresses { prefix, comment } => event("addresses.reserve", prefix.to_string(), comment),
         Command::ReleaseAddresses { prefix } => event("addresses.release", prefix.to_string(), ""),
@@ -167,25 +165,25 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
 
         Command::Import { .. } => match done {
             Done::Changes(_) => {
-                let detail = format!("{} nodes, {} users", step.node_count(), step.users().count());
-                event("cluster.import", step.imported()?.source.as_str(), detail)
+                let detail = format!("{} nodes, {} users", txn.node_count(), txn.users().count());
+                event("cluster.import", txn.imported()?.source.as_str(), detail)
             }
             _ => None,
         },
 
-        Command::SetPolicy { .. } => policy(step, None),
-        Command::PutPolicy { restores, .. } => policy(step, *restores),
+        Command::SetPolicy { .. } => policy(txn, None),
+        Command::PutPolicy { restores, .. } => policy(txn, *restores),
         Command::DecideSshCheck { auth_id, approve, .. } => {
-            let check = step.before().ssh_check(auth_id)?;
+            let check = txn.before().ssh_check(auth_id)?;
             let action = if *approve { "ssh.approve" } else { "ssh.reject" };
-            let (from, to) = (node_name(step.before(), check.source), node_name(step.before(), check.destination));
+            let (from, to) = (node_name(txn.before(), check.source), node_name(txn.before(), check.destination));
             event(action, format!("{from} to {to}"), format!("as {:?}", check.local_user))
         }
         Command::Note(AdminAction { action, subject, detail }) => event(action, subject, detail),
 
-        Command::AdvanceInvitation { id, step: what } => invitation(step, id, what),
-        Command::EditDns { edit } => super::dns::describe(step.before(), edit),
-        Command::EditSettings { edit } => super::settings::describe(step.before(), edit),
+        Command::AdvanceInvitation { id, step: what } => invitation(txn, id, what),
+        Command::EditDns { edit } => super::dns::describe(txn.before(), edit),
+        Command::EditSettings { edit } => super::settings::describe(txn.before(), edit),
 
         // Internal commands and client reports are not audited. A pending login is recorded when it is decided.
         Command::Bootstrap { .. }
@@ -212,7 +210,7 @@ fn describe(step: &Transaction, command: &Command, done: &Done) -> Option<AuditE
 }
 
 /// Describes a change to an invitation. Settling is internal to the leader and is not audited.
-fn invitation(step: &Transaction, id: &str, what: &InvitationStep) -> Option<AuditEvent> {
+fn invitation(txn: &Transaction, id: &str, what: &InvitationStep) -> Option<AuditEvent> {
     let subject = format!("invitation {id}");
     match what {
         InvitationStep::Issue { expires, replaces, .. } => {
@@ -221,8 +219,8 @@ fn invitation(step: &Transaction, id: &str, what: &InvitationStep) -> Option<Aud
         }
         InvitationStep::Accept { .. } => {
             // Don't record a retry.
-            step.before().invitation(id).filter(|before| before.admission.is_none())?;
-            let admission = step.invitation(id)?.admission.as_ref()?;
+            txn.before().invitation(id).filter(|before| before.admission.is_none())?;
+            let admission = txn.invitation(id)?.admission.as_ref()?;
             event("invitation.accept", subject, format!("replica {} at {}", admission.replica, admission.address))
         }
         InvitationStep::Revoke => event("invitation.revoke", subject, ""),
@@ -231,31 +229,31 @@ fn invitation(step: &Transaction, id: &str, what: &InvitationStep) -> Option<Aud
 }
 
 /// Describes a registration, unless an existing node reconnected unchanged.
-fn registration(step: &Transaction, done: &Done) -> Option<AuditEvent> {
+fn registration(txn: &Transaction, done: &Done) -> Option<AuditEvent> {
     let Done::Node(id) = done else { return None };
-    let node = step.node(*id)?;
-    let action = match step.record_before::<Nodes>(id) {
+    let node = txn.node(*id)?;
+    let action = match txn.record_before::<Nodes>(id) {
         None => "node.register",
         Some(old) if old.node_key != node.node_key || old.owner != node.owner || old.expired => "node.login",
         Some(_) => return None,
     };
-    event(action, node_name(step, *id), belongs(step, &node.owner))
+    event(action, node_name(txn, *id), belongs(txn, &node.owner))
 }
 
 /// Describes a login through the identity provider, unless the user is unchanged.
-fn provider_user(step: &Transaction, user: &User) -> Option<AuditEvent> {
-    let action = match step.before().user(user.id) {
+fn provider_user(txn: &Transaction, user: &User) -> Option<AuditEvent> {
+    let action = match txn.before().user(user.id) {
         None => "user.create",
         Some(before) if **before != *user => "user.update",
         Some(_) => return None,
     };
-    event(action, user_name(step, user.id), format!("as {} says", user.provider_id))
+    event(action, user_name(txn, user.id), format!("as {} says", user.provider_id))
 }
 
 /// Describes a policy update, unless the text is unchanged.
-fn policy(step: &Transaction, restores: Option<u64>) -> Option<AuditEvent> {
-    let version = step.policy_version();
-    if version == step.before().policy_version() {
+fn policy(txn: &Transaction, restores: Option<u64>) -> Option<AuditEvent> {
+    let version = txn.policy_version();
+    if version == txn.before().policy_version() {
         return None;
     }
     let subject = format!("policy version {version}");

@@ -4,8 +4,8 @@ use super::super::table::Certificates;
 use super::super::*;
 use super::transaction::Transaction;
 
-pub(super) fn advance(step: &mut Transaction, id: &CertificateId, what: &CertificateStep) -> Outcome {
-    let mut certificate = step.certificate(id).map(|known| Certificate::clone(known)).unwrap_or_default();
+pub(super) fn advance(txn: &mut Transaction, id: &CertificateId, what: &CertificateStep) -> Outcome {
+    let mut certificate = txn.certificate(id).map(|known| Certificate::clone(known)).unwrap_or_default();
     match what {
         CertificateStep::Account(key) => certificate.account_key = Some(key.clone()),
         CertificateStep::Ordered(order) => certificate.order = Some(order.clone()),
@@ -15,7 +15,7 @@ pub(super) fn advance(step: &mut Transaction, id: &CertificateId, what: &Certifi
                 account_key: certificate.account_key,
                 ..Default::default()
             };
-            forget_useless(step, id);
+            forget_useless(txn, id);
         }
         CertificateStep::Failed { reason, next, ends_order } => {
             let failures = certificate.trouble.map_or(0, |trouble| trouble.failures).saturating_add(1);
@@ -23,23 +23,23 @@ pub(super) fn advance(step: &mut Transaction, id: &CertificateId, what: &Certifi
             certificate.order = certificate.order.filter(|_| !ends_order);
         }
         CertificateStep::TryNow => {
-            let now = step.now();
+            let now = txn.now();
             if let Some(trouble) = &mut certificate.trouble {
                 trouble.next = trouble.next.min(now);
             }
         }
     }
     if certificate != Certificate::default() {
-        step.put::<Certificates>(id.clone(), certificate);
+        txn.put::<Certificates>(id.clone(), certificate);
     }
     Ok(Done::Nothing)
 }
 
 /// Deletes the certificates other than `id` that have expired or were never issued.
-fn forget_useless(step: &mut Transaction, id: &CertificateId) {
-    let now = step.now();
+fn forget_useless(txn: &mut Transaction, id: &CertificateId) {
+    let now = txn.now();
     let is_useless = |known: &Certificate| known.issued.as_ref().is_none_or(|issued| issued.not_after <= now);
-    let others = step.tables.certificates.iter().filter(|(other, known)| *other != id && is_useless(known));
+    let others = txn.tables.certificates.iter().filter(|(other, known)| *other != id && is_useless(known));
     let others: Vec<_> = others.map(|(other, _)| other.clone()).collect();
-    others.iter().for_each(|other| step.delete::<Certificates>(other));
+    others.iter().for_each(|other| txn.delete::<Certificates>(other));
 }

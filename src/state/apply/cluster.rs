@@ -5,45 +5,45 @@ use super::super::*;
 use super::session;
 use super::transaction::Transaction;
 
-pub(super) fn bootstrap(step: &mut Transaction, settings: &Settings, keys: &ServerKeys) -> Outcome {
-    if step.server_keys().is_some() {
+pub(super) fn bootstrap(txn: &mut Transaction, settings: &Settings, keys: &ServerKeys) -> Outcome {
+    if txn.server_keys().is_some() {
         return Err(Refused::Bootstrapped);
     }
-    step.put::<SettingsTable>((), settings.clone());
-    step.put::<ServerKeysTable>((), keys.clone());
+    txn.put::<SettingsTable>((), settings.clone());
+    txn.put::<ServerKeysTable>((), keys.clone());
     Ok(Done::Nothing)
 }
 
-pub(super) fn wrap_data_key(step: &mut Transaction, wrapped_data_key: &str) -> Outcome {
-    let keys = step.server_keys().ok_or(Refused::NotBootstrapped)?;
+pub(super) fn wrap_data_key(txn: &mut Transaction, wrapped_data_key: &str) -> Outcome {
+    let keys = txn.server_keys().ok_or(Refused::NotBootstrapped)?;
     let keys = ServerKeys { wrapped_data_key: wrapped_data_key.into(), ..ServerKeys::clone(keys) };
-    step.put::<ServerKeysTable>((), keys);
+    txn.put::<ServerKeysTable>((), keys);
     Ok(Done::Nothing)
 }
 
 /// Records that a replica has started. Sessions from earlier runs stay open so that their clients can reconnect within
 /// the grace period, after which the leader closes them.
-pub(super) fn replica_up(step: &mut Transaction, replica: &Replica) -> Outcome {
-    let since = step.now();
-    step.put::<Replicas>(replica.id, Replica { since, standing: Standing::Serving, ..replica.clone() });
+pub(super) fn replica_up(txn: &mut Transaction, replica: &Replica) -> Outcome {
+    let since = txn.now();
+    txn.put::<Replicas>(replica.id, Replica { since, standing: Standing::Serving, ..replica.clone() });
     Ok(Done::Nothing)
 }
 
-pub(super) fn set_standing(step: &mut Transaction, id: ReplicaId, incarnation: u64, standing: Standing) -> Outcome {
-    let Some(replica) = step.replica(id).filter(|replica| replica.incarnation == incarnation).cloned() else {
+pub(super) fn set_standing(txn: &mut Transaction, id: ReplicaId, incarnation: u64, standing: Standing) -> Outcome {
+    let Some(replica) = txn.replica(id).filter(|replica| replica.incarnation == incarnation).cloned() else {
         return Ok(Done::Nothing);
     };
-    step.put::<Replicas>(id, Replica { standing, ..Replica::clone(&replica) });
+    txn.put::<Replicas>(id, Replica { standing, ..Replica::clone(&replica) });
     // Re-elect the primary routers for the routes of this replica's nodes.
-    let nodes: Vec<_> = step.sessions().filter(|session| session.replica == id).map(|session| session.node).collect();
-    nodes.into_iter().for_each(|node| step.touch_node(node));
+    let nodes: Vec<_> = txn.sessions().filter(|session| session.replica == id).map(|session| session.node).collect();
+    nodes.into_iter().for_each(|node| txn.touch_node(node));
     Ok(Done::Nothing)
 }
 
-pub(super) fn replica_removed(step: &mut Transaction, id: ReplicaId) -> Outcome {
-    step.delete::<Replicas>(&id);
-    super::settings::forget_replica(step, id);
-    super::client_access::forget_replica(step, id);
-    session::close_where(step, |session| session.replica == id);
+pub(super) fn replica_removed(txn: &mut Transaction, id: ReplicaId) -> Outcome {
+    txn.delete::<Replicas>(&id);
+    super::settings::forget_replica(txn, id);
+    super::client_access::forget_replica(txn, id);
+    session::close_where(txn, |session| session.replica == id);
     Ok(Done::Nothing)
 }

@@ -18,59 +18,59 @@ const MAX_IDEMPOTENCY_KEYS: usize = 10_000;
 
 /// Applies a proposal, or returns the original outcome if it has already been applied.
 pub(super) fn once(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     proposal: &Proposal,
     run: impl FnOnce(&mut Transaction) -> Outcome,
 ) -> Outcome {
     let RequestId { incarnation, sequence, acknowledged } = proposal.request;
-    if let Some(outcome) = step.tables.requests.get(&(incarnation, sequence)) {
+    if let Some(outcome) = txn.tables.requests.get(&(incarnation, sequence)) {
         return Outcome::clone(outcome);
     }
-    let known = step.tables.incarnations.get(&incarnation).map_or(Incarnation::default(), |known| **known);
-    if sequence <= known.acknowledged || proposal.deadline < step.now() {
+    let known = txn.tables.incarnations.get(&incarnation).map_or(Incarnation::default(), |known| **known);
+    if sequence <= known.acknowledged || proposal.deadline < txn.now() {
         return Err(Refused::TooLate);
     }
     let outcome = match &proposal.idempotency_key {
-        None => run(step),
-        Some(key) => once_a_day(step, key, &proposal.command, run),
+        None => run(txn),
+        Some(key) => once_a_day(txn, key, &proposal.command, run),
     };
     let mark = known.acknowledged.max(acknowledged).max(sequence.saturating_sub(MAX_OUTCOMES));
-    let forget_at = (step.now() + INCARNATION_IDLE).max(proposal.deadline).max(known.forget_at);
-    step.put::<Incarnations>(incarnation, Incarnation { acknowledged: mark, forget_at });
-    step.put::<Requests>((incarnation, sequence), outcome.clone());
-    forget_outcomes(step, incarnation, mark);
+    let forget_at = (txn.now() + INCARNATION_IDLE).max(proposal.deadline).max(known.forget_at);
+    txn.put::<Incarnations>(incarnation, Incarnation { acknowledged: mark, forget_at });
+    txn.put::<Requests>((incarnation, sequence), outcome.clone());
+    forget_outcomes(txn, incarnation, mark);
     outcome
 }
 
 /// Deletes a proposer's outcomes up to a sequence number. `u64::MAX` deletes all of them.
-pub(super) fn forget_outcomes(step: &mut Transaction, incarnation: u64, up_to: u64) {
-    let range = step.tables.requests.range((incarnation, 0)..=(incarnation, up_to));
+pub(super) fn forget_outcomes(txn: &mut Transaction, incarnation: u64, up_to: u64) {
+    let range = txn.tables.requests.range((incarnation, 0)..=(incarnation, up_to));
     let forgotten: Vec<_> = range.map(|(key, _)| *key).collect();
     for key in forgotten {
-        step.delete::<Requests>(&key);
+        txn.delete::<Requests>(&key);
     }
 }
 
 fn once_a_day(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     key: &str,
     command: &Command,
     run: impl FnOnce(&mut Transaction) -> Outcome,
 ) -> Outcome {
     let fingerprint = fingerprint(command);
-    if let Some(first) = step.tables.remembered_requests.get(key)
-        && first.at + IDEMPOTENCY_AGE > step.now()
+    if let Some(first) = txn.tables.remembered_requests.get(key)
+        && first.at + IDEMPOTENCY_AGE > txn.now()
     {
         let same = first.fingerprint == fingerprint;
         return if same { Ok(first.done.clone()) } else { Err(Refused::IdempotencyKeyReused(key.into())) };
     }
-    let done = run(step)?;
-    let request = RememberedRequest { fingerprint, done: done.clone(), at: step.now() };
-    step.put::<RememberedRequests>(key.into(), request);
-    while step.tables.remembered_requests.len() > MAX_IDEMPOTENCY_KEYS
-        && let Some((_, oldest)) = step.indexes.remembered_request.get_min().cloned()
+    let done = run(txn)?;
+    let request = RememberedRequest { fingerprint, done: done.clone(), at: txn.now() };
+    txn.put::<RememberedRequests>(key.into(), request);
+    while txn.tables.remembered_requests.len() > MAX_IDEMPOTENCY_KEYS
+        && let Some((_, oldest)) = txn.indexes.remembered_request.get_min().cloned()
     {
-        step.delete::<RememberedRequests>(&oldest);
+        txn.delete::<RememberedRequests>(&oldest);
     }
     Ok(done)
 }

@@ -66,21 +66,21 @@ impl From<DnsConflict> for Refused {
     }
 }
 
-pub(super) fn edit(step: &mut Transaction, edit: &DnsEdit) -> Outcome {
-    let mut dns = ManagedDns::clone(step.dns());
+pub(super) fn edit(txn: &mut Transaction, edit: &DnsEdit) -> Outcome {
+    let mut dns = ManagedDns::clone(txn.dns());
     match edit {
         DnsEdit::AddRecord(record) => {
-            add_record(step, &mut dns, record)?;
-            if step.has_strict_access() && record.data.target().is_some() {
+            add_record(txn, &mut dns, record)?;
+            if txn.has_strict_access() && record.data.target().is_some() {
                 // The new record also extends the chains that ended at its name. Chains that an older release let grow
                 // too long must not block unrelated records.
-                let was_valid = |alias: &&DnsRecord| step.dns().canonical(&alias.name).is_some();
+                let was_valid = |alias: &&DnsRecord| txn.dns().canonical(&alias.name).is_some();
                 dns.aliases().filter(was_valid).try_for_each(|alias| check_chain(&dns, &alias.name))?;
             }
         }
         DnsEdit::RemoveRecords { name, kind, value } => {
             let has_value = |data: &RecordData, value: &str| {
-                RecordData::parse(data.kind(), value).and_then(|data| data.qualified(step.base_domain())).as_ref()
+                RecordData::parse(data.kind(), value).and_then(|data| data.qualified(txn.base_domain())).as_ref()
                     == Ok(data)
             };
             dns.records.retain(|record| {
@@ -88,26 +88,26 @@ pub(super) fn edit(step: &mut Transaction, edit: &DnsEdit) -> Outcome {
                     || kind.as_ref().is_some_and(|kind| !kind.eq_ignore_ascii_case(record.data.kind()))
                     || value.as_ref().is_some_and(|value| !has_value(&record.data, value))
             });
-            if dns == **step.dns() {
+            if dns == **txn.dns() {
                 return Err(missing(&format!("such record of {name}"), "records"));
             }
         }
-        DnsEdit::AddNameserver(server) => add_nameserver(step, &mut dns, server)?,
+        DnsEdit::AddNameserver(server) => add_nameserver(txn, &mut dns, server)?,
         DnsEdit::RemoveNameservers { domain, address } => {
             dns.nameservers
                 .retain(|known| known.domain != *domain || address.as_ref().is_some_and(|a| *a != known.address));
-            if dns == **step.dns() {
+            if dns == **txn.dns() {
                 let address = address.as_ref().map(|address| format!(" {address:?}")).unwrap_or_default();
                 let domain = domain.as_ref().map_or("all domains", DnsName::as_str);
                 return Err(missing(&format!("name server{address} for {domain}"), "nameservers"));
             }
         }
-        DnsEdit::SetDomain(domain) => dns = set_domain(step, domain)?,
+        DnsEdit::SetDomain(domain) => dns = set_domain(txn, domain)?,
         DnsEdit::UpdateConfiguredNames { replica, added, removed } => {
-            return update_configured_names(step, *replica, added, removed);
+            return update_configured_names(txn, *replica, added, removed);
         }
     }
-    store(step, dns);
+    store(txn, dns);
     Ok(Done::Nothing)
 }
 
@@ -207,29 +207,29 @@ fn add_nameserver(state: &State, dns: &mut ManagedDns, server: &Nameserver) -> R
 }
 
 /// Returns the DNS settings in the new domain, which are checked as if they were added now.
-fn set_domain(step: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, DnsConflict> {
-    step.nodes().try_for_each(|node| names::validate(&node.given_name, domain.as_str()))?;
-    let old = step.settings().cloned().ok_or(DnsConflict::NotBootstrapped)?;
-    if step.has_strict_access() {
-        step.nodes().try_for_each(|node| check_moved_node(step, node, domain))?;
+fn set_domain(txn: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, DnsConflict> {
+    txn.nodes().try_for_each(|node| names::validate(&node.given_name, domain.as_str()))?;
+    let old = txn.settings().cloned().ok_or(DnsConflict::NotBootstrapped)?;
+    if txn.has_strict_access() {
+        txn.nodes().try_for_each(|node| check_moved_node(txn, node, domain))?;
     }
-    step.put::<SettingsTable>((), Settings { base_domain: domain.to_string(), ..Settings::clone(&old) });
+    txn.put::<SettingsTable>((), Settings { base_domain: domain.to_string(), ..Settings::clone(&old) });
     let moved = |name: &DnsName| match name.within(&old.base_domain) {
         None => Ok(name.clone()),
         Some("") => Ok(domain.clone()),
         Some(labels) => DnsName::new(&format!("{labels}.{domain}")),
     };
     let mut dns = ManagedDns::default();
-    for record in &step.dns().records {
+    for record in &txn.dns().records {
         let data =
             record.data.target().map_or(Ok(record.data.clone()), |target| moved(target).map(RecordData::Cname))?;
-        add_record(step, &mut dns, &DnsRecord { name: moved(&record.name)?, data, public: record.public })?;
+        add_record(txn, &mut dns, &DnsRecord { name: moved(&record.name)?, data, public: record.public })?;
     }
-    if step.has_strict_access() {
+    if txn.has_strict_access() {
         // The move can join a chain in the old domain to one in the new domain.
         dns.aliases().try_for_each(|alias| check_chain(&dns, &alias.name))?;
     }
-    step.dns().nameservers.iter().try_for_each(|server| add_nameserver(step, &mut dns, server))?;
+    txn.dns().nameservers.iter().try_for_each(|server| add_nameserver(txn, &mut dns, server))?;
     Ok(dns)
 }
 

@@ -9,22 +9,22 @@ use std::net::IpAddr;
 const MAX_RESERVATIONS: usize = 10_000;
 
 /// Each address replaces the node's address of the same family.
-pub(super) fn assign(step: &mut Transaction, id: NodeId, addresses: &[IpAddr]) -> Outcome {
-    step.node(id).ok_or(Refused::NodeNotFound)?;
+pub(super) fn assign(txn: &mut Transaction, id: NodeId, addresses: &[IpAddr]) -> Outcome {
+    txn.node(id).ok_or(Refused::NodeNotFound)?;
     for &address in addresses {
-        let prefix = tailnet_prefix(step, address.into())?;
+        let prefix = tailnet_prefix(txn, address.into())?;
         if addresses::is_special(address) || [prefix.network(), prefix.broadcast()].contains(&address) {
             return Err(Refused::Conflict(format!(
                 "{address} has a special meaning in {prefix}: choose another address"
             )));
         }
-        if let Some(other) = step.node_by_ip(address).filter(|other| other.id != id) {
+        if let Some(other) = txn.node_by_ip(address).filter(|other| other.id != id) {
             let (other, name) = (other.id, &other.given_name);
             return Err(Refused::Conflict(format!(
                 "{address} belongs to node {other} ({name}): give that node another address first"
             )));
         }
-        step.edit_node(id, |node| match address {
+        txn.edit_node(id, |node| match address {
             IpAddr::V4(address) => node.ipv4 = Some(address),
             IpAddr::V6(address) => node.ipv6 = Some(address),
         })?;
@@ -32,26 +32,26 @@ pub(super) fn assign(step: &mut Transaction, id: NodeId, addresses: &[IpAddr]) -
     Ok(Done::Node(id))
 }
 
-pub(super) fn reserve(step: &mut Transaction, prefix: IpNet, comment: &str) -> Outcome {
+pub(super) fn reserve(txn: &mut Transaction, prefix: IpNet, comment: &str) -> Outcome {
     let overlaps = |other: &IpNet| *other != prefix && (other.contains(&prefix) || prefix.contains(other));
-    let fault = if tailnet_prefix(step, prefix)? == prefix {
+    let fault = if tailnet_prefix(txn, prefix)? == prefix {
         "is the whole tailnet, so no node could join: reserve a part of it".into()
-    } else if let Some(other) = step.reservations().map(|(other, _)| other).find(overlaps) {
+    } else if let Some(other) = txn.reservations().map(|(other, _)| other).find(overlaps) {
         format!("overlaps the reservation {other}: release that one first")
-    } else if step.tables.reservations.len() >= MAX_RESERVATIONS {
+    } else if txn.tables.reservations.len() >= MAX_RESERVATIONS {
         format!("would exceed the limit of {MAX_RESERVATIONS} reservations: combine some into a larger prefix")
     } else {
-        step.put::<Reservations>(prefix, Reservation { comment: comment.into(), created: step.now() });
+        txn.put::<Reservations>(prefix, Reservation { comment: comment.into(), created: txn.now() });
         return Ok(Done::Nothing);
     };
     Err(Refused::Conflict(format!("{prefix} {fault}")))
 }
 
-pub(super) fn release(step: &mut Transaction, prefix: IpNet) -> Outcome {
-    if !step.tables.reservations.contains_key(&prefix) {
+pub(super) fn release(txn: &mut Transaction, prefix: IpNet) -> Outcome {
+    if !txn.tables.reservations.contains_key(&prefix) {
         return Err(Refused::Missing(format!("{prefix} is not a reservation: see \"quorumscale addresses list\"")));
     }
-    step.delete::<Reservations>(&prefix);
+    txn.delete::<Reservations>(&prefix);
     Ok(Done::Nothing)
 }
 

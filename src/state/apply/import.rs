@@ -19,61 +19,61 @@ pub(super) struct ImportOptions<'a> {
 }
 
 /// Imports data into an empty cluster. Repeating the same import has no effect, and a different one is rejected.
-pub(super) fn import(step: &mut Transaction, content: &PackedImport, terms: &ImportOptions) -> Outcome {
+pub(super) fn import(txn: &mut Transaction, content: &PackedImport, terms: &ImportOptions) -> Outcome {
     let import = &content.unpack().map_err(|error| Refused::ImportInvalid(error.to_string()))?;
     let fingerprint = import.fingerprint();
-    if let Some(before) = step.imported() {
+    if let Some(before) = txn.imported() {
         let same = before.fingerprint == fingerprint;
         let refused = Refused::ImportedBefore { origin: before.source.clone(), at: before.at };
         return if same { Ok(Done::Nothing) } else { Err(refused) };
     }
-    check_empty(step)?;
+    check_empty(txn)?;
     check(import).map_err(|error| Refused::ImportInvalid(error.to_string()))?;
 
-    take_settings(step, import, terms.sealed)?;
+    take_settings(txn, import, terms.sealed)?;
     for user in &import.users {
-        step.put::<Users>(user.id, user.clone());
+        txn.put::<Users>(user.id, user.clone());
     }
     for key in &import.pre_auth_keys {
-        step.put::<PreAuthKeys>(key.id, key.clone());
+        txn.put::<PreAuthKeys>(key.id, key.clone());
     }
-    let changes = take_api_keys(step, import)?;
+    let changes = take_api_keys(txn, import)?;
     for client in &import.oauth_clients {
-        if step.oauth_client(&client.id).is_some() {
+        if txn.oauth_client(&client.id).is_some() {
             return Err(Refused::KeyPrefixTaken);
         }
-        step.put::<OauthClients>(client.id.clone(), client.clone());
+        txn.put::<OauthClients>(client.id.clone(), client.clone());
     }
-    take_nodes(step, import);
-    count(step, &import.last, import);
+    take_nodes(txn, import);
+    count(txn, &import.last, import);
     if let (Some(text), true) = (&import.policy, terms.with_policy) {
-        policy::put(step, text, terms.author, None, None)?;
+        policy::put(txn, text, terms.author, None, None)?;
     }
-    let at = step.now();
+    let at = txn.now();
     let imported = Imported { fingerprint, source: import.source.clone(), at, author: terms.author.into() };
-    step.put::<Imports>((), imported);
+    txn.put::<Imports>((), imported);
     Ok(Done::Changes(changes))
 }
 
 /// Replaces a key's slow hash with a fast one, now that a client has presented the secret.
-pub(super) fn adopt_key(step: &mut Transaction, key: &AdoptedKey, hash: SecretHash) -> Outcome {
+pub(super) fn adopt_key(txn: &mut Transaction, key: &AdoptedKey, hash: SecretHash) -> Outcome {
     match key {
         AdoptedKey::PreAuth(id) => {
-            let key = step.pre_auth_key(*id).cloned().ok_or(Refused::AuthKeyNotFound)?;
+            let key = txn.pre_auth_key(*id).cloned().ok_or(Refused::AuthKeyNotFound)?;
             if key.hash.slow().is_some() {
-                step.put::<PreAuthKeys>(*id, PreAuthKey { hash: hash.into(), ..PreAuthKey::clone(&key) });
+                txn.put::<PreAuthKeys>(*id, PreAuthKey { hash: hash.into(), ..PreAuthKey::clone(&key) });
             }
         }
         AdoptedKey::Api(id) => {
-            let key = step.api_key(*id).cloned().ok_or(Refused::ApiKeyNotFound)?;
+            let key = txn.api_key(*id).cloned().ok_or(Refused::ApiKeyNotFound)?;
             if key.hash.slow().is_some() {
-                step.put::<ApiKeys>(*id, ApiKey { hash: hash.into(), ..ApiKey::clone(&key) });
+                txn.put::<ApiKeys>(*id, ApiKey { hash: hash.into(), ..ApiKey::clone(&key) });
             }
         }
         AdoptedKey::OauthClient(id) => {
-            let client = step.oauth_client(id).cloned().ok_or(Refused::OauthClientNotFound)?;
+            let client = txn.oauth_client(id).cloned().ok_or(Refused::OauthClientNotFound)?;
             if client.hash.slow().is_some() {
-                step.put::<OauthClients>(id.clone(), OauthClient { hash: hash.into(), ..OauthClient::clone(&client) });
+                txn.put::<OauthClients>(id.clone(), OauthClient { hash: hash.into(), ..OauthClient::clone(&client) });
             }
         }
     }
@@ -81,11 +81,11 @@ pub(super) fn adopt_key(step: &mut Transaction, key: &AdoptedKey, hash: SecretHa
 }
 
 /// Checks that the cluster is empty. API keys are allowed, because one may be needed to request the import.
-fn check_empty(step: &Transaction) -> Result<(), Refused> {
+fn check_empty(txn: &Transaction) -> Result<(), Refused> {
     let kinds = [
-        ("nodes", step.nodes().count()),
-        ("users", step.users().count()),
-        ("pre-authenticated keys", step.pre_auth_keys().count()),
+        ("nodes", txn.nodes().count()),
+        ("users", txn.users().count()),
+        ("pre-authenticated keys", txn.pre_auth_keys().count()),
     ];
     match kinds.into_iter().find(|(_, count)| *count > 0) {
         Some((kind, count)) => Err(Refused::ImportNeedsEmpty { kind: kind.into(), count }),
@@ -93,46 +93,46 @@ fn check_empty(step: &Transaction) -> Result<(), Refused> {
     }
 }
 
-fn take_settings(step: &mut Transaction, import: &Import, sealed: &str) -> Result<(), Refused> {
-    let keys = step.server_keys().cloned().ok_or(Refused::NotBootstrapped)?;
-    step.put::<SettingsTable>((), import.settings.clone());
+fn take_settings(txn: &mut Transaction, import: &Import, sealed: &str) -> Result<(), Refused> {
+    let keys = txn.server_keys().cloned().ok_or(Refused::NotBootstrapped)?;
+    txn.put::<SettingsTable>((), import.settings.clone());
     if keys.noise_public == import.noise_public {
         return Ok(());
     }
     let keys = ServerKeys { noise_public: import.noise_public, sealed: sealed.into(), ..ServerKeys::clone(&keys) };
-    step.put::<ServerKeysTable>((), keys);
+    txn.put::<ServerKeysTable>((), keys);
     // Clients with a pending login have pinned the old server key and cannot complete the login.
-    let waiting: Vec<_> = step.tables.logins.keys().cloned().collect();
-    waiting.iter().for_each(|id| step.delete::<Logins>(id));
+    let waiting: Vec<_> = txn.tables.logins.keys().cloned().collect();
+    waiting.iter().for_each(|id| txn.delete::<Logins>(id));
     Ok(())
 }
 
 /// Imports the API keys. An imported key gets a new ID if an existing key already has its ID.
-fn take_api_keys(step: &mut Transaction, import: &Import) -> Result<Vec<String>, Refused> {
+fn take_api_keys(txn: &mut Transaction, import: &Import) -> Result<Vec<String>, Refused> {
     let mut changes = Vec::new();
-    let own = step.api_keys().map(|key| key.id.0).max().unwrap_or(0);
+    let own = txn.api_keys().map(|key| key.id.0).max().unwrap_or(0);
     let highest = import.api_keys.iter().map(|key| key.id.0).max().unwrap_or(0);
     let mut next = own.max(highest).max(import.last.api_keys);
     for key in &import.api_keys {
-        if step.api_key_by_prefix(&key.prefix).is_some() {
+        if txn.api_key_by_prefix(&key.prefix).is_some() {
             return Err(Refused::KeyPrefixTaken);
         }
         let mut id = key.id;
-        if step.api_key(id).is_some() {
+        if txn.api_key(id).is_some() {
             next += 1;
             id = ApiKeyId(next);
             changes.push(format!("API key {} has the number {id} here: {} was taken", key.prefix, key.id));
         }
-        step.put::<ApiKeys>(id, ApiKey { id, ..key.clone() });
+        txn.put::<ApiKeys>(id, ApiKey { id, ..key.clone() });
     }
-    step.count(|counters| counters.api_keys = counters.api_keys.max(next));
+    txn.count(|counters| counters.api_keys = counters.api_keys.max(next));
     Ok(changes)
 }
 
-fn take_nodes(step: &mut Transaction, import: &Import) {
-    let now = step.now();
+fn take_nodes(txn: &mut Transaction, import: &Import) {
+    let now = txn.now();
     // Clients may take a while to switch to the new server, so don't treat ephemeral nodes as inactive yet.
-    let first_poll_due = first_poll_due(step);
+    let first_poll_due = first_poll_due(txn);
     for node in &import.nodes {
         let node = Node {
             expired: node.is_expired(now),
@@ -140,19 +140,19 @@ fn take_nodes(step: &mut Transaction, import: &Import) {
             version: 0,
             ..node.clone()
         };
-        step.put::<Nodes>(node.id, node);
+        txn.put::<Nodes>(node.id, node);
     }
 }
 
-fn count(step: &mut Transaction, last: &LastNumbers, import: &Import) {
+fn count(txn: &mut Transaction, last: &LastNumbers, import: &Import) {
     let users = import.users.iter().map(|user| user.id.0).max().unwrap_or(0).max(last.users);
     let nodes = import.nodes.iter().map(|node| node.id.0).max().unwrap_or(0).max(last.nodes);
     let keys = import.pre_auth_keys.iter().map(|key| key.id.0).max().unwrap_or(0).max(last.pre_auth_keys);
-    let mut counters = step.tables.counters.get(&()).map_or_else(Default::default, |counters| **counters);
+    let mut counters = txn.tables.counters.get(&()).map_or_else(Default::default, |counters| **counters);
     counters.users = counters.users.max(users);
     counters.nodes = counters.nodes.max(nodes);
     counters.pre_auth_keys = counters.pre_auth_keys.max(keys);
-    step.put::<CountersTable>((), counters);
+    txn.put::<CountersTable>((), counters);
 }
 
 /// The records of an import are inconsistent. `kind` is the kind of record, such as `node` or `API key`.

@@ -11,74 +11,74 @@ pub const INVITATION_KEPT: Duration = Duration::from_secs(24 * 60 * 60);
 /// The maximum number of stored invitations, which is more than any cluster has replicas.
 pub const MAX_INVITATIONS: usize = 50;
 
-pub(super) fn advance(step: &mut Transaction, id: &str, what: &InvitationStep) -> Outcome {
+pub(super) fn advance(txn: &mut Transaction, id: &str, what: &InvitationStep) -> Outcome {
     match what {
-        InvitationStep::Issue { hash, expires, replaces } => issue(step, id, *hash, *expires, *replaces),
+        InvitationStep::Issue { hash, expires, replaces } => issue(txn, id, *hash, *expires, *replaces),
         InvitationStep::Accept { hash, replica, address, applicant, replaces } => {
             let admission = Admission {
                 replica: *replica,
                 address: address.clone(),
                 applicant: *applicant,
-                at: step.now(),
+                at: txn.now(),
                 settled: false,
             };
-            accept(step, id, *hash, admission, *replaces)
+            accept(txn, id, *hash, admission, *replaces)
         }
         InvitationStep::Settle => {
-            let mut invitation = found(step, id)?;
+            let mut invitation = found(txn, id)?;
             invitation.admission.iter_mut().for_each(|admission| admission.settled = true);
-            step.put::<Invitations>(id.to_owned(), invitation);
+            txn.put::<Invitations>(id.to_owned(), invitation);
             Ok(Done::Nothing)
         }
         InvitationStep::Revoke => {
-            found(step, id)?;
-            step.delete::<Invitations>(&id.to_owned());
+            found(txn, id)?;
+            txn.delete::<Invitations>(&id.to_owned());
             Ok(Done::Nothing)
         }
     }
 }
 
-fn issue(step: &mut Transaction, id: &str, hash: SecretHash, expires: Time, replaces: Option<ReplicaId>) -> Outcome {
-    if step.invitation(id).is_some() {
+fn issue(txn: &mut Transaction, id: &str, hash: SecretHash, expires: Time, replaces: Option<ReplicaId>) -> Outcome {
+    if txn.invitation(id).is_some() {
         return Err(Refused::KeyPrefixTaken);
     }
-    if step.invitations().count() >= MAX_INVITATIONS {
+    if txn.invitations().count() >= MAX_INVITATIONS {
         return Err(Refused::TooManyInvitations(MAX_INVITATIONS));
     }
-    let invitation = Invitation { id: id.into(), hash, created: step.now(), expires, replaces, admission: None };
-    step.put::<Invitations>(id.to_owned(), invitation);
+    let invitation = Invitation { id: id.into(), hash, created: txn.now(), expires, replaces, admission: None };
+    txn.put::<Invitations>(id.to_owned(), invitation);
     Ok(Done::Nothing)
 }
 
 fn accept(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     id: &str,
     hash: SecretHash,
     admission: Admission,
     replaces: Option<ReplicaId>,
 ) -> Outcome {
-    let invitation = found(step, id).ok().filter(|invitation| invitation.hash == hash);
+    let invitation = found(txn, id).ok().filter(|invitation| invitation.hash == hash);
     let invitation = invitation.ok_or(Refused::InvitationNotFound)?;
     if let Some(earlier) = &invitation.admission {
         let is_same_machine = earlier.applicant == admission.applicant && earlier.address == admission.address;
-        let may_retry = !step.has_strict_access() || earlier.is_in_progress(step, step.now());
+        let may_retry = !txn.has_strict_access() || earlier.is_in_progress(txn, txn.now());
         return match is_same_machine && may_retry {
             true => Ok(Done::Nothing),
             false => Err(Refused::InvitationSpent { replica: earlier.replica, address: earlier.address.clone() }),
         };
     }
-    if invitation.expires <= step.now() {
+    if invitation.expires <= txn.now() {
         return Err(Refused::InvitationExpired(invitation.expires));
     }
     // Servers that join concurrently propose the same ID.
-    let given = step.invitations().filter_map(|invitation| Some(invitation.admission.as_ref()?.replica.0)).max();
+    let given = txn.invitations().filter_map(|invitation| Some(invitation.admission.as_ref()?.replica.0)).max();
     let replica = ReplicaId(admission.replica.0.max(given.unwrap_or(0) + 1));
     let replaces = replaces.or(invitation.replaces);
     let invitation = Invitation { replaces, admission: Some(Admission { replica, ..admission }), ..invitation };
-    step.put::<Invitations>(id.to_owned(), invitation);
+    txn.put::<Invitations>(id.to_owned(), invitation);
     Ok(Done::Nothing)
 }
 
-fn found(step: &Transaction, id: &str) -> Result<Invitation, Refused> {
-    step.invitation(id).map(|invitation| Invitation::clone(invitation)).ok_or(Refused::InvitationNotFound)
+fn found(txn: &Transaction, id: &str) -> Result<Invitation, Refused> {
+    txn.invitation(id).map(|invitation| Invitation::clone(invitation)).ok_or(Refused::InvitationNotFound)
 }

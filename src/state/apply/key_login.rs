@@ -10,23 +10,23 @@ use std::sync::Arc;
 
 /// Registers or updates a node according to its auth key. If the key is invalid, an existing node that has not expired
 /// stays logged in, because its machine key and node key authenticate it.
-pub(super) fn log_in(step: &mut Transaction, prefix: &str, hash: &SecretHash, registration: &Registration) -> Outcome {
-    let holder = step.node_by_key(&registration.node_key).cloned();
+pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, registration: &Registration) -> Outcome {
+    let holder = txn.node_by_key(&registration.node_key).cloned();
     if holder.as_ref().is_some_and(|node| node.machine_key != registration.machine_key) {
         return Err(Refused::NodeKeyInUse);
     }
     let arrival = JoiningMachine::from(registration);
-    let present = holder.filter(|node| !node.is_expired(step.now()));
-    let key = match (good_key(step, prefix, hash), &present) {
+    let present = holder.filter(|node| !node.is_expired(txn.now()));
+    let key = match (good_key(txn, prefix, hash), &present) {
         (Ok(key), _) => key,
-        (Err(_), Some(node)) => return keep_node(step, node, &arrival),
+        (Err(_), Some(node)) => return keep_node(txn, node, &arrival),
         (Err(refused), None) => return Err(refused),
     };
-    let existing = node_for_key(step, registration, &key)?;
-    register::check_node_key(step, registration.node_key, registration.machine_key, existing.as_deref())?;
+    let existing = node_for_key(txn, registration, &key)?;
+    register::check_node_key(txn, registration.node_key, registration.machine_key, existing.as_deref())?;
     let Some(node) = existing else {
         check_request_tags(&registration.hostinfo, &key.owner)?;
-        use_up(step, &key);
+        use_up(txn, &key);
         let terms = RegistrationTerms {
             owner: key.owner.clone(),
             method: RegisterMethod::AuthKey,
@@ -34,12 +34,12 @@ pub(super) fn log_in(step: &mut Transaction, prefix: &str, hash: &SecretHash, re
             ephemeral: key.ephemeral || registration.ephemeral,
         };
         let address_seed = AddressSeed { seed: registration.seed, v4_pools: &registration.v4_pools };
-        return register::create(step, registration.machine_key, &arrival, terms, address_seed).map(Done::Node);
+        return register::create(txn, registration.machine_key, &arrival, terms, address_seed).map(Done::Node);
     };
     // A member's key cannot take over a tagged node or extend an expiry that an admin set.
-    if step.has_strict_access() && key.is_self_service() && (node.expiry_set_by_admin || node.owner != key.owner) {
+    if txn.has_strict_access() && key.is_self_service() && (node.expiry_set_by_admin || node.owner != key.owner) {
         return match present {
-            Some(_) => keep_node(step, &node, &arrival),
+            Some(_) => keep_node(txn, &node, &arrival),
             None => Err(Refused::Conflict(format!(
                 "a member's auth key cannot renew {}, which an admin has expired or tagged: run \"tailscale up \
                  --force-reauth\" without the key, or ask an admin",
@@ -48,40 +48,40 @@ pub(super) fn log_in(step: &mut Transaction, prefix: &str, hash: &SecretHash, re
         };
     }
     let terms = terms_for(&node, &key, registration);
-    if present.is_some() && !changes(step, &node, &terms, &arrival) {
-        return keep_node(step, &node, &arrival);
+    if present.is_some() && !changes(txn, &node, &terms, &arrival) {
+        return keep_node(txn, &node, &arrival);
     }
-    use_up(step, &key);
-    register::renew(step, node.id, &arrival, terms).map(Done::Node)
+    use_up(txn, &key);
+    register::renew(txn, node.id, &arrival, terms).map(Done::Node)
 }
 
-fn good_key(step: &Transaction, prefix: &str, hash: &SecretHash) -> Result<Arc<PreAuthKey>, Refused> {
-    let key = step.pre_auth_key_by_prefix(prefix).filter(|key| key.hash.is(hash)).ok_or(Refused::AuthKeyInvalid)?;
-    register::check_key(step, key)?;
+fn good_key(txn: &Transaction, prefix: &str, hash: &SecretHash) -> Result<Arc<PreAuthKey>, Refused> {
+    let key = txn.pre_auth_key_by_prefix(prefix).filter(|key| key.hash.is(hash)).ok_or(Refused::AuthKeyInvalid)?;
+    register::check_key(txn, key)?;
     Ok(key.clone())
 }
 
-fn use_up(step: &mut Transaction, key: &PreAuthKey) {
+fn use_up(txn: &mut Transaction, key: &PreAuthKey) {
     if !key.reusable {
-        step.put::<PreAuthKeys>(key.id, PreAuthKey { used: true, ..key.clone() });
+        txn.put::<PreAuthKeys>(key.id, PreAuthKey { used: true, ..key.clone() });
     }
 }
 
 /// Keeps a node's registration and updates its host info. A personal node's client can shorten its expiry. A tagged
 /// node has no expiry unless an admin set one.
-fn keep_node(step: &mut Transaction, node: &Node, arrival: &JoiningMachine) -> Outcome {
+fn keep_node(txn: &mut Transaction, node: &Node, arrival: &JoiningMachine) -> Outcome {
     let sooner = arrival.expiry.filter(|_| matches!(node.owner, Owner::User(_)));
-    register::come_back(step, node.id, arrival, sooner)
+    register::come_back(txn, node.id, arrival, sooner)
 }
 
 /// Returns the node that a login with `key` applies to, or `None` if a new node is needed. A machine can have one node
 /// per user, so a tagged key that a user created never converts another user's node.
 fn node_for_key(
-    step: &Transaction,
+    txn: &Transaction,
     registration: &Registration,
     key: &PreAuthKey,
 ) -> Result<Option<Arc<Node>>, Refused> {
-    let nodes: Vec<_> = step.nodes_of_machine(&registration.machine_key).cloned().collect();
+    let nodes: Vec<_> = txn.nodes_of_machine(&registration.machine_key).cloned().collect();
     let tagged = register::tagged_node(&nodes, &registration.node_key);
     let is_present = |node: &Arc<Node>| node.node_key == registration.node_key;
     let of_user = |user: UserId| nodes.iter().find(|node| node.owner == Owner::User(user)).cloned();
@@ -122,12 +122,12 @@ fn terms_for(node: &Node, key: &PreAuthKey, registration: &Registration) -> Regi
 }
 
 /// Returns true if this login would change a node that is already logged in.
-fn changes(step: &Transaction, node: &Node, terms: &RegistrationTerms, arrival: &JoiningMachine) -> bool {
+fn changes(txn: &Transaction, node: &Node, terms: &RegistrationTerms, arrival: &JoiningMachine) -> bool {
     let renews = || match terms.owner {
-        Owner::User(_) => register::expiry(step, &terms.owner, arrival) != node.expiry,
+        Owner::User(_) => register::expiry(txn, &terms.owner, arrival) != node.expiry,
         Owner::Tags(_) => false,
     };
-    terms.owner != node.owner || terms.ephemeral != node.ephemeral || renews() || terms.approve(step, node)
+    terms.owner != node.owner || terms.ephemeral != node.ephemeral || renews() || terms.approve(txn, node)
 }
 
 /// Checks that a new node requests only tags that its key grants. Clients that create their own key from an OAuth

@@ -18,7 +18,7 @@ pub(super) struct PreAuthKeyKind {
 }
 
 pub(super) fn create_pre_auth_key(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     prefix: &str,
     hash: SecretHash,
     owner: &Owner,
@@ -26,19 +26,19 @@ pub(super) fn create_pre_auth_key(
     expiration: Option<Time>,
     note: &KeyNote,
 ) -> Outcome {
-    if note.creator.is_some_and(|user| step.user(user).is_none()) {
+    if note.creator.is_some_and(|user| txn.user(user).is_none()) {
         return Err(Refused::UserNotFound);
     }
     match owner {
-        Owner::User(user) if step.user(*user).is_none() => return Err(Refused::UserNotFound),
+        Owner::User(user) if txn.user(*user).is_none() => return Err(Refused::UserNotFound),
         Owner::Tags(tags) if tags.is_empty() => return Err(Refused::NoTags),
         _ => {}
     }
-    if step.pre_auth_key_by_prefix(prefix).is_some() {
+    if txn.pre_auth_key_by_prefix(prefix).is_some() {
         return Err(Refused::KeyPrefixTaken);
     }
     let key = PreAuthKey {
-        id: AuthKeyId(step.count(|c| {
+        id: AuthKeyId(txn.count(|c| {
             c.pre_auth_keys += 1;
             c.pre_auth_keys
         })),
@@ -49,45 +49,45 @@ pub(super) fn create_pre_auth_key(
         ephemeral: kind.ephemeral,
         used: false,
         expiration,
-        created: step.now(),
+        created: txn.now(),
         note: note.clone(),
         revoked: None,
         preapproved: kind.preapproved,
     };
-    if step.has_strict_access() && key.is_self_service() {
-        super::self_service::make_room_for_key(step, &key)?;
+    if txn.has_strict_access() && key.is_self_service() {
+        super::self_service::make_room_for_key(txn, &key)?;
     }
-    step.put::<PreAuthKeys>(key.id, key.clone());
+    txn.put::<PreAuthKeys>(key.id, key.clone());
     Ok(Done::PreAuthKey(key))
 }
 
 /// Expires a key now. An already expired key keeps its expiration time.
-pub(super) fn expire_pre_auth_key(step: &mut Transaction, id: AuthKeyId) -> Outcome {
-    let key = step.pre_auth_key(id).ok_or(Refused::AuthKeyNotFound)?;
-    let key = PreAuthKey { expiration: Some(now_or_before(step, key.expiration)), ..PreAuthKey::clone(key) };
-    step.put::<PreAuthKeys>(id, key.clone());
+pub(super) fn expire_pre_auth_key(txn: &mut Transaction, id: AuthKeyId) -> Outcome {
+    let key = txn.pre_auth_key(id).ok_or(Refused::AuthKeyNotFound)?;
+    let key = PreAuthKey { expiration: Some(now_or_before(txn, key.expiration)), ..PreAuthKey::clone(key) };
+    txn.put::<PreAuthKeys>(id, key.clone());
     Ok(Done::PreAuthKey(key))
 }
 
 /// Revokes a key. Revoking it again reports that it was not found.
-pub(super) fn revoke_pre_auth_key(step: &mut Transaction, id: AuthKeyId) -> Outcome {
-    let key = step.pre_auth_key(id).filter(|key| key.revoked.is_none()).ok_or(Refused::AuthKeyNotFound)?;
-    let expiration = Some(now_or_before(step, key.expiration));
-    let key = PreAuthKey { expiration, revoked: Some(step.now()), ..PreAuthKey::clone(key) };
-    step.put::<PreAuthKeys>(id, key.clone());
+pub(super) fn revoke_pre_auth_key(txn: &mut Transaction, id: AuthKeyId) -> Outcome {
+    let key = txn.pre_auth_key(id).filter(|key| key.revoked.is_none()).ok_or(Refused::AuthKeyNotFound)?;
+    let expiration = Some(now_or_before(txn, key.expiration));
+    let key = PreAuthKey { expiration, revoked: Some(txn.now()), ..PreAuthKey::clone(key) };
+    txn.put::<PreAuthKeys>(id, key.clone());
     Ok(Done::PreAuthKey(key))
 }
 
 /// Deletes a key. Its nodes stay registered, and ephemeral ones remain ephemeral.
-pub(super) fn delete_pre_auth_key(step: &mut Transaction, id: AuthKeyId) -> Outcome {
-    if step.pre_auth_key(id).is_none() {
+pub(super) fn delete_pre_auth_key(txn: &mut Transaction, id: AuthKeyId) -> Outcome {
+    if txn.pre_auth_key(id).is_none() {
         return Err(Refused::AuthKeyNotFound);
     }
-    let nodes: Vec<_> = members(&step.indexes.node_of_auth_key, id).collect();
+    let nodes: Vec<_> = members(&txn.indexes.node_of_auth_key, id).collect();
     for node in nodes {
-        step.edit_node(node, |node| node.auth_key = None)?;
+        txn.edit_node(node, |node| node.auth_key = None)?;
     }
-    step.delete::<PreAuthKeys>(&id);
+    txn.delete::<PreAuthKeys>(&id);
     Ok(Done::Nothing)
 }
 
@@ -99,60 +99,60 @@ pub(super) struct Holder<'a> {
 }
 
 pub(super) fn create_api_key(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     prefix: &str,
     hash: SecretHash,
     expiration: Option<Time>,
     Holder { role, owner, user }: Holder,
 ) -> Outcome {
-    if step.api_key_by_prefix(prefix).is_some() {
+    if txn.api_key_by_prefix(prefix).is_some() {
         return Err(Refused::KeyPrefixTaken);
     }
     let key = ApiKey {
-        id: ApiKeyId(step.count(|c| {
+        id: ApiKeyId(txn.count(|c| {
             c.api_keys += 1;
             c.api_keys
         })),
         prefix: prefix.into(),
         hash: hash.into(),
         expiration,
-        created: step.now(),
+        created: txn.now(),
         role,
         owner: owner.into(),
         last_used: None,
         user,
     };
-    step.put::<ApiKeys>(key.id, key.clone());
+    txn.put::<ApiKeys>(key.id, key.clone());
     Ok(Done::ApiKey(key))
 }
 
-pub(super) fn expire_api_key(step: &mut Transaction, id: ApiKeyId) -> Outcome {
-    let key = step.api_key(id).ok_or(Refused::ApiKeyNotFound)?;
-    let key = ApiKey { expiration: Some(now_or_before(step, key.expiration)), ..ApiKey::clone(key) };
-    step.put::<ApiKeys>(id, key.clone());
+pub(super) fn expire_api_key(txn: &mut Transaction, id: ApiKeyId) -> Outcome {
+    let key = txn.api_key(id).ok_or(Refused::ApiKeyNotFound)?;
+    let key = ApiKey { expiration: Some(now_or_before(txn, key.expiration)), ..ApiKey::clone(key) };
+    txn.put::<ApiKeys>(id, key.clone());
     Ok(Done::ApiKey(key))
 }
 
-pub(super) fn delete_api_key(step: &mut Transaction, id: ApiKeyId) -> Outcome {
-    if step.api_key(id).is_none() {
+pub(super) fn delete_api_key(txn: &mut Transaction, id: ApiKeyId) -> Outcome {
+    if txn.api_key(id).is_none() {
         return Err(Refused::ApiKeyNotFound);
     }
-    step.delete::<ApiKeys>(&id);
+    txn.delete::<ApiKeys>(&id);
     Ok(Done::Nothing)
 }
 
 /// Sets the keys' last-used time to the current minute.
-pub(super) fn use_api_keys(step: &mut Transaction, ids: &BTreeSet<ApiKeyId>) -> Outcome {
+pub(super) fn use_api_keys(txn: &mut Transaction, ids: &BTreeSet<ApiKeyId>) -> Outcome {
     const MINUTE: i64 = 60_000;
-    let minute = Time(step.now().0.div_euclid(MINUTE) * MINUTE);
+    let minute = Time(txn.now().0.div_euclid(MINUTE) * MINUTE);
     for id in ids {
-        if let Some(key) = step.api_key(*id).cloned() {
-            step.put::<ApiKeys>(*id, ApiKey { last_used: Some(minute), ..ApiKey::clone(&key) });
+        if let Some(key) = txn.api_key(*id).cloned() {
+            txn.put::<ApiKeys>(*id, ApiKey { last_used: Some(minute), ..ApiKey::clone(&key) });
         }
     }
     Ok(Done::Nothing)
 }
 
-fn now_or_before(step: &Transaction, expiration: Option<Time>) -> Time {
-    expiration.map_or(step.now(), |time| time.min(step.now()))
+fn now_or_before(txn: &Transaction, expiration: Option<Time>) -> Time {
+    expiration.map_or(txn.now(), |time| time.min(txn.now()))
 }

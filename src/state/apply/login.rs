@@ -21,28 +21,28 @@ pub const LOGINS_BOUND: usize = 100_000;
 pub const LONGEST_LOGIN: Duration = Duration::from_secs(60 * 60);
 
 /// Stores a pending login. At the limit, new logins are rejected and existing ones are never evicted.
-pub(super) fn start(step: &mut Transaction, login: &PendingLogin) -> Outcome {
-    start_within(step, login, MAX_LOGINS_PER_SOURCE, MAX_LOGINS)
+pub(super) fn start(txn: &mut Transaction, login: &PendingLogin) -> Outcome {
+    start_within(txn, login, MAX_LOGINS_PER_SOURCE, MAX_LOGINS)
 }
 
 /// Stores a pending login under custom limits, which are capped to bound memory use.
-pub(super) fn start_bounded(step: &mut Transaction, login: &PendingLogin, per_source: u64, in_all: u64) -> Outcome {
+pub(super) fn start_bounded(txn: &mut Transaction, login: &PendingLogin, per_source: u64, in_all: u64) -> Outcome {
     let at_most = |asked: u64, most: usize| usize::try_from(asked).unwrap_or(most).min(most);
-    start_within(step, login, at_most(per_source, LOGINS_PER_SOURCE_BOUND), at_most(in_all, LOGINS_BOUND))
+    start_within(txn, login, at_most(per_source, LOGINS_PER_SOURCE_BOUND), at_most(in_all, LOGINS_BOUND))
 }
 
-fn start_within(step: &mut Transaction, login: &PendingLogin, per_source: usize, in_all: usize) -> Outcome {
-    if step.login(&login.id).is_some() {
+fn start_within(txn: &mut Transaction, login: &PendingLogin, per_source: usize, in_all: usize) -> Outcome {
+    if txn.login(&login.id).is_some() {
         return Err(Refused::LoginDecided);
     }
-    let now = step.now();
-    if let Some(seconds) = step.wait_for_login(now, login.source, per_source, in_all) {
+    let now = txn.now();
+    if let Some(seconds) = txn.wait_for_login(now, login.source, per_source, in_all) {
         return Err(Refused::TooManyLogins(seconds));
     }
     // The timestamps come from another replica's clock, so use only their difference.
     let wait = login.deadline.since(login.created).min(LONGEST_LOGIN);
     let login = PendingLogin { created: now, deadline: now + wait, verdict: LoginDecision::Waiting, ..login.clone() };
-    step.put::<Logins>(login.id.clone(), login);
+    txn.put::<Logins>(login.id.clone(), login);
     Ok(Done::Nothing)
 }
 
@@ -59,22 +59,22 @@ pub(super) struct Approval<'a> {
 /// Approves a login and registers its node. Reuses the machine's existing node if the owner matches, so that a node
 /// keeps its identity when it logs in again. Requesting tags converts a personal node to a tagged one, and requesting
 /// none returns a tagged node to the user.
-pub(super) fn approve(step: &mut Transaction, id: &AuthId, approval: Approval) -> Outcome {
-    let login = waiting(step, id)?;
-    if approval.policy_version != step.policy_version() {
+pub(super) fn approve(txn: &mut Transaction, id: &AuthId, approval: Approval) -> Outcome {
+    let login = waiting(txn, id)?;
+    if approval.policy_version != txn.policy_version() {
         return Err(Refused::Stale);
     }
     let owner_exists = match approval.owner {
-        Owner::User(owner) => step.user(*owner).is_some(),
+        Owner::User(owner) => txn.user(*owner).is_some(),
         Owner::Tags(tags) if tags.is_empty() => return Err(Refused::NoTags),
         Owner::Tags(_) => true,
     };
-    if step.user(approval.user).is_none() || !owner_exists {
+    if txn.user(approval.user).is_none() || !owner_exists {
         return Err(Refused::UserNotFound);
     }
-    super::users::check_enabled(step, approval.user)?;
-    let existing = node_for_login(step, &login, &approval);
-    register::check_node_key(step, login.node_key, login.machine_key, existing.as_deref())?;
+    super::users::check_enabled(txn, approval.user)?;
+    let existing = node_for_login(txn, &login, &approval);
+    register::check_node_key(txn, login.node_key, login.machine_key, existing.as_deref())?;
     let arrival = JoiningMachine {
         node_key: login.node_key,
         hostinfo: &login.hostinfo,
@@ -89,33 +89,33 @@ pub(super) fn approve(step: &mut Transaction, id: &AuthId, approval: Approval) -
         ephemeral: login.ephemeral,
     };
     let node = match existing {
-        Some(node) => register::renew(step, node.id, &arrival, terms)?,
-        None => register::create(step, login.machine_key, &arrival, terms, approval.address_seed)?,
+        Some(node) => register::renew(txn, node.id, &arrival, terms)?,
+        None => register::create(txn, login.machine_key, &arrival, terms, approval.address_seed)?,
     };
-    step.put::<Logins>(
+    txn.put::<Logins>(
         id.clone(),
         PendingLogin { verdict: LoginDecision::Registered(node), ..PendingLogin::clone(&login) },
     );
     Ok(Done::Node(node))
 }
 
-pub(super) fn decide(step: &mut Transaction, id: &AuthId, approve: bool) -> Outcome {
-    let login = waiting(step, id)?;
+pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool) -> Outcome {
+    let login = waiting(txn, id)?;
     let verdict = if approve { LoginDecision::Approved } else { LoginDecision::Rejected };
-    step.put::<Logins>(id.clone(), PendingLogin { verdict, ..PendingLogin::clone(&login) });
+    txn.put::<Logins>(id.clone(), PendingLogin { verdict, ..PendingLogin::clone(&login) });
     Ok(Done::Nothing)
 }
 
-fn waiting(step: &Transaction, id: &AuthId) -> Result<Arc<PendingLogin>, Refused> {
-    let login = step.login(id).filter(|login| login.deadline > step.now()).ok_or(Refused::LoginNotFound)?;
+fn waiting(txn: &Transaction, id: &AuthId) -> Result<Arc<PendingLogin>, Refused> {
+    let login = txn.login(id).filter(|login| login.deadline > txn.now()).ok_or(Refused::LoginNotFound)?;
     if login.verdict != LoginDecision::Waiting {
         return Err(Refused::LoginDecided);
     }
     Ok(login.clone())
 }
 
-fn node_for_login(step: &Transaction, login: &PendingLogin, approval: &Approval) -> Option<Arc<Node>> {
-    let nodes: Vec<_> = step.nodes_of_machine(&login.machine_key).cloned().collect();
+fn node_for_login(txn: &Transaction, login: &PendingLogin, approval: &Approval) -> Option<Arc<Node>> {
+    let nodes: Vec<_> = txn.nodes_of_machine(&login.machine_key).cloned().collect();
     let of_user = nodes.iter().find(|node| node.owner == Owner::User(approval.user)).cloned();
     let tagged = register::tagged_node(&nodes, &login.node_key);
     match approval.owner {

@@ -45,72 +45,72 @@ use transaction::Transaction;
 /// See [`State::apply`].
 pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> Applied {
     assert!(index > state.index(), "command {index} applied after {}", state.index());
-    let mut step = Transaction::begin(state, index, proposal.time, proposal.format);
-    let outcome = dedupe::once(&mut step, proposal, |step| {
-        step.attempt(|step| {
-            let done = run(step, &proposal.command)?;
-            if step.has_strict_access() {
-                console::end_revoked(step, &proposal.command);
+    let mut txn = Transaction::begin(state, index, proposal.time, proposal.format);
+    let outcome = dedupe::once(&mut txn, proposal, |txn| {
+        txn.attempt(|txn| {
+            let done = run(txn, &proposal.command)?;
+            if txn.has_strict_access() {
+                console::end_revoked(txn, &proposal.command);
             }
-            audit::record(step, proposal, &done);
+            audit::record(txn, proposal, &done);
             Ok(done)
         })
     });
-    step.finish(outcome)
+    txn.finish(outcome)
 }
 
-fn run(step: &mut Transaction, command: &Command) -> Outcome {
+fn run(txn: &mut Transaction, command: &Command) -> Outcome {
     let may_come_first = matches!(command, Command::Bootstrap { .. } | Command::ReplicaUp(_) | Command::Tick);
-    if step.settings().is_none() && !may_come_first {
+    if txn.settings().is_none() && !may_come_first {
         return Err(Refused::NotBootstrapped);
     }
     match command {
-        Command::Bootstrap { settings, keys } => cluster::bootstrap(step, settings, keys),
-        Command::WrapDataKey { wrapped_data_key } => cluster::wrap_data_key(step, wrapped_data_key),
-        Command::ReplicaUp(replica) => cluster::replica_up(step, replica),
-        Command::ReplicaRemoved(id) => cluster::replica_removed(step, *id),
+        Command::Bootstrap { settings, keys } => cluster::bootstrap(txn, settings, keys),
+        Command::WrapDataKey { wrapped_data_key } => cluster::wrap_data_key(txn, wrapped_data_key),
+        Command::ReplicaUp(replica) => cluster::replica_up(txn, replica),
+        Command::ReplicaRemoved(id) => cluster::replica_removed(txn, *id),
 
         Command::CreateUser { name, display_name, email, profile_pic_url } => {
-            users::create(step, name, display_name, email, profile_pic_url)
+            users::create(txn, name, display_name, email, profile_pic_url)
         }
-        Command::RenameUser { id, name } => users::rename(step, *id, name),
-        Command::DeleteUser { id } => users::delete(step, *id),
-        Command::PutProviderUser(user) => provider::put(step, user),
+        Command::RenameUser { id, name } => users::rename(txn, *id, name),
+        Command::DeleteUser { id } => users::delete(txn, *id),
+        Command::PutProviderUser(user) => provider::put(txn, user),
         Command::SetUserAccess { user, access, token, used_token } => {
-            provider::set_access(step, *user, access, token.as_ref(), used_token.as_deref())
+            provider::set_access(txn, *user, access, token.as_ref(), used_token.as_deref())
         }
-        Command::SetUserDisabled { user, disabled } => users::set_disabled(step, *user, *disabled),
+        Command::SetUserDisabled { user, disabled } => users::set_disabled(txn, *user, *disabled),
 
         Command::CreatePreAuthKey { prefix, hash, owner, reusable, ephemeral, expiration, note, preapproved } => {
             let kind = keys::PreAuthKeyKind { reusable: *reusable, ephemeral: *ephemeral, preapproved: *preapproved };
-            keys::create_pre_auth_key(step, prefix, *hash, owner, kind, *expiration, note)
+            keys::create_pre_auth_key(txn, prefix, *hash, owner, kind, *expiration, note)
         }
-        Command::ExpirePreAuthKey { id } => keys::expire_pre_auth_key(step, *id),
-        Command::RevokePreAuthKey { id } => keys::revoke_pre_auth_key(step, *id),
-        Command::DeletePreAuthKey { id } => keys::delete_pre_auth_key(step, *id),
+        Command::ExpirePreAuthKey { id } => keys::expire_pre_auth_key(txn, *id),
+        Command::RevokePreAuthKey { id } => keys::revoke_pre_auth_key(txn, *id),
+        Command::DeletePreAuthKey { id } => keys::delete_pre_auth_key(txn, *id),
         Command::CreateApiKey { prefix, hash, expiration, role, owner, user } => {
-            keys::create_api_key(step, prefix, *hash, *expiration, keys::Holder { role: *role, owner, user: *user })
+            keys::create_api_key(txn, prefix, *hash, *expiration, keys::Holder { role: *role, owner, user: *user })
         }
-        Command::ExpireApiKey { id } => keys::expire_api_key(step, *id),
-        Command::DeleteApiKey { id } => keys::delete_api_key(step, *id),
+        Command::ExpireApiKey { id } => keys::expire_api_key(txn, *id),
+        Command::DeleteApiKey { id } => keys::delete_api_key(txn, *id),
         Command::CreateOauthClient { id, hash, scopes, tags, note } => {
             let (id, hash, scopes, tags, note) =
                 (id.clone(), (*hash).into(), scopes.clone(), tags.clone(), note.clone());
-            oauth::create(step, OauthClient { id, hash, scopes, tags, created: Time::default(), note })
+            oauth::create(txn, OauthClient { id, hash, scopes, tags, created: Time::default(), note })
         }
-        Command::DeleteOauthClient { id } => oauth::delete(step, id),
-        Command::StartConsoleSession { session, link } => console::start(step, session.clone(), link.as_deref()),
-        Command::EndConsoleSession { id } => console::end(step, id),
-        Command::UseApiKeys(ids) => keys::use_api_keys(step, ids),
+        Command::DeleteOauthClient { id } => oauth::delete(txn, id),
+        Command::StartConsoleSession { session, link } => console::start(txn, session.clone(), link.as_deref()),
+        Command::EndConsoleSession { id } => console::end(txn, id),
+        Command::UseApiKeys(ids) => keys::use_api_keys(txn, ids),
         Command::Note(_) => Ok(Done::Nothing),
 
         Command::RegisterWithKey { prefix, hash, registration } if registration.applies_key => {
-            key_login::log_in(step, prefix, hash, registration)
+            key_login::log_in(txn, prefix, hash, registration)
         }
-        Command::RegisterWithKey { prefix, hash, registration } => register::with_key(step, prefix, hash, registration),
-        Command::StartLogin(login) => login::start(step, login),
+        Command::RegisterWithKey { prefix, hash, registration } => register::with_key(txn, prefix, hash, registration),
+        Command::StartLogin(login) => login::start(txn, login),
         Command::StartBoundedLogin { login, per_source, in_all } => {
-            login::start_bounded(step, login, *per_source, *in_all)
+            login::start_bounded(txn, login, *per_source, *in_all)
         }
         Command::ApproveLogin { auth_id, user, owner, method, policy_version, seed, v4_pools, provider_expiry } => {
             let approval = login::Approval {
@@ -121,55 +121,55 @@ fn run(step: &mut Transaction, command: &Command) -> Outcome {
                 provider_expiry: *provider_expiry,
                 address_seed: register::AddressSeed { seed: *seed, v4_pools },
             };
-            login::approve(step, auth_id, approval)
+            login::approve(txn, auth_id, approval)
         }
-        Command::DecideLogin { auth_id, approve } => login::decide(step, auth_id, *approve),
-        Command::Logout { node_key, machine_key } => nodes::logout(step, node_key, machine_key),
+        Command::DecideLogin { auth_id, approve } => login::decide(txn, auth_id, *approve),
+        Command::Logout { node_key, machine_key } => nodes::logout(txn, node_key, machine_key),
         Command::ShortenExpiry { node_key, machine_key, expiry } => {
-            nodes::shorten_expiry(step, node_key, machine_key, *expiry)
+            nodes::shorten_expiry(txn, node_key, machine_key, *expiry)
         }
 
-        Command::SetNodeExpiry { id, expiry } => nodes::set_expiry_as_admin(step, *id, *expiry),
-        Command::SetNodeApproval { id, approved } => nodes::set_approval(step, *id, *approved),
-        Command::RenameNode { id, given_name } => nodes::rename(step, *id, given_name),
-        Command::SetTags { id, tags, policy_version } => nodes::set_tags(step, *id, tags, *policy_version),
-        Command::SetApprovedRoutes { id, routes } => routes::set_approved(step, *id, routes),
+        Command::SetNodeExpiry { id, expiry } => nodes::set_expiry_as_admin(txn, *id, *expiry),
+        Command::SetNodeApproval { id, approved } => nodes::set_approval(txn, *id, *approved),
+        Command::RenameNode { id, given_name } => nodes::rename(txn, *id, given_name),
+        Command::SetTags { id, tags, policy_version } => nodes::set_tags(txn, *id, tags, *policy_version),
+        Command::SetApprovedRoutes { id, routes } => routes::set_approved(txn, *id, routes),
         Command::ApproveRoutes { id, owner, routes, policy_version } => {
-            routes::approve(step, *id, owner, routes, *policy_version)
+            routes::approve(txn, *id, owner, routes, *policy_version)
         }
         Command::PutWireguardPeers { peers, replace, seed, policy_version } => {
-            wireguard::put(step, peers, *replace, *seed, *policy_version)
+            wireguard::put(txn, peers, *replace, *seed, *policy_version)
         }
-        Command::DeleteNode { id } => nodes::delete(step, *id),
-        Command::SetNodeAddresses { id, addresses } => fixed_addresses::assign(step, *id, addresses),
-        Command::ReserveAddresses { prefix, comment } => fixed_addresses::reserve(step, *prefix, comment),
-        Command::ReleaseAddresses { prefix } => fixed_addresses::release(step, *prefix),
-        Command::BackfillIps { seed } => nodes::backfill_ips(step, *seed),
+        Command::DeleteNode { id } => nodes::delete(txn, *id),
+        Command::SetNodeAddresses { id, addresses } => fixed_addresses::assign(txn, *id, addresses),
+        Command::ReserveAddresses { prefix, comment } => fixed_addresses::reserve(txn, *prefix, comment),
+        Command::ReleaseAddresses { prefix } => fixed_addresses::release(txn, *prefix),
+        Command::BackfillIps { seed } => nodes::backfill_ips(txn, *seed),
 
-        Command::SetPolicy { text, author, expected_version } => policy::set(step, text, author, *expected_version),
+        Command::SetPolicy { text, author, expected_version } => policy::set(txn, text, author, *expected_version),
         Command::PutPolicy { text, author, expected_version, restores } => {
-            policy::put(step, text, author, *expected_version, *restores)
+            policy::put(txn, text, author, *expected_version, *restores)
         }
-        Command::StartSshCheck(check) => ssh::start(step, check),
-        Command::DecideSshCheck { auth_id, approve, by } => ssh::decide(step, auth_id, *approve, by),
-        Command::Report(reports) => Ok(Done::Reports(session::report(step, reports))),
-        Command::CloseSessionsOf { replica, incarnation } => session::close_all_of(step, *replica, *incarnation),
+        Command::StartSshCheck(check) => ssh::start(txn, check),
+        Command::DecideSshCheck { auth_id, approve, by } => ssh::decide(txn, auth_id, *approve, by),
+        Command::Report(reports) => Ok(Done::Reports(session::report(txn, reports))),
+        Command::CloseSessionsOf { replica, incarnation } => session::close_all_of(txn, *replica, *incarnation),
         Command::SetStanding { replica, incarnation, standing } => {
-            cluster::set_standing(step, *replica, *incarnation, *standing)
+            cluster::set_standing(txn, *replica, *incarnation, *standing)
         }
-        Command::Probed(probes) => routes::probed(step, probes),
+        Command::Probed(probes) => routes::probed(txn, probes),
         Command::Import { content, sealed, with_policy, author } => {
-            import::import(step, content, &import::ImportOptions { sealed, with_policy: *with_policy, author })
+            import::import(txn, content, &import::ImportOptions { sealed, with_policy: *with_policy, author })
         }
-        Command::AdoptKey { key, hash } => import::adopt_key(step, key, *hash),
-        Command::AdvanceCertificate { id, step: what } => certificate::advance(step, id, what),
-        Command::AdvanceInvitation { id, step: what } => invitation::advance(step, id, what),
-        Command::PutAcmeChallenge { node, digest, lifetime } => acme_challenge::put(step, *node, digest, *lifetime),
-        Command::EditDns { edit } => dns::edit(step, edit),
-        Command::EditSettings { edit } => settings::edit(step, edit),
-        Command::ReportFileSettings { replica, values } => settings::report_file(step, *replica, values),
-        Command::EditClientAccess { edit } => client_access::edit(step, edit),
-        Command::RecordEvents { events } => cluster_event::record(step, events),
-        Command::Tick => tick::tick(step),
+        Command::AdoptKey { key, hash } => import::adopt_key(txn, key, *hash),
+        Command::AdvanceCertificate { id, step: what } => certificate::advance(txn, id, what),
+        Command::AdvanceInvitation { id, step: what } => invitation::advance(txn, id, what),
+        Command::PutAcmeChallenge { node, digest, lifetime } => acme_challenge::put(txn, *node, digest, *lifetime),
+        Command::EditDns { edit } => dns::edit(txn, edit),
+        Command::EditSettings { edit } => settings::edit(txn, edit),
+        Command::ReportFileSettings { replica, values } => settings::report_file(txn, *replica, values),
+        Command::EditClientAccess { edit } => client_access::edit(txn, edit),
+        Command::RecordEvents { events } => cluster_event::record(txn, events),
+        Command::Tick => tick::tick(txn),
     }
 }

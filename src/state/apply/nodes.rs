@@ -9,29 +9,29 @@ use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
-pub(super) fn logout(step: &mut Transaction, node_key: &NodeKey, machine_key: &MachineKey) -> Outcome {
-    let node = own_node(step, node_key, machine_key)?;
+pub(super) fn logout(txn: &mut Transaction, node_key: &NodeKey, machine_key: &MachineKey) -> Outcome {
+    let node = own_node(txn, node_key, machine_key)?;
     if node.ephemeral {
-        remove(step, node.id);
+        remove(txn, node.id);
         return Ok(Done::NodeGone);
     }
     if !node.expired {
-        set_expiry(step, node.id, Expiry::Now)?;
+        set_expiry(txn, node.id, Expiry::Now)?;
     }
     Ok(Done::Node(node.id))
 }
 
 pub(super) fn shorten_expiry(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     node_key: &NodeKey,
     machine_key: &MachineKey,
     expiry: Time,
 ) -> Outcome {
-    let node = own_node(step, node_key, machine_key)?;
+    let node = own_node(txn, node_key, machine_key)?;
     if node.expired || node.expiry.is_some_and(|current| expiry > current) {
         return Err(Refused::ExtendingKey);
     }
-    set_expiry(step, node.id, Expiry::At(expiry))
+    set_expiry(txn, node.id, Expiry::At(expiry))
 }
 
 pub(super) fn set_expiry_as_admin(txn: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
@@ -40,31 +40,31 @@ pub(super) fn set_expiry_as_admin(txn: &mut Transaction, id: NodeId, expiry: Exp
     set_expiry(txn, id, expiry)
 }
 
-fn set_expiry(step: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
-    let now = step.now();
+fn set_expiry(txn: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
+    let now = txn.now();
     let expiry = match expiry {
         Expiry::Never => None,
         Expiry::Now => Some(now),
         Expiry::At(time) => Some(time.max(now)),
     };
-    step.edit_node(id, |node| {
+    txn.edit_node(id, |node| {
         node.expiry = expiry;
         node.expired = expiry.is_some_and(|expiry| expiry <= now);
     })?;
     Ok(Done::Node(id))
 }
 
-pub(super) fn set_approval(step: &mut Transaction, id: NodeId, approved: bool) -> Outcome {
-    step.edit_node(id, |node| (node.awaits_approval, node.never_approved) = (!approved, false))?;
+pub(super) fn set_approval(txn: &mut Transaction, id: NodeId, approved: bool) -> Outcome {
+    txn.edit_node(id, |node| (node.awaits_approval, node.never_approved) = (!approved, false))?;
     Ok(Done::Node(id))
 }
 
-pub(super) fn rename(step: &mut Transaction, id: NodeId, given_name: &str) -> Outcome {
-    if step.node(id).is_none() {
+pub(super) fn rename(txn: &mut Transaction, id: NodeId, given_name: &str) -> Outcome {
+    if txn.node(id).is_none() {
         return Err(Refused::NodeNotFound);
     }
-    super::dns::check_name(step, given_name, Some(id))?;
-    step.edit_node(id, |node| {
+    super::dns::check_name(txn, given_name, Some(id))?;
+    txn.edit_node(id, |node| {
         node.given_name = given_name.into();
         node.renamed = true;
     })?;
@@ -72,18 +72,18 @@ pub(super) fn rename(step: &mut Transaction, id: NodeId, given_name: &str) -> Ou
 }
 
 /// Replaces a node's tags. Tagging a personal node clears its expiry, unless it has already expired.
-pub(super) fn set_tags(step: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>, policy_version: u64) -> Outcome {
-    if step.node(id).is_none() {
+pub(super) fn set_tags(txn: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>, policy_version: u64) -> Outcome {
+    if txn.node(id).is_none() {
         return Err(Refused::NodeNotFound);
     }
     if tags.is_empty() {
         return Err(Refused::NoTags);
     }
-    if policy_version != step.policy_version() {
+    if policy_version != txn.policy_version() {
         return Err(Refused::Stale);
     }
-    let (is_strict, now) = (step.has_strict_access(), step.now());
-    step.edit_node(id, |node| {
+    let (is_strict, now) = (txn.has_strict_access(), txn.now());
+    txn.edit_node(id, |node| {
         // As in Headscale, an expiry that an admin set on a tagged node survives a change of tags.
         if matches!(node.owner, Owner::User(_)) && !(is_strict && node.is_expired(now)) {
             node.expiry = None;
@@ -95,30 +95,30 @@ pub(super) fn set_tags(step: &mut Transaction, id: NodeId, tags: &BTreeSet<Tag>,
     Ok(Done::Node(id))
 }
 
-pub(super) fn delete(step: &mut Transaction, id: NodeId) -> Outcome {
-    if step.node(id).is_none() {
+pub(super) fn delete(txn: &mut Transaction, id: NodeId) -> Outcome {
+    if txn.node(id).is_none() {
         return Err(Refused::NodeNotFound);
     }
-    remove(step, id);
+    remove(txn, id);
     Ok(Done::Nothing)
 }
 
 /// Deletes a node with its sessions and ACME challenge responses.
-pub(super) fn remove(step: &mut Transaction, id: NodeId) {
-    let sessions: Vec<_> = step.sessions_of(id).collect();
+pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
+    let sessions: Vec<_> = txn.sessions_of(id).collect();
     for session in sessions {
-        step.delete::<Sessions>(&session);
+        txn.delete::<Sessions>(&session);
     }
-    step.delete::<AcmeChallengeTable>(&id);
-    step.delete::<Nodes>(&id);
+    txn.delete::<AcmeChallengeTable>(&id);
+    txn.delete::<Nodes>(&id);
 }
 
-pub(super) fn backfill_ips(step: &mut Transaction, seed: u64) -> Outcome {
+pub(super) fn backfill_ips(txn: &mut Transaction, seed: u64) -> Outcome {
     let mut changes = Vec::new();
-    let nodes: Vec<Arc<Node>> = step.nodes().cloned().collect();
+    let nodes: Vec<Arc<Node>> = txn.nodes().cloned().collect();
     for node in nodes {
         let seed = seed.wrapping_add(node.id.0);
-        let (v4, v6) = prefixes(step);
+        let (v4, v6) = prefixes(txn);
         let words = |family: &str, old: Option<String>, new: Option<String>| {
             let whom = format!("Node({}) {:?}", node.id, node.hostinfo.hostname);
             match (old, new) {
@@ -129,53 +129,53 @@ pub(super) fn backfill_ips(step: &mut Transaction, seed: u64) -> Outcome {
         };
         let ipv4 = match (node.ipv4, v4) {
             (Some(address), Some(_)) => Some(address),
-            (_, _) => allocate_v4(step, seed, &[])?,
+            (_, _) => allocate_v4(txn, seed, &[])?,
         };
         let ipv6 = match (node.ipv6, v6) {
             (Some(address), Some(_)) => Some(address),
-            (_, _) => allocate_v6(step, seed)?,
+            (_, _) => allocate_v6(txn, seed)?,
         };
         changes.extend(words("IPv4", node.ipv4.map(|a| a.to_string()), ipv4.map(|a| a.to_string())));
         changes.extend(words("IPv6", node.ipv6.map(|a| a.to_string()), ipv6.map(|a| a.to_string())));
-        step.edit_node(node.id, |node| (node.ipv4, node.ipv6) = (ipv4, ipv6))?;
+        txn.edit_node(node.id, |node| (node.ipv4, node.ipv6) = (ipv4, ipv6))?;
     }
     Ok(Done::Changes(changes))
 }
 
 /// Allocates an IPv4 address, from `pools` if any are given. Returns `None` if the tailnet has no IPv4 prefix.
-pub(super) fn allocate_v4(step: &mut Transaction, seed: u64, pools: &[Ipv4Net]) -> Result<Option<Ipv4Addr>, Refused> {
-    let Some(settings) = step.settings().cloned() else { return Err(Refused::NotBootstrapped) };
+pub(super) fn allocate_v4(txn: &mut Transaction, seed: u64, pools: &[Ipv4Net]) -> Result<Option<Ipv4Addr>, Refused> {
+    let Some(settings) = txn.settings().cloned() else { return Err(Refused::NotBootstrapped) };
     let Some(prefix) = settings.prefix_v4 else { return Ok(None) };
     if !pools.is_empty() {
-        let mut free = pools.iter().filter_map(|pool| addresses::free_v4(*pool, &settings, step, None, seed));
+        let mut free = pools.iter().filter_map(|pool| addresses::free_v4(*pool, &settings, txn, None, seed));
         let all = || pools.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
         return free.next().map(Some).ok_or_else(|| Refused::AddressesExhausted(all()));
     }
-    let last = step.tables.counters.get(&()).and_then(|c| c.last_v4);
-    let free = addresses::free_v4(prefix, &settings, step, last, seed);
+    let last = txn.tables.counters.get(&()).and_then(|c| c.last_v4);
+    let free = addresses::free_v4(prefix, &settings, txn, last, seed);
     let address = free.ok_or_else(|| Refused::AddressesExhausted(prefix.to_string()))?;
-    step.count(|c| c.last_v4 = Some(address));
+    txn.count(|c| c.last_v4 = Some(address));
     Ok(Some(address))
 }
 
 /// Allocates an IPv6 address. Returns `None` if the tailnet has no IPv6 prefix.
-pub(super) fn allocate_v6(step: &mut Transaction, seed: u64) -> Result<Option<Ipv6Addr>, Refused> {
-    let Some(settings) = step.settings().cloned() else { return Err(Refused::NotBootstrapped) };
+pub(super) fn allocate_v6(txn: &mut Transaction, seed: u64) -> Result<Option<Ipv6Addr>, Refused> {
+    let Some(settings) = txn.settings().cloned() else { return Err(Refused::NotBootstrapped) };
     let Some(prefix) = settings.prefix_v6 else { return Ok(None) };
-    let last = step.tables.counters.get(&()).and_then(|c| c.last_v6);
-    let free = addresses::free_v6(prefix, &settings, step, last, seed);
+    let last = txn.tables.counters.get(&()).and_then(|c| c.last_v6);
+    let free = addresses::free_v6(prefix, &settings, txn, last, seed);
     let address = free.ok_or_else(|| Refused::AddressesExhausted(prefix.to_string()))?;
-    step.count(|c| c.last_v6 = Some(address));
+    txn.count(|c| c.last_v6 = Some(address));
     Ok(Some(address))
 }
 
-fn prefixes(step: &Transaction) -> (Option<Ipv4Net>, Option<Ipv6Net>) {
-    step.settings().map_or((None, None), |settings| (settings.prefix_v4, settings.prefix_v6))
+fn prefixes(txn: &Transaction) -> (Option<Ipv4Net>, Option<Ipv6Net>) {
+    txn.settings().map_or((None, None), |settings| (settings.prefix_v4, settings.prefix_v6))
 }
 
 /// Returns the node with this node key, if it belongs to the client's machine.
-fn own_node(step: &Transaction, node_key: &NodeKey, machine_key: &MachineKey) -> Result<Arc<Node>, Refused> {
-    let node = step.node_by_key(node_key).ok_or(Refused::NodeKeyUnknown)?;
+fn own_node(txn: &Transaction, node_key: &NodeKey, machine_key: &MachineKey) -> Result<Arc<Node>, Refused> {
+    let node = txn.node_by_key(node_key).ok_or(Refused::NodeKeyUnknown)?;
     if node.machine_key != *machine_key {
         return Err(Refused::MachineMismatch);
     }

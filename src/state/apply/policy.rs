@@ -10,64 +10,64 @@ const MAX_KEPT: usize = 100;
 const MAX_KEPT_BYTES: usize = 16 << 20;
 
 /// Replaces the policy without keeping history, as the first release did.
-pub(super) fn set(step: &mut Transaction, text: &str, author: &str, expected_version: Option<u64>) -> Outcome {
-    check_version(step, expected_version)?;
-    let policy = next(step, text, author, None);
-    replace(step, policy)
+pub(super) fn set(txn: &mut Transaction, text: &str, author: &str, expected_version: Option<u64>) -> Outcome {
+    check_version(txn, expected_version)?;
+    let policy = next(txn, text, author, None);
+    replace(txn, policy)
 }
 
 /// Replaces the policy and adds the previous one to the history. Unchanged text does not create a new version.
 pub(super) fn put(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     text: &str,
     author: &str,
     expected_version: Option<u64>,
     restores: Option<u64>,
 ) -> Outcome {
-    check_version(step, expected_version)?;
-    let Some(current) = step.policy().cloned() else {
-        let policy = next(step, text, author, restores);
-        return replace(step, policy);
+    check_version(txn, expected_version)?;
+    let Some(current) = txn.policy().cloned() else {
+        let policy = next(txn, text, author, restores);
+        return replace(txn, policy);
     };
     if current.text == text {
         return Ok(Done::PolicyVersion(current.version));
     }
-    let policy = next(step, text, author, restores);
-    step.put::<PolicyHistory>(current.version, PolicyText::clone(&current));
-    forget_oldest(step);
-    replace(step, policy)
+    let policy = next(txn, text, author, restores);
+    txn.put::<PolicyHistory>(current.version, PolicyText::clone(&current));
+    forget_oldest(txn);
+    replace(txn, policy)
 }
 
-fn check_version(step: &Transaction, expected: Option<u64>) -> Result<(), Refused> {
+fn check_version(txn: &Transaction, expected: Option<u64>) -> Result<(), Refused> {
     match expected {
-        Some(expected) if expected != step.policy_version() => Err(Refused::Stale),
+        Some(expected) if expected != txn.policy_version() => Err(Refused::Stale),
         _ => Ok(()),
     }
 }
 
-fn next(step: &Transaction, text: &str, author: &str, restores: Option<u64>) -> PolicyText {
-    let version = step.policy_version() + 1;
-    PolicyText { version, text: text.into(), updated: step.now(), author: author.into(), restores }
+fn next(txn: &Transaction, text: &str, author: &str, restores: Option<u64>) -> PolicyText {
+    let version = txn.policy_version() + 1;
+    PolicyText { version, text: text.into(), updated: txn.now(), author: author.into(), restores }
 }
 
 /// Activates a policy, and deletes the SSH approvals granted under the previous one.
-fn replace(step: &mut Transaction, policy: PolicyText) -> Outcome {
+fn replace(txn: &mut Transaction, policy: PolicyText) -> Outcome {
     let version = policy.version;
-    let approvals: Vec<_> = step.tables.ssh_approvals.keys().copied().collect();
-    approvals.iter().for_each(|pair| step.delete::<SshApprovals>(pair));
-    step.put::<PolicyTable>((), policy);
+    let approvals: Vec<_> = txn.tables.ssh_approvals.keys().copied().collect();
+    approvals.iter().for_each(|pair| txn.delete::<SshApprovals>(pair));
+    txn.put::<PolicyTable>((), policy);
     Ok(Done::PolicyVersion(version))
 }
 
-fn forget_oldest(step: &mut Transaction) {
+fn forget_oldest(txn: &mut Transaction) {
     let sizes: Vec<_> =
-        step.tables.policy_history.iter().map(|(version, policy)| (*version, policy.text.len())).collect();
+        txn.tables.policy_history.iter().map(|(version, policy)| (*version, policy.text.len())).collect();
     let (mut count, mut bytes) = (sizes.len(), sizes.iter().map(|(_, size)| size).sum::<usize>());
     for (version, size) in sizes {
         if count <= MAX_KEPT && bytes <= MAX_KEPT_BYTES {
             return;
         }
-        step.delete::<PolicyHistory>(&version);
+        txn.delete::<PolicyHistory>(&version);
         count -= 1;
         bytes -= size;
     }

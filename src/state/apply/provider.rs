@@ -12,21 +12,21 @@ const PROVIDER: &str = "oidc";
 ///
 /// Users are never matched by name or email address, because those can be chosen freely or reassigned. A name that
 /// already refers to another user is not assigned.
-pub(super) fn put(step: &mut Transaction, new: &ProviderUser) -> Outcome {
+pub(super) fn put(txn: &mut Transaction, new: &ProviderUser) -> Outcome {
     if new.provider_id.is_empty() {
         let reason = "the provider gave no identity".into();
         return Err(Refused::InvalidUserName { name: String::new(), reason });
     }
-    let known = step.user_by_provider_id(&new.provider_id).cloned();
+    let known = txn.user_by_provider_id(&new.provider_id).cloned();
     let id = match &known {
         Some(user) => user.id,
-        None => UserId(step.count(|c| {
+        None => UserId(txn.count(|c| {
             c.users += 1;
             c.users
         })),
     };
-    let name = choose_name(step, id, new, known.as_deref());
-    let email = choose_email(step, new, known.as_deref());
+    let name = choose_name(txn, id, new, known.as_deref());
+    let email = choose_email(txn, new, known.as_deref());
     let user = User {
         id,
         name,
@@ -37,38 +37,38 @@ pub(super) fn put(step: &mut Transaction, new: &ProviderUser) -> Outcome {
         provider_id: new.provider_id.clone(),
         access: known.as_ref().map(|user| user.access.clone()).unwrap_or_default(),
         suspended: known.as_ref().is_some_and(|user| user.suspended),
-        created: known.as_ref().map_or(step.now(), |user| user.created),
+        created: known.as_ref().map_or(txn.now(), |user| user.created),
     };
     if known.is_none_or(|known| *known != user) {
-        step.put::<Users>(id, user.clone());
+        txn.put::<Users>(id, user.clone());
     }
     Ok(Done::User(user))
 }
 
 pub(super) fn set_access(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     id: UserId,
     access: &UserAccess,
     token: Option<&RefreshToken>,
     used_token: Option<&str>,
 ) -> Outcome {
-    let user = User { access: access.clone(), ..User::clone(step.user(id).ok_or(Refused::UserNotFound)?) };
-    if used_token.is_some_and(|used| step.refresh_token(id).is_none_or(|stored| stored.sealed != used)) {
+    let user = User { access: access.clone(), ..User::clone(txn.user(id).ok_or(Refused::UserNotFound)?) };
+    if used_token.is_some_and(|used| txn.refresh_token(id).is_none_or(|stored| stored.sealed != used)) {
         return Err(Refused::Stale);
     }
     if access.disabled {
-        step.delete::<RefreshTokens>(&id);
-        console::end_all_of(step, id);
+        txn.delete::<RefreshTokens>(&id);
+        console::end_all_of(txn, id);
     } else if let Some(token) = token {
-        step.put::<RefreshTokens>(id, token.clone());
-    } else if used_token.is_none() && step.refresh_token(id).is_some_and(|stored| stored.grace.is_some()) {
+        txn.put::<RefreshTokens>(id, token.clone());
+    } else if used_token.is_none() && txn.refresh_token(id).is_some_and(|stored| stored.grace.is_some()) {
         // Some providers issue a refresh token only at the first login. The refused one must not outlive this login.
-        step.delete::<RefreshTokens>(&id);
+        txn.delete::<RefreshTokens>(&id);
     }
-    step.put::<Users>(id, user);
+    txn.put::<Users>(id, user);
     // The user's nodes may have lost or regained access.
-    let nodes: Vec<_> = step.nodes_of_user(id).map(|node| node.id).collect();
-    nodes.into_iter().for_each(|node| step.touch_node(node));
+    let nodes: Vec<_> = txn.nodes_of_user(id).map(|node| node.id).collect();
+    nodes.into_iter().for_each(|node| txn.touch_node(node));
     Ok(Done::Nothing)
 }
 
@@ -87,9 +87,9 @@ fn choose_email(txn: &Transaction, new: &ProviderUser, known: Option<&User>) -> 
 
 /// Returns the provider's name for the user if it is available, or else their current name, or else the first free
 /// fallback.
-fn choose_name(step: &Transaction, id: UserId, new: &ProviderUser, known: Option<&User>) -> String {
-    let is_free = |name: &String| users::validate(name).is_ok() && !means_another(step, id, name, false);
-    let is_theirs = |name: &String| users::validate(name).is_ok() && !means_another(step, id, name, new.shares_name);
+fn choose_name(txn: &Transaction, id: UserId, new: &ProviderUser, known: Option<&User>) -> String {
+    let is_free = |name: &String| users::validate(name).is_ok() && !means_another(txn, id, name, false);
+    let is_theirs = |name: &String| users::validate(name).is_ok() && !means_another(txn, id, name, new.shares_name);
     if let Some(name) = new.name.clone().filter(is_theirs) {
         return name;
     }
@@ -107,10 +107,10 @@ fn choose_name(step: &Transaction, id: UserId, new: &ProviderUser, known: Option
 
 /// Returns true if this name would resolve to another user in a policy or an admin command. With `shares_name`, a local
 /// user's name is not a conflict, because it still resolves to the local user.
-fn means_another(step: &Transaction, id: UserId, name: &str, shares_name: bool) -> bool {
+fn means_another(txn: &Transaction, id: UserId, name: &str, shares_name: bool) -> bool {
     let named = |user: &User| {
         let shares = shares_name && user.provider_id.is_empty();
         (user.name == name && !shares) || user.email == name || user.provider_id == name
     };
-    step.users().any(|user| user.id != id && named(user))
+    txn.users().any(|user| user.id != id && named(user))
 }

@@ -20,33 +20,28 @@ const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// A machine that registers again unchanged, such as a container that runs `up --authkey` on every start, is accepted
 /// even if the key is no longer valid, as long as the key exists. It gains no access and its expiry is not extended. A
 /// valid key renews the expiry if the registration has `renews` set.
-pub(super) fn with_key(
-    step: &mut Transaction,
-    prefix: &str,
-    hash: &SecretHash,
-    registration: &Registration,
-) -> Outcome {
-    let key = step.pre_auth_key_by_prefix(prefix).filter(|key| key.hash.is(hash));
+pub(super) fn with_key(txn: &mut Transaction, prefix: &str, hash: &SecretHash, registration: &Registration) -> Outcome {
+    let key = txn.pre_auth_key_by_prefix(prefix).filter(|key| key.hash.is(hash));
     let key = key.cloned().ok_or(Refused::AuthKeyInvalid)?;
-    let existing = node_for_key(step, &registration.machine_key, &registration.node_key, &key.owner)?;
-    check_node_key(step, registration.node_key, registration.machine_key, existing.as_deref())?;
+    let existing = node_for_key(txn, &registration.machine_key, &registration.node_key, &key.owner)?;
+    check_node_key(txn, registration.node_key, registration.machine_key, existing.as_deref())?;
     if existing.is_none() || !registration.renews {
         check_request_tags(&registration.hostinfo, existing.as_deref())?;
     }
 
     let arrival = JoiningMachine::from(registration);
-    let checked = check_key(step, &key);
-    if let Some(node) = existing.as_ref().filter(|node| is_unchanged(step, node, registration, &key)) {
+    let checked = check_key(txn, &key);
+    if let Some(node) = existing.as_ref().filter(|node| is_unchanged(txn, node, registration, &key)) {
         // A tagged node has no expiry unless an admin set one.
         let renews = registration.renews && matches!(node.owner, Owner::User(_));
         if !renews || checked.is_err() {
             let sooner = registration.expiry.filter(|_| renews);
-            return come_back(step, node.id, &arrival, sooner);
+            return come_back(txn, node.id, &arrival, sooner);
         }
     }
     checked?;
     if !key.reusable {
-        step.put::<PreAuthKeys>(key.id, PreAuthKey { used: true, ..PreAuthKey::clone(&key) });
+        txn.put::<PreAuthKeys>(key.id, PreAuthKey { used: true, ..PreAuthKey::clone(&key) });
     }
     let terms = RegistrationTerms {
         // A tagged node keeps its tags regardless of the key.
@@ -59,9 +54,9 @@ pub(super) fn with_key(
         ephemeral: key.ephemeral || registration.ephemeral,
     };
     let id = match existing {
-        Some(node) => renew(step, node.id, &arrival, terms)?,
+        Some(node) => renew(txn, node.id, &arrival, terms)?,
         None => create(
-            step,
+            txn,
             registration.machine_key,
             &arrival,
             terms,
@@ -143,23 +138,23 @@ pub(super) struct AddressSeed<'a> {
 
 /// Creates a node.
 pub(super) fn create(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     machine_key: MachineKey,
     arrival: &JoiningMachine,
     terms: RegistrationTerms,
     address_seed: AddressSeed,
 ) -> Result<NodeId, Refused> {
-    if step.has_strict_access() && terms.are_self_service(step) {
-        super::self_service::check_node_limit(step, &terms.owner)?;
+    if txn.has_strict_access() && terms.are_self_service(txn) {
+        super::self_service::check_node_limit(txn, &terms.owner)?;
     }
-    let awaits_approval = terms.need_approval(step, &machine_key);
-    let never_approved = awaits_approval && step.has_strict_access() && !is_revoked(step, &machine_key);
-    let id = NodeId(step.count(|c| {
+    let awaits_approval = terms.need_approval(txn, &machine_key);
+    let never_approved = awaits_approval && txn.has_strict_access() && !is_revoked(txn, &machine_key);
+    let id = NodeId(txn.count(|c| {
         c.nodes += 1;
         c.nodes
     }));
-    let now = step.now();
-    let expiry = expiry(step, &terms.owner, arrival);
+    let now = txn.now();
+    let expiry = expiry(txn, &terms.owner, arrival);
     let node = Node {
         id,
         machine_key,
@@ -169,10 +164,10 @@ pub(super) fn create(
         never_approved,
         expiry_set_by_admin: false,
         owner: terms.owner,
-        given_name: step.choose_name(&names::sanitize(&arrival.hostinfo.hostname)),
+        given_name: txn.choose_name(&names::sanitize(&arrival.hostinfo.hostname)),
         renamed: false,
-        ipv4: nodes::allocate_v4(step, address_seed.seed, address_seed.v4_pools)?,
-        ipv6: nodes::allocate_v6(step, address_seed.seed)?,
+        ipv4: nodes::allocate_v4(txn, address_seed.seed, address_seed.v4_pools)?,
+        ipv6: nodes::allocate_v6(txn, address_seed.seed)?,
         hostinfo: arrival.hostinfo.clone(),
         endpoints: Vec::new(),
         cap_ver: arrival.cap_ver,
@@ -183,35 +178,35 @@ pub(super) fn create(
         register_method: terms.method,
         auth_key: terms.auth_key,
         ephemeral: terms.ephemeral,
-        idle_since: terms.ephemeral.then(|| first_poll_due(step)),
+        idle_since: terms.ephemeral.then(|| first_poll_due(txn)),
         approved_routes: BTreeSet::new(),
         silent_in: None,
-        version: step.index(),
+        version: txn.index(),
         wireguard: None,
     };
-    step.put::<Nodes>(id, node);
+    txn.put::<Nodes>(id, node);
     Ok(id)
 }
 
 /// Logs an existing node in again. It keeps its ID, addresses, name and endpoints. Its approval and its approved routes
 /// were granted to its owner, so it keeps those only if the owner stays the same.
 pub(super) fn renew(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     id: NodeId,
     arrival: &JoiningMachine,
     terms: RegistrationTerms,
 ) -> Result<NodeId, Refused> {
-    let expiry = expiry(step, &terms.owner, arrival);
-    let idle_since = (terms.ephemeral && !step.is_online(id)).then(|| first_poll_due(step));
-    let old = step.node(id).cloned().ok_or(Refused::NodeNotFound)?;
-    let changes_owner = step.has_strict_access() && old.owner != terms.owner;
+    let expiry = expiry(txn, &terms.owner, arrival);
+    let idle_since = (terms.ephemeral && !txn.is_online(id)).then(|| first_poll_due(txn));
+    let old = txn.node(id).cloned().ok_or(Refused::NodeNotFound)?;
+    let changes_owner = txn.has_strict_access() && old.owner != terms.owner;
     let awaits_approval = match changes_owner {
-        true => terms.need_approval(step, &old.machine_key),
-        false => old.awaits_approval && !terms.approve(step, &old),
+        true => terms.need_approval(txn, &old.machine_key),
+        false => old.awaits_approval && !terms.approve(txn, &old),
     };
-    let never_approved = awaits_approval && step.has_strict_access() && !is_revoked(step, &old.machine_key);
-    session::merge_hostinfo(step, id, arrival.hostinfo)?;
-    step.edit_node(id, |node| {
+    let never_approved = awaits_approval && txn.has_strict_access() && !is_revoked(txn, &old.machine_key);
+    session::merge_hostinfo(txn, id, arrival.hostinfo)?;
+    txn.edit_node(id, |node| {
         node.node_key = arrival.node_key;
         node.cap_ver = arrival.cap_ver;
         node.owner = terms.owner;
@@ -234,12 +229,12 @@ pub(super) fn renew(
 /// Rejects a node key that belongs to another node. Node keys are public, so anyone could otherwise use one to displace
 /// its node.
 pub(super) fn check_node_key(
-    step: &Transaction,
+    txn: &Transaction,
     node_key: NodeKey,
     machine_key: MachineKey,
     existing: Option<&Node>,
 ) -> Result<(), Refused> {
-    match step.node_by_key(&node_key) {
+    match txn.node_by_key(&node_key) {
         Some(holder) if holder.machine_key != machine_key => Err(Refused::NodeKeyInUse),
         Some(holder) if existing.is_none_or(|node| node.id != holder.id) => Err(Refused::NodeKeyOfOtherOwner),
         _ => Ok(()),
@@ -248,12 +243,12 @@ pub(super) fn check_node_key(
 
 /// Returns the machine's existing node that a registration for `owner` applies to.
 fn node_for_key(
-    step: &Transaction,
+    txn: &Transaction,
     machine: &MachineKey,
     node_key: &NodeKey,
     owner: &Owner,
 ) -> Result<Option<Arc<Node>>, Refused> {
-    let nodes: Vec<_> = step.nodes_of_machine(machine).cloned().collect();
+    let nodes: Vec<_> = txn.nodes_of_machine(machine).cloned().collect();
     let tagged = tagged_node(&nodes, node_key);
     match owner {
         Owner::User(_) => Ok(nodes.iter().find(|node| node.owner == *owner).cloned().or(tagged)),
@@ -281,17 +276,17 @@ fn check_request_tags(hostinfo: &Hostinfo, existing: Option<&Node>) -> Result<()
     Err(Refused::TagsNotPermitted(format!("[{}]", hostinfo.request_tags.join(" "))))
 }
 
-fn is_unchanged(step: &Transaction, node: &Node, registration: &Registration, key: &PreAuthKey) -> bool {
+fn is_unchanged(txn: &Transaction, node: &Node, registration: &Registration, key: &PreAuthKey) -> bool {
     let converts = matches!((&node.owner, &key.owner), (Owner::User(_), Owner::Tags(_)));
-    node.node_key == registration.node_key && !node.is_expired(step.now()) && !converts
+    node.node_key == registration.node_key && !node.is_expired(txn.now()) && !converts
 }
 
 /// Updates a node that registered again unchanged. `sooner` replaces its expiry only if it is earlier.
-pub(super) fn come_back(step: &mut Transaction, id: NodeId, arrival: &JoiningMachine, sooner: Option<Time>) -> Outcome {
-    session::merge_hostinfo(step, id, arrival.hostinfo)?;
-    let first_poll_due = first_poll_due(step);
-    let now = step.now();
-    step.edit_node(id, |node| {
+pub(super) fn come_back(txn: &mut Transaction, id: NodeId, arrival: &JoiningMachine, sooner: Option<Time>) -> Outcome {
+    session::merge_hostinfo(txn, id, arrival.hostinfo)?;
+    let first_poll_due = first_poll_due(txn);
+    let now = txn.now();
+    txn.edit_node(id, |node| {
         let counts = |time: &Time| *time > now && node.expiry.is_none_or(|expiry| *time < expiry);
         node.expiry = sooner.filter(counts).or(node.expiry);
         node.cap_ver = arrival.cap_ver;
@@ -301,22 +296,22 @@ pub(super) fn come_back(step: &mut Transaction, id: NodeId, arrival: &JoiningMac
 }
 
 /// Returns when an ephemeral node that registers now starts to count as inactive if it never polls.
-pub(super) fn first_poll_due(step: &Transaction) -> Time {
-    step.led() + FIRST_POLL_TIMEOUT
+pub(super) fn first_poll_due(txn: &Transaction) -> Time {
+    txn.led() + FIRST_POLL_TIMEOUT
 }
 
-pub(super) fn check_key(step: &Transaction, key: &PreAuthKey) -> Result<(), Refused> {
+pub(super) fn check_key(txn: &Transaction, key: &PreAuthKey) -> Result<(), Refused> {
     if key.revoked.is_some() {
         return Err(Refused::AuthKeyRevoked);
     }
-    if key.expiration.is_some_and(|expiration| expiration <= step.now()) {
+    if key.expiration.is_some_and(|expiration| expiration <= txn.now()) {
         return Err(Refused::AuthKeyExpired);
     }
     if key.used && !key.reusable {
         return Err(Refused::AuthKeyUsed);
     }
     match key.owner {
-        Owner::User(user) => super::users::check_enabled(step, user),
+        Owner::User(user) => super::users::check_enabled(txn, user),
         Owner::Tags(_) => Ok(()),
     }
 }

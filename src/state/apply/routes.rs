@@ -8,42 +8,42 @@ use ipnet::IpNet;
 use std::collections::BTreeSet;
 
 /// Replaces a node's approved routes. As in Headscale, the two exit routes are always approved together.
-pub(super) fn set_approved(step: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>) -> Outcome {
+pub(super) fn set_approved(txn: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>) -> Outcome {
     let mut approved: BTreeSet<IpNet> = routes.iter().map(IpNet::trunc).collect();
     if approved.iter().any(is_exit) {
         approved.insert(IpNet::V4(Default::default()));
         approved.insert(IpNet::V6(Default::default()));
     }
-    step.edit_node(id, |node| node.approved_routes = approved)?;
+    txn.edit_node(id, |node| node.approved_routes = approved)?;
     Ok(Done::Node(id))
 }
 
 /// Adds routes that the policy approved automatically. See [`Command::ApproveRoutes`].
 pub(super) fn approve(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     id: NodeId,
     owner: &Owner,
     routes: &BTreeSet<IpNet>,
     policy_version: u64,
 ) -> Outcome {
-    let node = step.node(id).ok_or(Refused::NodeNotFound)?;
-    if policy_version != step.policy_version() || node.owner != *owner {
+    let node = txn.node(id).ok_or(Refused::NodeNotFound)?;
+    if policy_version != txn.policy_version() || node.owner != *owner {
         return Err(Refused::Stale);
     }
     let all: BTreeSet<IpNet> = node.approved_routes.union(routes).copied().collect();
-    set_approved(step, id, &all)
+    set_approved(txn, id, &all)
 }
 
 /// Records probe results. Failures in sessions that have since closed are ignored.
-pub(super) fn probed(step: &mut Transaction, probes: &[Probe]) -> Outcome {
+pub(super) fn probed(txn: &mut Transaction, probes: &[Probe]) -> Outcome {
     for &Probe { session, answered } in probes {
-        let Some(node) = step.node(session.node) else { continue };
+        let Some(node) = txn.node(session.node) else { continue };
         let silent_in = match answered {
-            false if step.sessions_of(node.id).any(|open| open == session) => Some(session),
+            false if txn.sessions_of(node.id).any(|open| open == session) => Some(session),
             true if node.silent_in == Some(session) => None,
             _ => continue,
         };
-        step.edit_node(session.node, |node| node.silent_in = silent_in)?;
+        txn.edit_node(session.node, |node| node.silent_in = silent_in)?;
     }
     Ok(Done::Nothing)
 }
@@ -70,36 +70,36 @@ fn is_exit(route: &IpNet) -> bool {
 /// To avoid flapping, the current primary keeps a route as long as it can serve it. Otherwise the online router with
 /// the lowest ID takes over. A router whose replica is unreachable, or whose client fails probes, is the last choice.
 /// If no router is online, the current primary keeps the route as long as it is advertised and approved.
-pub(super) fn elect(step: &mut Transaction) {
+pub(super) fn elect(txn: &mut Transaction) {
     let mut routes = BTreeSet::new();
-    for node in step.touched_nodes() {
-        for record in [step.record_before::<Nodes>(&node).as_ref(), step.node(node)].into_iter().flatten() {
+    for node in txn.touched_nodes() {
+        for record in [txn.record_before::<Nodes>(&node).as_ref(), txn.node(node)].into_iter().flatten() {
             routes.extend(subnet_routes(record));
         }
-        routes.extend(step.primary_routes(node));
+        routes.extend(txn.primary_routes(node));
     }
     for route in routes {
-        let old = step.tables.primaries.get(&route).map(|node| **node);
-        let new = choose(step, route, old);
+        let old = txn.tables.primaries.get(&route).map(|node| **node);
+        let new = choose(txn, route, old);
         if new == old {
             continue;
         }
         match new {
-            Some(node) => step.put::<Primaries>(route, node),
-            None => step.delete::<Primaries>(&route),
+            Some(node) => txn.put::<Primaries>(route, node),
+            None => txn.delete::<Primaries>(&route),
         }
-        [old, new].into_iter().flatten().for_each(|node| step.touch_node(node));
+        [old, new].into_iter().flatten().for_each(|node| txn.touch_node(node));
     }
 }
 
-fn choose(step: &Transaction, route: IpNet, old: Option<NodeId>) -> Option<NodeId> {
-    let routers: Vec<NodeId> = members(&step.indexes.router, route).collect();
+fn choose(txn: &Transaction, route: IpNet, old: Option<NodeId>) -> Option<NodeId> {
+    let routers: Vec<NodeId> = members(&txn.indexes.router, route).collect();
     let old = old.filter(|old| routers.contains(old));
-    let is_valid = |id: &NodeId| step.node(*id).is_some_and(|node| step.node_access(node, step.now()).is_granted());
-    let serves = |id: &NodeId| step.is_reached(*id) && is_valid(id);
+    let is_valid = |id: &NodeId| txn.node(*id).is_some_and(|node| txn.node_access(node, txn.now()).is_granted());
+    let serves = |id: &NodeId| txn.is_reached(*id) && is_valid(id);
     // The online status of a plain WireGuard peer is unknown.
-    let is_wireguard = |id: &NodeId| step.node(*id).is_some_and(|node| node.wireguard.is_some());
-    let may_serve = |id: &NodeId| (step.is_online(*id) || is_wireguard(id)) && is_valid(id);
+    let is_wireguard = |id: &NodeId| txn.node(*id).is_some_and(|node| node.wireguard.is_some());
+    let may_serve = |id: &NodeId| (txn.is_online(*id) || is_wireguard(id)) && is_valid(id);
     let first = |able: &dyn Fn(&NodeId) -> bool| routers.iter().copied().find(able);
     let old_may_serve = old.filter(may_serve);
     old.filter(serves).or_else(|| first(&serves)).or(old_may_serve).or_else(|| first(&may_serve)).or(old)

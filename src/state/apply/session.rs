@@ -6,36 +6,36 @@ use super::transaction::Transaction;
 use quorumscale_tailcfg::Hostinfo;
 
 /// Applies reports in order. Each is accepted or rejected independently.
-pub(super) fn report(step: &mut Transaction, reports: &[ClientReport]) -> Vec<Result<(), Refused>> {
+pub(super) fn report(txn: &mut Transaction, reports: &[ClientReport]) -> Vec<Result<(), Refused>> {
     let one = |report: &ClientReport| match report {
-        ClientReport::Open { session, update: news } => open(step, *session, news),
-        ClientReport::Update(news) => update(step, news, |_| {}),
+        ClientReport::Open { session, update: news } => open(txn, *session, news),
+        ClientReport::Update(news) => update(txn, news, |_| {}),
         ClientReport::Close { session } => {
-            close(step, *session);
+            close(txn, *session);
             Ok(())
         }
     };
     reports.iter().map(one).collect()
 }
 
-pub(super) fn close_all_of(step: &mut Transaction, replica: ReplicaId, incarnation: u64) -> Outcome {
-    let is_current = step.replica(replica).is_none_or(|known| known.incarnation == incarnation);
-    close_where(step, |session| session.replica == replica && (is_current || session.incarnation == incarnation));
+pub(super) fn close_all_of(txn: &mut Transaction, replica: ReplicaId, incarnation: u64) -> Outcome {
+    let is_current = txn.replica(replica).is_none_or(|known| known.incarnation == incarnation);
+    close_where(txn, |session| session.replica == replica && (is_current || session.incarnation == incarnation));
     Ok(Done::Nothing)
 }
 
 /// Closes the sessions for which `is_over` returns true.
-pub(super) fn close_where(step: &mut Transaction, is_over: impl Fn(&SessionId) -> bool) {
-    let sessions: Vec<_> = step.sessions().filter(is_over).collect();
+pub(super) fn close_where(txn: &mut Transaction, is_over: impl Fn(&SessionId) -> bool) {
+    let sessions: Vec<_> = txn.sessions().filter(is_over).collect();
     for session in sessions {
-        close(step, session);
+        close(txn, session);
     }
 }
 
 /// Merges a client's host info into its node. Omitted network info keeps its stored value, because most requests have
 /// no `NetInfo` and a node without a home relay would be unreachable (docs/contributing/protocol.md, "Map request").
-pub(super) fn merge_hostinfo(step: &mut Transaction, id: NodeId, news: &Hostinfo) -> Result<(), Refused> {
-    let node = step.node(id).cloned().ok_or(Refused::NodeNotFound)?;
+pub(super) fn merge_hostinfo(txn: &mut Transaction, id: NodeId, news: &Hostinfo) -> Result<(), Refused> {
+    let node = txn.node(id).cloned().ok_or(Refused::NodeNotFound)?;
     let old = &node.hostinfo;
     let merged = Hostinfo {
         net_info: news.net_info.clone().or_else(|| old.net_info.clone()),
@@ -47,56 +47,56 @@ pub(super) fn merge_hostinfo(step: &mut Transaction, id: NodeId, news: &Hostinfo
     }
     let (base, old_base) = (names::sanitize(&merged.hostname), names::sanitize(&old.hostname));
     let keeps_name = node.renamed || base == old_base || base == node.given_name;
-    let given_name = if keeps_name { node.given_name.clone() } else { step.choose_name(&base) };
-    step.edit_node(id, |node| {
+    let given_name = if keeps_name { node.given_name.clone() } else { txn.choose_name(&base) };
+    txn.edit_node(id, |node| {
         node.hostinfo = merged;
         node.given_name = given_name;
     })
 }
 
-fn open(step: &mut Transaction, session: SessionId, news: &NodeUpdate) -> Result<(), Refused> {
+fn open(txn: &mut Transaction, session: SessionId, news: &NodeUpdate) -> Result<(), Refused> {
     let is_of_an_earlier_run =
-        step.replica(session.replica).is_some_and(|replica| replica.incarnation != session.incarnation);
+        txn.replica(session.replica).is_some_and(|replica| replica.incarnation != session.incarnation);
     if is_of_an_earlier_run {
         return Err(Refused::ReplicaGone);
     }
     if session.node != news.node {
         return Err(Refused::NodeNotFound);
     }
-    update(step, news, |node| node.idle_since = None)?;
-    if !step.tables.sessions.contains_key(&session) {
-        let now = step.now();
-        step.put::<Sessions>(session, now);
+    update(txn, news, |node| node.idle_since = None)?;
+    if !txn.tables.sessions.contains_key(&session) {
+        let now = txn.now();
+        txn.put::<Sessions>(session, now);
     }
     Ok(())
 }
 
 /// Closes a session. An already closed session is not an error, because its replica may not have seen the close yet.
-fn close(step: &mut Transaction, session: SessionId) {
-    if !step.tables.sessions.contains_key(&session) {
+fn close(txn: &mut Transaction, session: SessionId) {
+    if !txn.tables.sessions.contains_key(&session) {
         return;
     }
-    step.delete::<Sessions>(&session);
-    if step.is_online(session.node) {
+    txn.delete::<Sessions>(&session);
+    if txn.is_online(session.node) {
         return;
     }
-    let Some(node) = step.node(session.node).cloned() else { return };
-    let now = step.now();
-    let idle_since = node.ephemeral.then(|| step.led());
-    step.put::<Nodes>(node.id, Node { last_seen: Some(now), idle_since, ..Node::clone(&node) });
+    let Some(node) = txn.node(session.node).cloned() else { return };
+    let now = txn.now();
+    let idle_since = node.ephemeral.then(|| txn.led());
+    txn.put::<Nodes>(node.id, Node { last_seen: Some(now), idle_since, ..Node::clone(&node) });
 }
 
 /// Stores an update. Empty values never overwrite stored ones, because a stream and a lite update can arrive in either
 /// order (docs/contributing/protocol.md, "Map request").
-fn update(step: &mut Transaction, news: &NodeUpdate, also: impl FnOnce(&mut Node)) -> Result<(), Refused> {
-    let node = step.node(news.node).ok_or(Refused::NodeNotFound)?;
+fn update(txn: &mut Transaction, news: &NodeUpdate, also: impl FnOnce(&mut Node)) -> Result<(), Refused> {
+    let node = txn.node(news.node).ok_or(Refused::NodeNotFound)?;
     if node.node_key != news.node_key {
         return Err(Refused::NodeKeyUnknown);
     }
     if let Some(hostinfo) = &news.hostinfo {
-        merge_hostinfo(step, news.node, hostinfo)?;
+        merge_hostinfo(txn, news.node, hostinfo)?;
     }
-    step.edit_node(news.node, |node| {
+    txn.edit_node(news.node, |node| {
         also(node);
         node.cap_ver = news.cap_ver;
         node.disco_key = news.disco_key.filter(|key| !key.is_zero()).or(node.disco_key);

@@ -20,30 +20,30 @@ const MAX_WAIT: Duration = Duration::from_secs(60 * 60);
 const MAX_PERIOD: Duration = Duration::from_secs(168 * 3600);
 
 /// Stores a pending check. At the limit, new checks are rejected and existing ones are never evicted.
-pub(super) fn start(step: &mut Transaction, check: &SshCheck) -> Outcome {
-    if step.ssh_check(&check.id).is_some() {
+pub(super) fn start(txn: &mut Transaction, check: &SshCheck) -> Outcome {
+    if txn.ssh_check(&check.id).is_some() {
         return Err(Refused::SshCheckDecided);
     }
-    if step.node(check.source).is_none() || step.node(check.destination).is_none() {
+    if txn.node(check.source).is_none() || txn.node(check.destination).is_none() {
         return Err(Refused::NodeNotFound);
     }
-    check_access(step, check)?;
-    let now = step.now();
-    if let Some(free_at) = first_free_place(step, check) {
+    check_access(txn, check)?;
+    let now = txn.now();
+    if let Some(free_at) = first_free_place(txn, check) {
         return Err(Refused::TooManySshChecks(free_at.since(now).as_secs() + 1));
     }
     // The timestamps come from another replica's clock, so use only their difference.
     let wait = check.deadline.since(check.created).min(MAX_WAIT);
     let check = SshCheck { created: now, deadline: now + wait, verdict: SshVerdict::Waiting, ..check.clone() };
-    step.put::<SshChecks>(check.id.clone(), check);
+    txn.put::<SshChecks>(check.id.clone(), check);
     Ok(Done::Nothing)
 }
 
 /// Returns when there will be room for this check, or `None` if there is room now.
-fn first_free_place(step: &Transaction, check: &SshCheck) -> Option<Time> {
+fn first_free_place(txn: &Transaction, check: &SshCheck) -> Option<Time> {
     let waiting = |destination: NodeId| {
         let first = (check.source, destination, Time(i64::MIN), AuthId::lowest());
-        step.indexes.waiting_ssh_check.range(first..).take_while(|(source, ..)| *source == check.source)
+        txn.indexes.waiting_ssh_check.range(first..).take_while(|(source, ..)| *source == check.source)
     };
     let of_pair = || waiting(check.destination).take_while(|(_, to, ..)| *to == check.destination);
     if of_pair().count() >= MAX_WAITING_PER_PAIR {
@@ -52,31 +52,31 @@ fn first_free_place(step: &Transaction, check: &SshCheck) -> Option<Time> {
     if waiting(NodeId(0)).count() >= MAX_WAITING_PER_SOURCE {
         return waiting(NodeId(0)).map(|(_, _, deadline, _)| *deadline).min();
     }
-    let is_full = step.tables.ssh_checks.len() >= MAX_CHECKS;
-    step.indexes.ssh_check_deadline.get_min().filter(|_| is_full).map(|(deadline, _)| *deadline)
+    let is_full = txn.tables.ssh_checks.len() >= MAX_CHECKS;
+    txn.indexes.ssh_check_deadline.get_min().filter(|_| is_full).map(|(deadline, _)| *deadline)
 }
 
 /// Approves or rejects a check. If the policy has changed since the check started, an approval covers only this
 /// session.
-pub(super) fn decide(step: &mut Transaction, id: &AuthId, approve: bool, by: &str) -> Outcome {
-    let check = step.ssh_check(id).filter(|check| check.deadline > step.now()).ok_or(Refused::SshCheckNotFound)?;
+pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool, by: &str) -> Outcome {
+    let check = txn.ssh_check(id).filter(|check| check.deadline > txn.now()).ok_or(Refused::SshCheckNotFound)?;
     let check = SshCheck::clone(check);
     if check.verdict != SshVerdict::Waiting {
         return Err(Refused::SshCheckDecided);
     }
-    let owner = |node: NodeId| step.node(node).map(|node| node.owner.clone()).ok_or(Refused::NodeNotFound);
+    let owner = |node: NodeId| txn.node(node).map(|node| node.owner.clone()).ok_or(Refused::NodeNotFound);
     let (source_owner, destination_owner) = (owner(check.source)?, owner(check.destination)?);
     if approve {
-        check_access(step, &check)?;
+        check_access(txn, &check)?;
     }
     let verdict = if approve { SshVerdict::Approved } else { SshVerdict::Rejected };
-    if approve && !check.period.is_zero() && check.policy_version == step.policy_version() {
-        let (approved, until) = (step.now(), step.now() + check.period.min(MAX_PERIOD));
+    if approve && !check.period.is_zero() && check.policy_version == txn.policy_version() {
+        let (approved, until) = (txn.now(), txn.now() + check.period.min(MAX_PERIOD));
         let approval = SshApproval { by: by.into(), approved, until, source_owner, destination_owner };
-        make_room(step);
-        step.put::<SshApprovals>((check.source, check.destination), approval);
+        make_room(txn);
+        txn.put::<SshApprovals>((check.source, check.destination), approval);
     }
-    step.put::<SshChecks>(id.clone(), SshCheck { verdict, ..check });
+    txn.put::<SshChecks>(id.clone(), SshCheck { verdict, ..check });
     Ok(Done::Nothing)
 }
 
@@ -92,9 +92,9 @@ fn check_access(txn: &Transaction, check: &SshCheck) -> Result<(), Refused> {
     }
 }
 
-fn make_room(step: &mut Transaction) {
-    while step.tables.ssh_approvals.len() >= MAX_APPROVALS {
-        let Some((_, from, to)) = step.indexes.ssh_approval_end.get_min().copied() else { return };
-        step.delete::<SshApprovals>(&(from, to));
+fn make_room(txn: &mut Transaction) {
+    while txn.tables.ssh_approvals.len() >= MAX_APPROVALS {
+        let Some((_, from, to)) = txn.indexes.ssh_approval_end.get_min().copied() else { return };
+        txn.delete::<SshApprovals>(&(from, to));
     }
 }

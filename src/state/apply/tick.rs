@@ -15,46 +15,45 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Expires or deletes everything that is due.
-pub(super) fn tick(step: &mut Transaction) -> Outcome {
-    let now = step.now();
-    while let Some((_, node)) = step.indexes.expiry.get_min().filter(|(time, _)| *time <= now).cloned() {
-        step.edit_node(node, |node| node.expired = true)?;
+pub(super) fn tick(txn: &mut Transaction) -> Outcome {
+    let now = txn.now();
+    while let Some((_, node)) = txn.indexes.expiry.get_min().filter(|(time, _)| *time <= now).cloned() {
+        txn.edit_node(node, |node| node.expired = true)?;
     }
-    while let Some((_, node)) = step.indexes.idle.get_min().filter(|(since, _)| idle_end(step, *since) <= now).cloned()
-    {
-        nodes::remove(step, node);
+    while let Some((_, node)) = txn.indexes.idle.get_min().filter(|(since, _)| idle_end(txn, *since) <= now).cloned() {
+        nodes::remove(txn, node);
     }
-    while let Some((_, id)) = step.indexes.login_deadline.get_min().filter(|(time, _)| *time <= now).cloned() {
-        step.delete::<Logins>(&id);
+    while let Some((_, id)) = txn.indexes.login_deadline.get_min().filter(|(time, _)| *time <= now).cloned() {
+        txn.delete::<Logins>(&id);
     }
-    while let Some((_, id)) = step.indexes.ssh_check_deadline.get_min().filter(|(time, _)| *time <= now).cloned() {
-        step.delete::<SshChecks>(&id);
+    while let Some((_, id)) = txn.indexes.ssh_check_deadline.get_min().filter(|(time, _)| *time <= now).cloned() {
+        txn.delete::<SshChecks>(&id);
     }
-    while let Some((_, from, to)) = step.indexes.ssh_approval_end.get_min().filter(|(time, ..)| *time <= now).copied() {
-        step.delete::<SshApprovals>(&(from, to));
+    while let Some((_, from, to)) = txn.indexes.ssh_approval_end.get_min().filter(|(time, ..)| *time <= now).copied() {
+        txn.delete::<SshApprovals>(&(from, to));
     }
-    while let Some((_, id)) = step.indexes.console_session_end.get_min().filter(|(time, _)| *time <= now).cloned() {
-        step.delete::<ConsoleSessions>(&id);
+    while let Some((_, id)) = txn.indexes.console_session_end.get_min().filter(|(time, _)| *time <= now).cloned() {
+        txn.delete::<ConsoleSessions>(&id);
     }
-    while let Some((_, node)) = step.indexes.acme_challenge_end.get_min().filter(|(time, _)| *time <= now).copied() {
-        acme_challenge::expire(step, node);
+    while let Some((_, node)) = txn.indexes.acme_challenge_end.get_min().filter(|(time, _)| *time <= now).copied() {
+        acme_challenge::expire(txn, node);
     }
     while let Some((_, id)) =
-        step.indexes.revoked_auth_key.get_min().filter(|(at, _)| *at + REVOKED_KEPT <= now).copied()
+        txn.indexes.revoked_auth_key.get_min().filter(|(at, _)| *at + REVOKED_KEPT <= now).copied()
     {
-        keys::delete_pre_auth_key(step, id)?;
+        keys::delete_pre_auth_key(txn, id)?;
     }
     let is_over = |invitation: &&Arc<Invitation>| invitation.expires + INVITATION_KEPT <= now;
-    let over: Vec<String> = step.invitations().filter(is_over).map(|invitation| invitation.id.clone()).collect();
-    over.iter().for_each(|id| step.delete::<Invitations>(id));
-    while let Some((_, id)) = step.indexes.incarnation.get_min().filter(|(time, _)| *time <= now).cloned() {
-        forget_outcomes(step, id, u64::MAX);
-        step.delete::<Incarnations>(&id);
+    let over: Vec<String> = txn.invitations().filter(is_over).map(|invitation| invitation.id.clone()).collect();
+    over.iter().for_each(|id| txn.delete::<Invitations>(id));
+    while let Some((_, id)) = txn.indexes.incarnation.get_min().filter(|(time, _)| *time <= now).cloned() {
+        forget_outcomes(txn, id, u64::MAX);
+        txn.delete::<Incarnations>(&id);
     }
     while let Some((_, key)) =
-        step.indexes.remembered_request.get_min().filter(|(at, _)| *at + IDEMPOTENCY_AGE <= now).cloned()
+        txn.indexes.remembered_request.get_min().filter(|(at, _)| *at + IDEMPOTENCY_AGE <= now).cloned()
     {
-        step.delete::<RememberedRequests>(&key);
+        txn.delete::<RememberedRequests>(&key);
     }
     Ok(Done::Nothing)
 }

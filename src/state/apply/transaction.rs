@@ -53,9 +53,9 @@ impl<'a> Transaction<'a> {
     pub fn begin(state: &'a mut State, index: u64, time: Time, format: u32) -> Self {
         let clock = state.tables.clock.get(&()).map_or(Clock::default(), |clock| **clock).next(index, time, format);
         let (undo, written, touched) = Default::default();
-        let mut step = Self { state, undo, index, clock, written, touched };
-        step.put::<ClockTable>((), clock);
-        step
+        let mut txn = Self { state, undo, index, clock, written, touched };
+        txn.put::<ClockTable>((), clock);
+        txn
     }
 
     /// Returns the cluster's time for this command.

@@ -9,18 +9,18 @@ use super::{console, keys};
 const MAX_NAME: usize = 254;
 
 pub(super) fn create(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     name: &str,
     display_name: &str,
     email: &str,
     profile_pic_url: &str,
 ) -> Outcome {
     validate(name)?;
-    if step.user_by_name(name).is_some() {
+    if txn.user_by_name(name).is_some() {
         return Err(Refused::UserExists);
     }
     let user = User {
-        id: UserId(step.count(|c| {
+        id: UserId(txn.count(|c| {
             c.users += 1;
             c.users
         })),
@@ -30,22 +30,22 @@ pub(super) fn create(
         profile_pic_url: profile_pic_url.into(),
         provider: String::new(),
         provider_id: String::new(),
-        created: step.now(),
+        created: txn.now(),
         access: Default::default(),
         suspended: false,
     };
-    step.put::<Users>(user.id, user.clone());
+    txn.put::<Users>(user.id, user.clone());
     Ok(Done::User(user))
 }
 
-pub(super) fn rename(step: &mut Transaction, id: UserId, name: &str) -> Outcome {
-    let user = step.user(id).ok_or(Refused::UserNotFound)?;
+pub(super) fn rename(txn: &mut Transaction, id: UserId, name: &str) -> Outcome {
+    let user = txn.user(id).ok_or(Refused::UserNotFound)?;
     let user = User { name: name.into(), ..User::clone(user) };
     validate(name)?;
-    if step.user_by_name(name).is_some_and(|other| other.id != id) {
+    if txn.user_by_name(name).is_some_and(|other| other.id != id) {
         return Err(Refused::UserExists);
     }
-    step.put::<Users>(id, user.clone());
+    txn.put::<Users>(id, user.clone());
     Ok(Done::User(user))
 }
 
@@ -77,20 +77,20 @@ pub(super) fn check_enabled(state: &State, id: UserId) -> Result<(), Refused> {
     }
 }
 
-pub(super) fn delete(step: &mut Transaction, id: UserId) -> Outcome {
-    if step.user(id).is_none() {
+pub(super) fn delete(txn: &mut Transaction, id: UserId) -> Outcome {
+    if txn.user(id).is_none() {
         return Err(Refused::UserNotFound);
     }
-    if step.nodes_of_user(id).next().is_some() {
+    if txn.nodes_of_user(id).next().is_some() {
         return Err(Refused::UserNotEmpty);
     }
-    let owned: Vec<_> = step.pre_auth_keys().filter(|key| key.owner == Owner::User(id)).map(|key| key.id).collect();
+    let owned: Vec<_> = txn.pre_auth_keys().filter(|key| key.owner == Owner::User(id)).map(|key| key.id).collect();
     for key in owned {
-        keys::delete_pre_auth_key(step, key)?;
+        keys::delete_pre_auth_key(txn, key)?;
     }
-    console::end_all_of(step, id);
-    step.delete::<RefreshTokens>(&id);
-    step.delete::<Users>(&id);
+    console::end_all_of(txn, id);
+    txn.delete::<RefreshTokens>(&id);
+    txn.delete::<Users>(&id);
     Ok(Done::Nothing)
 }
 

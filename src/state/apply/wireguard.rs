@@ -7,39 +7,39 @@ use super::{dns, routes};
 use quorumscale_tailcfg::{CapVer, MachineKey};
 
 pub(super) fn put(
-    step: &mut Transaction,
+    txn: &mut Transaction,
     peers: &[WireguardPeer],
     replace: bool,
     seed: u64,
     policy_version: u64,
 ) -> Outcome {
-    if policy_version != step.policy_version() {
+    if policy_version != txn.policy_version() {
         return Err(Refused::Stale);
     }
     for (number, peer) in (0..).zip(peers) {
-        let put = put_one(step, peer, replace, seed.wrapping_add(number));
+        let put = put_one(txn, peer, replace, seed.wrapping_add(number));
         put.map_err(|refused| Refused::Conflict(format!("peer {:?}: {refused}", peer.name)))?;
     }
     Ok(Done::Nothing)
 }
 
-fn put_one(step: &mut Transaction, peer: &WireguardPeer, replace: bool, seed: u64) -> Outcome {
-    let existing = step.node_by_name(&peer.name).filter(|node| node.wireguard.is_some()).map(|node| node.id);
+fn put_one(txn: &mut Transaction, peer: &WireguardPeer, replace: bool, seed: u64) -> Outcome {
+    let existing = txn.node_by_name(&peer.name).filter(|node| node.wireguard.is_some()).map(|node| node.id);
     if existing.is_some() && !replace {
         return Err(Refused::Conflict("it exists already: choose another name, or change it with --replace".into()));
     }
-    dns::check_name(step, &peer.name, existing)?;
-    if let Some(other) = step.node_by_key(&peer.public_key).filter(|other| Some(other.id) != existing) {
+    dns::check_name(txn, &peer.name, existing)?;
+    if let Some(other) = txn.node_by_key(&peer.public_key).filter(|other| Some(other.id) != existing) {
         return Err(Refused::Conflict(format!(
             "the node {} has the same public key: each peer needs its own",
             other.given_name
         )));
     }
-    if matches!(peer.owner, Owner::User(user) if step.user(user).is_none()) {
+    if matches!(peer.owner, Owner::User(user) if txn.user(user).is_none()) {
         return Err(Refused::UserNotFound);
     }
-    let id = existing.map_or_else(|| create(step, peer, seed), Ok)?;
-    step.edit_node(id, |node| {
+    let id = existing.map_or_else(|| create(txn, peer, seed), Ok)?;
+    txn.edit_node(id, |node| {
         (node.given_name, node.renamed) = (peer.name.clone(), true);
         (node.expiry, node.expired, node.last_seen) = (None, false, None);
         node.node_key = peer.public_key;
@@ -48,10 +48,10 @@ fn put_one(step: &mut Transaction, peer: &WireguardPeer, replace: bool, seed: u6
         node.endpoints = peer.endpoints.iter().map(|&addr| Endpoint { addr, kind: 0 }).collect();
         node.wireguard = Some(Box::new(peer.settings.clone()));
     })?;
-    routes::set_approved(step, id, &peer.hostinfo.routable_ips.iter().copied().collect())
+    routes::set_approved(txn, id, &peer.hostinfo.routable_ips.iter().copied().collect())
 }
 
-fn create(step: &mut Transaction, peer: &WireguardPeer, seed: u64) -> Result<NodeId, Refused> {
+fn create(txn: &mut Transaction, peer: &WireguardPeer, seed: u64) -> Result<NodeId, Refused> {
     // No one has the private key for a hash, so no client can log in as this node.
     let machine_key = MachineKey(SecretHash::of(&format!("WireGuard peer {}", peer.public_key)).0);
     let machine = JoiningMachine {
@@ -63,5 +63,5 @@ fn create(step: &mut Transaction, peer: &WireguardPeer, seed: u64) -> Result<Nod
     };
     let terms =
         RegistrationTerms { owner: peer.owner.clone(), method: RegisterMethod::Cli, auth_key: None, ephemeral: false };
-    register::create(step, machine_key, &machine, terms, AddressSeed { seed, v4_pools: &peer.v4_pools })
+    register::create(txn, machine_key, &machine, terms, AddressSeed { seed, v4_pools: &peer.v4_pools })
 }
