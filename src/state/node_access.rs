@@ -1,7 +1,7 @@
 //! Decides whether a node has access to the tailnet: device approval, key expiry and disabled users.
 //!
 //! [`State::node_access`] is the only function that makes this decision. For device approval it reads
-//! `Node::awaits_approval`, which registration sets (`apply/register.rs`) and an admin changes with
+//! `Node::awaits_approval`, which registration sets (`state/apply/register.rs`) and an admin changes with
 //! [`Command::SetNodeApproval`](super::Command::SetNodeApproval). These callers enforce the result (paths are relative
 //! to `src/`):
 //!

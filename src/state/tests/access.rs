@@ -1,5 +1,5 @@
-//! Logins cannot undo an admin's decision. Each rule is also shown not to apply before the last replica is upgraded,
-//! because older replicas apply the same log.
+//! Logins cannot undo an admin's decision. The tests also check that each rule is inactive until the last replica is
+//! upgraded, because older replicas apply the same log.
 
 use super::*;
 
@@ -32,7 +32,7 @@ fn key(prefix: &str, owner: Owner, preapproved: bool, creator: Option<UserId>) -
     }
 }
 
-/// Machine 1 with another node key.
+/// Returns a registration for machine 1 with a different node key.
 fn again(node_key: u8) -> Registration {
     Registration { node_key: NodeKey([node_key; 32]), ..registration(1) }
 }

@@ -1,4 +1,4 @@
-//! The record of what people change.
+//! The audit log.
 
 use super::*;
 

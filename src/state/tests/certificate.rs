@@ -1,4 +1,4 @@
-//! Certificates that a CA gives the cluster.
+//! The cluster's ACME certificates.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! No request is applied twice.
+//! Request deduplication.
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn a_repeated_request_gets_the_first_outcome_and_changes_nothing() {
     let mut world = World::new();
     let good = world.proposal(create_user("carol"));
     let bad = world.proposal(create_user("alice"));
-    // Both are under way at once: neither acknowledges the other.
+    // Both requests are in flight at once, so neither acknowledges the other.
     let bad = Proposal { request: RequestId { acknowledged: good.request.acknowledged, ..bad.request }, ..bad };
     let first = [world.apply(&good), world.apply(&bad)];
     assert_eq!(first[1], Err(Refused::UserExists));
@@ -127,7 +127,7 @@ fn a_key_whose_creation_is_repeated_after_an_upgrade_is_not_another_one() {
 #[test]
 fn the_memory_of_idempotency_keys_is_bounded_and_forgets_the_oldest() {
     let mut world = World::new();
-    // Without the checks of World::apply, which are too slow ten thousand times.
+    // Skip the checks in `World::apply`, which are too slow to run 10,000 times.
     for n in 0..10_001 {
         let proposal =
             keyed(world.proposal(Command::WrapDataKey { wrapped_data_key: n.to_string() }), &format!("k{n}"));

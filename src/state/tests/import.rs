@@ -1,4 +1,4 @@
-//! What another server held comes in whole, once, and into an empty cluster.
+//! Imports are atomic, happen once, and require an empty cluster.
 
 use super::*;
 
@@ -223,7 +223,7 @@ fn an_imported_key_is_checked_fast_once_it_was_used() {
     let secret = SecretHash::of("the secret");
     for key in [AdoptedKey::Api(ApiKeyId(1)), AdoptedKey::PreAuth(AuthKeyId(3))] {
         world.ok(Command::AdoptKey { key: key.clone(), hash: secret });
-        // A second replica found the same, or somebody claims another.
+        // A second adoption has no effect, even with a different hash.
         world.ok(Command::AdoptKey { key, hash: SecretHash([0; 32]) });
     }
     assert!(world.state.api_key(ApiKeyId(1)).expect("the key").hash.is(&secret));

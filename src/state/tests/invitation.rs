@@ -13,7 +13,7 @@ fn issue(world: &World, id: &str) -> Command {
     step(id, InvitationStep::Issue { hash: SecretHash::of(id), expires, replaces: Some(ReplicaId(3)) })
 }
 
-/// With the key `key`, by the machine of this name, for which a member proposes number 4.
+/// Returns a command in which `machine` accepts an invitation with `key`, and is proposed as replica 4.
 fn accept(id: &str, key: &str, machine: &str) -> Command {
     step(
         id,

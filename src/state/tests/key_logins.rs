@@ -1,29 +1,29 @@
-//! Whose node a machine is after a login, for each owner, key and state of the node that it had before.
+//! Node ownership after a login, for each combination of previous owner, key and node state.
 
 use super::*;
 
 const ALICE: Owner = Owner::User(UserId(1));
 const BOB: Owner = Owner::User(UserId(2));
 
-/// What the machine had when it logs in.
+/// The node's state before the login.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Before {
-    /// Its client runs, and `tailscale up` sends the node key that it has.
+    /// The client is running, and `tailscale up` sends its current node key.
     Active,
     LoggedOut,
-    /// The client makes a new node key by itself.
+    /// The client generates a new node key automatically.
     Expired,
 }
 use Before::*;
 
-/// What becomes of it.
+/// The result of the login.
 #[derive(Clone, Debug, PartialEq)]
 enum After {
-    /// The node that was there, which belongs to them now.
+    /// The existing node is reused, with this owner.
     Same(Owner),
-    /// Another one beside it.
+    /// A second node is created for this owner.
     Second(Owner),
-    /// Another one beside it, as soon as the client has made a new node key.
+    /// A second node is created, but only after the client generates a new node key.
     NewNodeKey,
 }
 use After::*;
@@ -36,7 +36,7 @@ fn db() -> Owner {
     Owner::Tags(tags(&["tag:db"]))
 }
 
-/// Keys by what they are for, all of them single-use: `CREATOR-OWNER`.
+/// Creates the single-use keys for the tests, each named after its owner and creator.
 fn add_keys(world: &mut World) {
     let keys = [
         ("alices", ALICE, None),
@@ -59,7 +59,7 @@ fn add_keys(world: &mut World) {
     }
 }
 
-/// A machine that has a node of `owner`, in this state.
+/// Returns a world with one machine, whose node has this owner and state.
 fn machine(owner: &Owner, before: Before) -> (World, NodeId) {
     let mut world = World::new();
     world.key("first", owner.clone(), true, false);
@@ -86,12 +86,12 @@ fn after(world: &World, had: (NodeId, &Owner), outcome: Outcome) -> After {
     }
 }
 
-/// As Headscale has it: a machine can have a node for each user, and a key takes no other user's. One with tags that
-/// bob had made took over alice's.
+/// As in Headscale, a machine can have one node per user, and a key never takes over another user's node. Regression
+/// test: a tagged key that bob created used to take over alice's node.
 #[test]
 fn a_login_with_a_key_is_about_the_node_of_the_keys_user_or_tags() {
     let table = [
-        // The node is, the key is, and after a login from an active client, and from one without a valid node key:
+        // Columns: the node's owner, the key, the result for an active client, and the result without a valid node key.
         (ALICE, "alices", Same(ALICE), Same(ALICE)),
         (ALICE, "bobs", NewNodeKey, Second(BOB)),
         (ALICE, "db by alice", Same(db()), Same(db())),
@@ -111,7 +111,7 @@ fn a_login_with_a_key_is_about_the_node_of_the_keys_user_or_tags() {
             let expected = if before == Active { &active } else { &anew };
             let became = after(&world, (id, &owner), outcome);
             assert_eq!(&became, expected, "{owner:?}, {before:?}, with the key {key:?}");
-            // Who is in already has lost nothing, and has not used up the key.
+            // A login that leaves an active node unchanged does not consume the key.
             let is_used = world.state.pre_auth_key_by_prefix(key).expect("the key").used;
             let is_news = before != Active || !matches!(became, NewNodeKey | Same(_)) || became == Same(db());
             assert_eq!(is_used, is_news, "{owner:?}, {before:?}, with the key {key:?}");
@@ -132,7 +132,7 @@ fn a_login_on_the_web_is_about_the_node_of_who_logs_in() {
     for (owner, user, wanted, expected) in table {
         for before in [Active, LoggedOut, Expired] {
             let (mut world, id) = machine(&owner, before);
-            // Clients always make a new node key for it.
+            // Clients always generate a new node key for an interactive login.
             let login = PendingLogin { node_key: NodeKey([2; 32]), ..login(world.now, 1, "1") };
             world.ok(Command::StartLogin(login.clone()));
             let outcome = world.run(Command::ApproveLogin {
@@ -166,7 +166,7 @@ fn a_tagged_key_of_nobody_on_a_machine_of_several_users_is_ambiguous_unless_one_
     assert_eq!((&world.get(bobs).owner, &world.get(alices).owner), (&db(), &ALICE));
 }
 
-/// Headscale's administrators have the last word: a container starts again with the key that it joined with.
+/// As in Headscale, tags that an admin set survive when a container restarts with its original key.
 #[test]
 fn tags_that_an_administrator_gave_outlive_the_key_that_the_node_came_with_and_no_other() {
     let mut world = World::new();
@@ -183,7 +183,7 @@ fn tags_that_an_administrator_gave_outlive_the_key_that_the_node_came_with_and_n
     assert_eq!(world.register("db by alice", again.clone()), id);
     assert_eq!(world.get(id).owner, db());
     assert_eq!(world.change_of(id), Some(record()));
-    // The key is used up now, and the tags stay without it.
+    // The key has been consumed, so it cannot replace the tags again.
     world.ok(Command::SetTags { id, tags: tags(&["tag:given"]), policy_version: 0 });
     assert_eq!(world.register("db by alice", again), id);
     assert_eq!(world.get(id).owner, given);
@@ -208,7 +208,7 @@ fn a_login_that_only_renews_or_changes_the_node_uses_up_its_key() {
     assert_eq!(world.changes, []);
 }
 
-/// As replicas of the release before do it, which may be in the cluster.
+/// The results must match those of the previous release, which may still run on other replicas.
 #[test]
 fn registrations_from_before_format_8_are_judged_as_they_were() {
     let (mut world, id) = machine(&ALICE, LoggedOut);

@@ -47,7 +47,7 @@ fn a_note_needs_a_release_that_knows_it_and_a_user_who_is_there() {
     let mut world = World::new();
     assert_eq!(world.refused(key(by(9))), Refused::UserNotFound);
     world.ok(key(by(1)));
-    // It belongs to its tags, not to her.
+    // The key belongs to its tags, so it survives the deletion of its creator.
     world.ok(Command::DeleteUser { id: UserId(1) });
     assert_eq!(world.state.pre_auth_keys().count(), 1);
 }

@@ -1,4 +1,4 @@
-//! Logins that somebody decides.
+//! Interactive logins.
 
 use super::*;
 
@@ -164,7 +164,7 @@ fn a_login_with_another_machines_node_key_cannot_be_approved() {
     assert_eq!(world.refused(approve(&thief, 1, alice())), Refused::NodeKeyInUse);
 }
 
-/// Found by `fuzz_apply`: the difference of two times that no clock shows.
+/// Found by `fuzz_apply`: subtracting two extreme timestamps must not overflow.
 #[test]
 fn a_deadline_at_the_end_of_time_ends_no_replica() {
     let mut world = World::new();

@@ -1,7 +1,6 @@
-//! What state promises, rule by rule.
+//! Tests of the state machine's rules.
 //!
-//! Every command of every test goes through [`World`], which checks after each
-//! that the stored rows say the same as the state.
+//! Tests apply commands through [`World`], which checks after each one that the stored rows match the state.
 
 mod access;
 mod acme_challenge;
@@ -36,7 +35,7 @@ pub(super) struct World {
     pub rows: BTreeMap<Vec<u8>, Vec<u8>>,
     pub now: Time,
     pub changes: Vec<Change>,
-    /// The format of proposals. An older one stands for a cluster that is not upgraded yet.
+    /// The format of proposals. An older format simulates a cluster that has not been upgraded yet.
     pub format: u32,
     sequence: u64,
     /// Whether all rows are compared with the state after each command.
@@ -44,7 +43,7 @@ pub(super) struct World {
 }
 
 impl World {
-    /// Before bootstrap.
+    /// Returns a world that has not been bootstrapped.
     pub fn blank() -> Self {
         let now = Time(1_700_000_000_000);
         Self {
@@ -58,7 +57,7 @@ impl World {
         }
     }
 
-    /// With Headscale's example prefixes, and the users alice (1) and bob (2).
+    /// Returns a world with Headscale's example prefixes and the users alice (1) and bob (2).
     pub fn new() -> Self {
         Self::with(settings())
     }
@@ -112,7 +111,7 @@ impl World {
         self.check_rows();
     }
 
-    /// What is stored is the state, whole.
+    /// Asserts that the stored rows match the state exactly.
     fn check_rows(&self) {
         let rows: Vec<_> = self.state.rows().map(|row| (row.key, row.value.expect("a live row"))).collect();
         let stored: Vec<_> = self.rows.clone().into_iter().collect();
@@ -138,7 +137,7 @@ impl World {
         refused
     }
 
-    /// A key for a user, or for tags; its prefix is its name.
+    /// Creates an auth key whose secret is the same as its prefix.
     pub fn key(&mut self, prefix: &str, owner: Owner, reusable: bool, ephemeral: bool) {
         let expiration = Some(self.now + Duration::from_secs(3600));
         let (prefix, hash) = (prefix.to_owned(), SecretHash::of(prefix));
@@ -154,7 +153,7 @@ impl World {
         });
     }
 
-    /// A node of alice's: machine `n`, node key `n`, host name `host-n`.
+    /// Registers a node for alice with machine key `n`, node key `n` and host name `host-n`.
     #[track_caller]
     pub fn node(&mut self, n: u8) -> NodeId {
         if self.state.pre_auth_key_by_prefix("alice").is_none() {
@@ -184,7 +183,7 @@ impl World {
         }
     }
 
-    /// A stream of the node on replica 1 begins.
+    /// Opens a session for the node on replica 1.
     #[track_caller]
     pub fn open(&mut self, node: NodeId, number: u64) {
         let update = self.update(node);
@@ -196,7 +195,7 @@ impl World {
         assert_eq!(self.report(vec![ClientReport::Close { session: session(node, number) }]), [Ok(())]);
     }
 
-    /// A report of the node that says nothing new.
+    /// Returns an update that leaves the node unchanged.
     pub fn update(&self, id: NodeId) -> NodeUpdate {
         let node = self.get(id);
         NodeUpdate {
@@ -209,7 +208,7 @@ impl World {
         }
     }
 
-    /// How the last command changed a node; `None`: not at all.
+    /// Returns how the last command changed a node, if it did.
     pub fn change_of(&self, id: NodeId) -> Option<NodeChange> {
         self.changes.iter().find_map(|change| match change {
             Change::NodeChanged { node, what } if *node == id => Some(*what),
@@ -261,7 +260,7 @@ pub(super) fn hostinfo(hostname: &str) -> Hostinfo {
     Hostinfo { hostname: hostname.into(), json: format!("{{\"Hostname\":{hostname:?}}}"), ..Default::default() }
 }
 
-/// Machine `n`, node key `n`, host name `host-n`.
+/// Returns a registration with machine key `n`, node key `n` and host name `host-n`.
 pub(super) fn registration(n: u8) -> Registration {
     let hostinfo = hostinfo(&format!("host-{n}"));
     Registration {
@@ -294,7 +293,7 @@ pub(super) fn disco(n: u8) -> Option<DiscoKey> {
     Some(DiscoKey([n; 32]))
 }
 
-/// A login of machine `n` that waits a quarter of an hour.
+/// Returns a pending login for machine `n` that expires in 15 minutes.
 pub(super) fn login(now: Time, n: u8, id: &str) -> PendingLogin {
     PendingLogin {
         id: format!("hskey-authreq-{id:0>24}").parse().expect("an id"),

@@ -1,4 +1,4 @@
-//! Nodes that are there.
+//! Changes to existing nodes.
 
 use super::*;
 
@@ -96,7 +96,7 @@ fn an_ephemeral_node_that_logs_out_is_gone_at_once() {
     assert!(world.state.node(id).is_none());
 }
 
-/// The leader's ticks, while time passes.
+/// Advances the time while applying the leader's periodic ticks.
 fn wait_with_a_leader(world: &mut World, seconds: u64) {
     let interval = LEADER_TICK_INTERVAL.as_secs();
     for passed in (0..seconds).step_by(usize::try_from(interval).expect("seconds")) {
@@ -127,7 +127,7 @@ fn an_ephemeral_node_goes_some_time_after_it_went_away() {
     assert!(world.state.node(id).is_none());
 }
 
-/// Headscale removes such nodes (its issue 3423).
+/// Headscale removes ephemeral nodes that have registered but not polled yet (its issue 3423).
 #[test]
 fn ephemeral_ttl_starts_after_first_poll() {
     let mut world = World::new();
@@ -138,7 +138,7 @@ fn ephemeral_ttl_starts_after_first_poll() {
     world.open(id, 1);
     world.close(id, 1);
     wait_with_a_leader(&mut world, 115);
-    // A container that starts again registers first, and polls then.
+    // A restarted container registers again before it polls.
     world.register("ci", registration(1));
     wait_with_a_leader(&mut world, 300);
     assert!(world.state.node(id).is_some(), "it registered again, and has not polled since");
@@ -148,7 +148,7 @@ fn ephemeral_ttl_starts_after_first_poll() {
     assert!(world.state.node(id).is_none());
 }
 
-/// `tailscaled --state=mem:` is another machine at each start, and all of them stayed.
+/// Regression test: `tailscaled --state=mem:` is a new machine on every start, and its nodes used to accumulate.
 #[test]
 fn a_client_that_asks_for_it_has_an_ephemeral_node_whatever_its_key_or_login_says() {
     let mut world = World::new();
@@ -289,7 +289,7 @@ fn addresses_are_filled_in_and_taken_away_as_the_prefixes_say() {
     assert_eq!(world.get(id).ipv6, None);
     assert_eq!(world.ok(Command::BackfillIps { seed: 1 }), Done::Changes(Vec::new()));
 
-    // The settings cannot be changed by a command yet, so the stored row is.
+    // Change the prefixes by editing the stored settings row directly.
     let changed = Settings { prefix_v4: None, ..settings() };
     let mut rows = world.rows.clone();
     rows.insert(vec![3], serde_json::to_vec(&changed).expect("JSON"));

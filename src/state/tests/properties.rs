@@ -1,10 +1,10 @@
-//! Promises that hold for any sequence of commands.
+//! Invariants that hold for any sequence of commands.
 
 use super::*;
 use proptest::prelude::*;
 use std::collections::HashSet;
 
-/// A command of small numbers, so that different commands meet the same things.
+/// A random command. Its arguments are small so that different commands often affect the same records.
 #[derive(Clone, Debug)]
 struct Draw {
     kind: u8,
@@ -242,7 +242,7 @@ fn check(world: &World, gone: &HashSet<NodeId>) {
     assert!(state.sessions().all(|session| state.node(session.node).is_some()), "a session of no node");
 }
 
-/// The changes of a command are the differences between the states before and after it.
+/// Checks that a command's reported changes match the differences between the states before and after it.
 fn check_changes(before: &State, world: &World) {
     let (after, changes) = (&world.state, &world.changes);
     for id in before.nodes().chain(after.nodes()).map(|node| node.id) {
@@ -264,14 +264,14 @@ fn check_changes(before: &State, world: &World) {
     }
 }
 
-/// Every route that some router can serve has exactly one primary, which can.
+/// Checks that every route with an available router has exactly one primary, and that the primary is available.
 fn check_routes(world: &World, node: &Node) {
     let state = &world.state;
     let can_serve = |node: &Node| state.is_online(node.id) && node.expiry.is_none_or(|time| time > state.clock());
     for route in state.effective_routes(node).into_iter().filter(|route| route.prefix_len() > 0) {
         let routers: Vec<_> = state.nodes().filter(|node| state.effective_routes(node).contains(&route)).collect();
         let primaries: Vec<_> = routers.iter().filter(|node| state.primary_routes(node.id).contains(&route)).collect();
-        // A key that expired without anybody having applied it yet moves nothing.
+        // An expiry that has not been applied yet does not trigger a failover.
         let settled = state.nodes().all(|node| node.expired || node.expiry.is_none_or(|time| time > state.clock()));
         assert!(primaries.len() <= 1, "two primaries");
         if settled && routers.iter().any(|node| can_serve(node)) {
@@ -288,9 +288,8 @@ const CASES: u32 = if cfg!(debug_assertions) { 16 } else { 64 };
 proptest! {
     #![proptest_config(ProptestConfig { cases: CASES, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// After every command: names, keys, addresses and ids are unique, owners exist,
-    /// what is stored loads into an equal state, and a replica that was loaded from
-    /// it just now does exactly what one does that has run all along.
+    /// After every command, names, keys, addresses and IDs are unique, owners exist, and the stored rows load into an
+    /// equal state. A freshly loaded replica also behaves exactly like one that has been running all along.
     #[test]
     fn any_order_of_commands_keeps_everything_unique_and_replicas_equal(settings in draw_settings(), draws in draws()) {
         let mut world = World::with(settings);
@@ -328,7 +327,7 @@ proptest! {
     }
 }
 
-/// All rows but the clock.
+/// Returns all rows except the clock.
 fn meaning(world: &World) -> Vec<(Vec<u8>, Vec<u8>)> {
     world.rows.iter().filter(|(key, _)| key[0] != 1).map(|(key, value)| (key.clone(), value.clone())).collect()
 }

@@ -1,4 +1,4 @@
-//! Users that an identity provider brings.
+//! Users from an identity provider.
 
 use super::*;
 
@@ -63,7 +63,7 @@ fn a_person_keeps_their_name_beside_a_local_user_who_has_it() {
     let sharing = |person: ProviderUser| ProviderUser { shares_name: true, ..person };
     assert_eq!(Command::PutProviderUser(sharing(person("1", None, None))).format(), 8);
     assert_eq!(Command::PutProviderUser(person("1", None, None)).format(), 4);
-    // One who logged in before replicas knew that gets their own name with the next login.
+    // A user who first logged in before names could be shared gets their preferred name at the next login.
     let before = world.person(person("1", Some("alice"), Some("alice@example.com")));
     assert_eq!(before.name, "alice@example.com");
     let after = world.person(sharing(person("1", Some("alice"), Some("alice@example.com"))));

@@ -1,4 +1,4 @@
-//! Registrations with pre-authenticated keys.
+//! Registration with auth keys.
 
 use super::*;
 
@@ -67,7 +67,7 @@ fn an_expired_key_registers_nobody() {
     assert_eq!(world.refused(with_key("k", registration(1))), Refused::AuthKeyExpired);
 }
 
-/// A container with `TS_AUTHKEY` was logged out when somebody tidied up the keys.
+/// Regression test: a container with `TS_AUTHKEY` used to be logged out after its key was deleted.
 #[test]
 fn a_machine_that_comes_back_unchanged_needs_no_key_that_is_good_or_there() {
     let mut world = World::new();
@@ -101,7 +101,7 @@ fn a_machine_that_comes_back_unchanged_cannot_prolong_its_key() {
     assert_eq!(world.refused(with_key("once", registration(1))), Refused::AuthKeyUsed);
 }
 
-/// A container that started each week with a good key dropped out when its first expiry came.
+/// Regression test: a container that restarted every week with a valid key still expired at its original time.
 #[test]
 fn a_good_key_renews_the_expiry_of_a_machine_that_comes_back_and_a_spent_one_can_only_shorten_it() {
     let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
@@ -131,7 +131,7 @@ fn a_good_key_renews_the_expiry_of_a_machine_that_comes_back_and_a_spent_one_can
     assert_eq!(world.get(tagged).expiry, Some(chosen), "an administrator's choice for a tagged node stays");
 }
 
-/// What is in a log leads to the same everywhere, whichever release applies it.
+/// Every release must get the same result from the same log entry.
 #[test]
 fn registrations_from_before_format_7_are_judged_as_they_were() {
     let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
@@ -210,13 +210,13 @@ fn tags_that_a_machine_asks_for_are_refused_when_it_has_a_key() {
     assert_eq!(refused.to_string(), "requested tags [tag:a tag:b] are invalid or not permitted");
     world.node(2);
     assert!(matches!(world.refused(with_key("alice", asking(3))), Refused::TagsNotPermitted(_)));
-    // Clients with an OAuth client's secret make a key for the tags that they ask for.
+    // Clients with an OAuth client secret create a key for the tags that they request.
     world.key("ab", Owner::Tags(tags(&["tag:a", "tag:b", "tag:c"])), true, false);
     let id = world.register("ab", asking(1));
     assert_eq!(world.get(id).owner, Owner::Tags(tags(&["tag:a", "tag:b", "tag:c"])));
 }
 
-/// `up --authkey --advertise-tags` logged out machines that were in.
+/// Regression test: `up --authkey --advertise-tags` used to log out registered machines.
 #[test]
 fn a_machine_that_has_its_node_may_ask_for_any_tags_and_gets_none() {
     let mut world = World::new();

@@ -1,4 +1,4 @@
-//! Routes, and which of several routers has one.
+//! Route approval and primary router election.
 
 use super::*;
 use ipnet::IpNet;
@@ -8,7 +8,7 @@ fn nets(routes: &[&str]) -> Vec<IpNet> {
 }
 
 impl World {
-    /// Node `n` announces routes, and they are approved.
+    /// Registers node `n` with these routes advertised and approved.
     fn router(&mut self, n: u8, routes: &[&str]) -> NodeId {
         let id = self.node(n);
         self.announce(id, routes);

@@ -1,4 +1,4 @@
-//! Streams, and what clients say of themselves.
+//! Map sessions and client updates.
 
 use super::*;
 
