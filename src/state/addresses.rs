@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn sequential_addresses_leave_out_the_network_and_the_last_address() {
+    fn sequential_skips_network_and_broadcast() {
         assert_eq!(
             take("10.0.0.0/29", Allocation::Sequential, 0..100),
             ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"]
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn random_addresses_use_the_whole_prefix_too() {
+    fn random_allocation_fills_prefix() {
         let mut taken = take("10.0.0.0/29", Allocation::Random, 0..100);
         taken.sort();
         assert_eq!(taken, ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"]);
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prefix_without_room_gives_nothing() {
+    fn tiny_prefix_has_no_addresses() {
         for prefix in ["10.0.0.0/31", "10.0.0.0/32"] {
             assert!(take(prefix, Allocation::Sequential, 0..9).is_empty());
             assert!(take(prefix, Allocation::Random, 0..9).is_empty());

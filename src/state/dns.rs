@@ -258,7 +258,7 @@ mod tests {
         #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), ..Config::default() })]
 
         #[test]
-        fn what_is_accepted_can_be_encoded_and_read_again(text in r"([a-cA-C0_-]{0,4}\.?){1,4}|\PC{0,300}") {
+        fn accepted_values_round_trip(text in r"([a-cA-C0_-]{0,4}\.?){1,4}|\PC{0,300}") {
             if let Ok(name) = text.parse::<DnsName>() {
                 assert!(hickory_proto::rr::Name::from_ascii(name.as_str()).is_ok(), "{name}");
             }

@@ -206,7 +206,7 @@ mod tests {
     const BCRYPT: &str = "$2a$10$abcdefghijklmnopqrstuuABCDEFGHIJKLMNOPQRSTUVWXYZ01234";
 
     #[test]
-    fn a_key_is_cut_at_its_place_and_not_at_its_first_dash() {
+    fn key_splits_at_fixed_offset() {
         let secret = "s-_".repeat(20);
         for shown in ["0123456789ab", "-a-b-c-d-e-f", "ab_cdefghij-"] {
             assert_eq!(key_parts(&format!("{shown}-{secret}")), Some((shown, secret.as_str())));
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hash_is_stored_as_one_text() {
+    fn hash_serializes_as_string() {
         let fast = KeyHash::from(SecretHash([7; 32]));
         let text = serde_json::to_string(&fast).unwrap();
         assert_eq!(text, format!("{:?}", "07".repeat(32)), "as it was stored before there were others");
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn what_bcrypt_would_not_write_is_refused() {
+    fn rejects_invalid_bcrypt_hashes() {
         let error = |text: &str| text.parse::<SlowHash>().unwrap_err();
         assert_eq!(error(""), KeyHashError::Form);
         assert_eq!(error(&BCRYPT[..59]), KeyHashError::Form);
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hash_by_argon2id_says_what_it_takes_and_may_not_take_too_much() {
+    fn argon2id_parses_and_limits_cost() {
         let text = |memory: u32, passes: u32| {
             let hash = STANDARD_NO_PAD.encode([7; 32]);
             format!("$argon2id$v=19$m={memory},t={passes},p=1$MDEyMzQ1Njc4OWFiY2RlZg${hash}")

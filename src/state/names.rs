@@ -137,7 +137,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn a_host_name_becomes_a_label() {
+    fn sanitizes_host_names() {
         for (hostname, label) in [
             ("web", "web"),
             ("Alice's MacBook Pro", "alices-macbook-pro"),
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chosen_name_must_be_a_lower_case_label_and_fit_its_domain() {
+    fn validates_label_and_length() {
         let error = |name: &str| validate(name, "example.net").unwrap_err().to_string();
         assert_eq!(validate("web-1", "example.net"), Ok(()));
         assert_eq!(error("web!"), "\"web!\" must end with a letter or number");
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_taken_name_gets_the_smallest_free_number() {
+    fn picks_smallest_free_suffix() {
         let mut hints = FreeSuffixes::default();
         let mut taken = BTreeSet::new();
         let next = |hints: &mut FreeSuffixes, taken: &mut BTreeSet<String>| {
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_numbered_name_is_never_too_long() {
+    fn suffix_truncates_long_name() {
         let base = "x".repeat(63);
         let name = FreeSuffixes::default().choose(&base, |name| name == base);
         assert_eq!(name, format!("{}-1", "x".repeat(61)));

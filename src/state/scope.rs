@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_scope_gives_itself_and_looking_and_all_gives_the_rest() {
+    fn scope_grants_expected_access() {
         let gives = |own: &str, wanted: &str| own.parse::<Scope>().unwrap().gives(wanted);
         for (own, wanted, expected) in [
             ("auth_keys", "auth_keys", true),
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scope_is_one_word() {
+    fn scope_must_be_one_word() {
         for text in ["", "a b", "a\"b", "ä", &"x".repeat(65)] {
             assert_eq!(text.parse::<Scope>(), Err(ScopeError(text.into())));
         }

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hash_depends_on_what_is_there_and_not_on_how_it_came() {
+    fn hash_ignores_write_order() {
         let (mut one, mut other) = (StateHash::default(), StateHash::default());
         one.add(&[7, 1], b"alice");
         one.add(&[10, 1], b"node");
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn one_changed_byte_in_key_or_value_changes_the_hash_of_its_kind() {
+    fn changed_byte_changes_table_hash() {
         let of = |key: &[u8], value: &[u8]| {
             let mut state_hash = StateHash::default();
             state_hash.add(key, value);

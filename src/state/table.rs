@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn a_field_that_an_older_release_does_not_know_is_in_no_hash_until_it_is_set() {
+    fn unset_new_field_keeps_encoding() {
         let (before, after) =
             (Before { id: 7, name: None }, After { id: 7, name: None, novelty: None, more: Vec::new() });
         assert_eq!(stored_value(&before), stored_value(&after));
@@ -357,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_keys_can_be_read_and_sort_as_the_keys_do() {
+    fn row_keys_round_trip_in_order() {
         round_trip(&[NodeId(0), NodeId(1), NodeId(255), NodeId(256), NodeId(u64::MAX)]);
         round_trip(&[(1, 9), (2, 3), (256, 0)]);
         round_trip(&["".to_owned(), "a".into(), "ab".into(), "b".into()]);

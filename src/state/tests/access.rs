@@ -134,7 +134,7 @@ fn tagging_does_not_revive_an_expired_node() {
 }
 
 #[test]
-fn member_key_keeps_the_expiry_that_an_admin_set() {
+fn member_key_keeps_admin_expiry() {
     let outcomes = before_and_after_upgrade(|world| {
         world.ok(key("own", ALICE, false, Some(UserId(1))));
         let (id, end) = (world.register("own", registration(1)), world.now + HOUR / 4);

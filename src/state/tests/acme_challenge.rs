@@ -15,7 +15,7 @@ fn there(world: &World, node: NodeId) -> Vec<AcmeDigest> {
 }
 
 #[test]
-fn an_answer_is_there_for_its_time_and_as_long_as_its_node() {
+fn response_ends_with_ttl_or_node() {
     let mut world = World::new();
     let (web, db) = (world.node(1), world.node(2));
     world.ok(put(web, 1));
@@ -38,7 +38,7 @@ fn an_answer_is_there_for_its_time_and_as_long_as_its_node() {
 }
 
 #[test]
-fn of_too_many_answers_of_a_node_the_oldest_go() {
+fn response_limit_evicts_oldest() {
     let mut world = World::new();
     let (web, db) = (world.node(1), world.node(2));
     world.ok(put(db, 0));
@@ -54,7 +54,7 @@ fn of_too_many_answers_of_a_node_the_oldest_go() {
 }
 
 #[test]
-fn only_what_a_ca_asks_for_is_an_answer() {
+fn rejects_malformed_digests() {
     assert!("LPJNul-wow4m6DsqxbninhsWHlwfp0JecwQzYpOLmCQ".parse::<AcmeDigest>().is_ok());
     for text in ["", "v=spf1 -all", &"a".repeat(42), &"a".repeat(44), &format!("{}=", "a".repeat(42)), &"ü".repeat(43)]
     {

@@ -29,7 +29,7 @@ fn count(state: &State, by: &str) -> usize {
 }
 
 #[test]
-fn a_flood_evicts_only_its_own_entries() {
+fn flood_evicts_only_own_entries() {
     let mut world = World::new();
     world.key("alice", Owner::User(UserId(1)), true, false);
     world.key("bob", Owner::User(UserId(2)), true, false);
@@ -64,7 +64,7 @@ fn a_flood_evicts_only_its_own_entries() {
 }
 
 #[test]
-fn at_the_ceiling_the_busiest_actors_lose_entries() {
+fn ceiling_evicts_from_busiest_actors() {
     let mut world = World::new();
     let member = |id| Origin { actor: Some(Actor::Member(UserId(id))), ..by(if id == 0 { "quiet" } else { "busy" }) };
     (0..100).for_each(|number| apply(&mut world, member(0), note(number)));
@@ -73,7 +73,7 @@ fn at_the_ceiling_the_busiest_actors_lose_entries() {
 }
 
 #[test]
-fn old_entries_share_a_quota_until_the_upgrade() {
+fn quota_is_shared_before_upgrade() {
     let mut world = World { format: 9, ..World::blank() };
     world.ok(Command::Bootstrap { settings: settings(), keys: server_keys() });
     apply(&mut world, by("carol"), note(0));
@@ -85,7 +85,7 @@ fn old_entries_share_a_quota_until_the_upgrade() {
 }
 
 #[test]
-fn what_has_no_origin_or_comes_to_nothing_is_not_recorded() {
+fn skips_anonymous_and_no_op_commands() {
     let mut world = World::new();
     world.ok(create_user("carol"));
     let again = Proposal { origin: origin("x"), ..world.proposal(create_user("carol")) };
@@ -98,7 +98,7 @@ fn what_has_no_origin_or_comes_to_nothing_is_not_recorded() {
 }
 
 #[test]
-fn a_record_is_short_and_safe_to_show() {
+fn entries_are_truncated_and_sanitized() {
     let mut world = World::new();
     let deed =
         AdminAction { action: "replica.add".into(), subject: "x".repeat(5_000), detail: "\u{1b}[2Jgone\n".into() };

@@ -31,7 +31,7 @@ impl World {
 }
 
 #[test]
-fn what_a_leader_ordered_is_there_for_the_next_until_it_has_come() {
+fn order_persists_until_issued() {
     let (mut world, id) = (World::new(), id("ca", "vpn.example.com"));
     world.advance(&id, CertificateStep::Account("key".into()));
     world.advance(&id, CertificateStep::Ordered(order("1")));
@@ -55,7 +55,7 @@ fn what_a_leader_ordered_is_there_for_the_next_until_it_has_come() {
 }
 
 #[test]
-fn a_success_ends_what_is_of_no_use_under_other_names_and_cas() {
+fn issuance_prunes_unusable_certificates() {
     let mut world = World::new();
     let (used, ended, failed, new) = (id("a", "one"), id("a", "two"), id("b", "one"), id("c", "one"));
     world.issue(&used, 1000);

@@ -8,7 +8,7 @@ fn keyed(mut proposal: Proposal, key: &str) -> Proposal {
 }
 
 #[test]
-fn a_repeated_request_gets_the_first_outcome_and_changes_nothing() {
+fn retry_returns_original_outcome() {
     let mut world = World::new();
     let good = world.proposal(create_user("carol"));
     let bad = world.proposal(create_user("alice"));
@@ -24,7 +24,7 @@ fn a_repeated_request_gets_the_first_outcome_and_changes_nothing() {
 }
 
 #[test]
-fn an_acknowledged_request_is_forgotten_and_refused() {
+fn acknowledged_request_is_rejected() {
     let mut world = World::new();
     let first = world.proposal(create_user("carol"));
     world.apply(&first).expect("carol is new");
@@ -34,7 +34,7 @@ fn an_acknowledged_request_is_forgotten_and_refused() {
 }
 
 #[test]
-fn a_request_past_its_deadline_is_refused() {
+fn late_request_is_rejected() {
     let mut world = World::new();
     let late = world.proposal(create_user("carol"));
     world.wait(31);
@@ -44,7 +44,7 @@ fn a_request_past_its_deadline_is_refused() {
 }
 
 #[test]
-fn a_process_that_asks_for_nothing_is_forgotten() {
+fn idle_proposer_is_forgotten() {
     let mut world = World::new();
     let mut other = world.proposal(create_user("carol"));
     other.request = RequestId { incarnation: 9, sequence: 1, acknowledged: 0 };
@@ -58,7 +58,7 @@ fn a_process_that_asks_for_nothing_is_forgotten() {
 }
 
 #[test]
-fn an_idempotency_key_makes_one_user_of_many_attempts_through_any_replica() {
+fn idempotency_key_spans_replicas() {
     let mut world = World::new();
     let first = keyed(world.proposal(create_user("carol")), "k");
     let outcome = world.apply(&first);
@@ -73,7 +73,7 @@ fn an_idempotency_key_makes_one_user_of_many_attempts_through_any_replica() {
 }
 
 #[test]
-fn an_idempotency_key_does_not_keep_a_refusal() {
+fn idempotency_key_ignores_rejections() {
     let mut world = World::new();
     let refused = keyed(world.proposal(create_user("alice")), "k");
     assert_eq!(world.apply(&refused), Err(Refused::UserExists));
@@ -83,7 +83,7 @@ fn an_idempotency_key_does_not_keep_a_refusal() {
 }
 
 #[test]
-fn what_a_proposer_adds_by_itself_does_not_make_another_request() {
+fn fingerprint_ignores_proposer_fields() {
     let mut world = World::new();
     let login = login(world.now, 1, "1");
     world.ok(Command::StartLogin(login.clone()));
@@ -105,7 +105,7 @@ fn what_a_proposer_adds_by_itself_does_not_make_another_request() {
 }
 
 #[test]
-fn a_key_whose_creation_is_repeated_after_an_upgrade_is_not_another_one() {
+fn key_creation_retry_survives_upgrade() {
     let mut world = World::new();
     let create = |creator| Command::CreatePreAuthKey {
         prefix: "ci".into(),
@@ -125,7 +125,7 @@ fn a_key_whose_creation_is_repeated_after_an_upgrade_is_not_another_one() {
 }
 
 #[test]
-fn the_memory_of_idempotency_keys_is_bounded_and_forgets_the_oldest() {
+fn idempotency_limit_evicts_oldest() {
     let mut world = World::new();
     // Skip the checks in `World::apply`, which are too slow to run 10,000 times.
     for n in 0..10_001 {
@@ -141,7 +141,7 @@ fn the_memory_of_idempotency_keys_is_bounded_and_forgets_the_oldest() {
 }
 
 #[test]
-fn a_tick_with_nothing_due_changes_nothing() {
+fn idle_tick_changes_nothing() {
     let mut world = World::new();
     world.node(1);
     let before = world.rows.clone();

@@ -101,7 +101,7 @@ fn empty() -> World {
 }
 
 #[test]
-fn everything_is_there_under_its_old_number_and_key() {
+fn import_preserves_ids_and_keys() {
     let mut world = empty();
     let before = world.state.server_keys().expect("keys").clone();
     world.ok(import(content()));
@@ -119,7 +119,7 @@ fn everything_is_there_under_its_old_number_and_key() {
 }
 
 #[test]
-fn an_imported_person_who_logs_in_is_who_they_were() {
+fn imported_user_keeps_identity() {
     let mut world = empty();
     world.ok(import(content()));
     let Done::User(grete) = world.ok(Command::PutProviderUser(ProviderUser {
@@ -136,7 +136,7 @@ fn an_imported_person_who_logs_in_is_who_they_were() {
 }
 
 #[test]
-fn no_number_is_given_out_twice_after_an_import() {
+fn ids_are_not_reused_after_import() {
     let mut world = empty();
     world.ok(import(content()));
     let Done::User(next) = world.ok(create_user("new")) else { panic!("a user") };
@@ -144,7 +144,7 @@ fn no_number_is_given_out_twice_after_an_import() {
 }
 
 #[test]
-fn the_same_import_again_changes_nothing_and_another_one_is_refused() {
+fn only_identical_import_can_repeat() {
     let mut world = empty();
     world.ok(import(content()));
     world.ok(Command::DeleteNode { id: NodeId(4) });
@@ -155,7 +155,7 @@ fn the_same_import_again_changes_nothing_and_another_one_is_refused() {
 }
 
 #[test]
-fn a_cluster_that_has_users_or_nodes_is_not_filled() {
+fn import_requires_empty_cluster() {
     let mut world = World::new();
     let refused = world.refused(import(content()));
     assert_eq!(refused, Refused::ImportNeedsEmpty { kind: "users".into(), count: 2 });
@@ -163,7 +163,7 @@ fn a_cluster_that_has_users_or_nodes_is_not_filled() {
 }
 
 #[test]
-fn the_clusters_own_api_keys_stay_and_keep_their_numbers() {
+fn existing_api_keys_keep_their_ids() {
     let mut world = empty();
     let own = Command::CreateApiKey {
         prefix: "aaaaaaaaaaaa".into(),
@@ -181,7 +181,7 @@ fn the_clusters_own_api_keys_stay_and_keep_their_numbers() {
 }
 
 #[test]
-fn what_cannot_be_a_tailnet_is_refused_as_a_whole() {
+fn invalid_import_is_rejected_atomically() {
     let broken: [fn(&mut Import); 9] = [
         |import| import.nodes[1].node_key = NodeKey([4; 32]),
         |import| import.nodes[1].given_name = "box-4".into(),
@@ -205,7 +205,7 @@ fn what_cannot_be_a_tailnet_is_refused_as_a_whole() {
 }
 
 #[test]
-fn ephemeral_nodes_are_given_time_to_find_the_new_server_and_expired_ones_are_expired() {
+fn import_sets_idle_time_and_expiry() {
     let mut world = empty();
     let past = Some(Time(1_600_000_000_001));
     let nodes = vec![Node { ephemeral: true, ..node(4) }, Node { expiry: past, ..node(9) }];
@@ -217,7 +217,7 @@ fn ephemeral_nodes_are_given_time_to_find_the_new_server_and_expired_ones_are_ex
 }
 
 #[test]
-fn an_imported_key_is_checked_fast_once_it_was_used() {
+fn used_key_switches_to_fast_hash() {
     let mut world = empty();
     world.ok(import(content()));
     let secret = SecretHash::of("the secret");
@@ -231,7 +231,7 @@ fn an_imported_key_is_checked_fast_once_it_was_used() {
 }
 
 #[test]
-fn whoever_waits_for_a_decision_under_the_old_key_starts_again() {
+fn import_drops_pending_logins() {
     let mut world = empty();
     let (machine_key, node_key) = (MachineKey([50; 32]), NodeKey([50; 32]));
     let login = PendingLogin {
@@ -253,7 +253,7 @@ fn whoever_waits_for_a_decision_under_the_old_key_starts_again() {
 }
 
 #[test]
-fn what_the_first_release_does_not_know_comes_in_only_where_all_know_it() {
+fn newer_content_raises_import_format() {
     assert_eq!(import(content()).format(), 5);
     let hash = format!("$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHQ${}", "A".repeat(43));
     let client = OauthClient {
@@ -275,7 +275,7 @@ fn what_the_first_release_does_not_know_comes_in_only_where_all_know_it() {
 }
 
 #[test]
-fn tags_that_releases_before_format_8_cannot_read_wait_for_all_replicas() {
+fn extended_tags_need_format_8() {
     let of = |tag: &str| Owner::Tags(super::tags(&[tag]));
     let with = |tag: &str| {
         let mut import = content();
@@ -295,7 +295,7 @@ fn tags_that_releases_before_format_8_cannot_read_wait_for_all_replicas() {
 }
 
 #[test]
-fn an_import_that_does_not_say_who_can_read_it_is_refused() {
+fn rejects_wrong_format_prefix() {
     let hash = format!("$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHQ${}", "A".repeat(43));
     let mut news = content();
     news.api_keys[0].hash = KeyHash::try_from(hash).expect("a hash");

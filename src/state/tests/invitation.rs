@@ -32,7 +32,7 @@ fn admission(world: &World, id: &str) -> Admission {
 }
 
 #[test]
-fn an_invitation_is_for_one_machine_which_may_ask_again() {
+fn invitation_is_single_use_with_retries() {
     let mut world = World::new();
     world.ok(issue(&world, "a"));
     assert_eq!(world.refused(accept("a", "wrong", "one")), Refused::InvitationNotFound);
@@ -50,7 +50,7 @@ fn an_invitation_is_for_one_machine_which_may_ask_again() {
 }
 
 #[test]
-fn machines_that_join_at_the_same_time_get_different_numbers() {
+fn concurrent_joins_get_distinct_ids() {
     let mut world = World::new();
     for id in ["a", "b", "c"] {
         world.ok(issue(&world, id));
@@ -60,7 +60,7 @@ fn machines_that_join_at_the_same_time_get_different_numbers() {
 }
 
 #[test]
-fn an_invitation_ends_after_its_time_or_when_it_is_revoked() {
+fn invitation_expires_or_is_revoked() {
     let mut world = World::new();
     world.ok(issue(&world, "a"));
     world.ok(issue(&world, "b"));
@@ -77,7 +77,7 @@ fn an_invitation_ends_after_its_time_or_when_it_is_revoked() {
 }
 
 #[test]
-fn there_is_a_bound_on_invitations() {
+fn invitation_count_is_limited() {
     let mut world = World::new();
     for n in 0..50 {
         world.ok(issue(&world, &n.to_string()));

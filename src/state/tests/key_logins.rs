@@ -89,7 +89,7 @@ fn after(world: &World, had: (NodeId, &Owner), outcome: Outcome) -> After {
 /// As in Headscale, a machine can have one node per user, and a key never takes over another user's node. Regression
 /// test: a tagged key that bob created used to take over alice's node.
 #[test]
-fn a_login_with_a_key_is_about_the_node_of_the_keys_user_or_tags() {
+fn key_login_selects_node_by_owner() {
     let table = [
         // Columns: the node's owner, the key, the result for an active client, and the result without a valid node key.
         (ALICE, "alices", Same(ALICE), Same(ALICE)),
@@ -120,7 +120,7 @@ fn a_login_with_a_key_is_about_the_node_of_the_keys_user_or_tags() {
 }
 
 #[test]
-fn a_login_on_the_web_is_about_the_node_of_who_logs_in() {
+fn web_login_selects_node_by_user() {
     let table = [
         (ALICE, 1, ALICE, Same(ALICE)),
         (ALICE, 2, BOB, Second(BOB)),
@@ -152,7 +152,7 @@ fn a_login_on_the_web_is_about_the_node_of_who_logs_in() {
 }
 
 #[test]
-fn a_tagged_key_of_nobody_on_a_machine_of_several_users_is_ambiguous_unless_one_of_them_is_in() {
+fn creatorless_tagged_key_can_be_ambiguous() {
     let mut world = World::new();
     let alices = world.node(1);
     world.key("bob", BOB, true, false);
@@ -168,7 +168,7 @@ fn a_tagged_key_of_nobody_on_a_machine_of_several_users_is_ambiguous_unless_one_
 
 /// As in Headscale, tags that an admin set survive when a container restarts with its original key.
 #[test]
-fn tags_that_an_administrator_gave_outlive_the_key_that_the_node_came_with_and_no_other() {
+fn admin_tags_survive_only_original_key() {
     let mut world = World::new();
     world.key("web", web(), true, false);
     let id = world.register("web", registration(1));
@@ -190,7 +190,7 @@ fn tags_that_an_administrator_gave_outlive_the_key_that_the_node_came_with_and_n
 }
 
 #[test]
-fn a_login_that_only_renews_or_changes_the_node_uses_up_its_key() {
+fn key_is_consumed_only_on_change() {
     let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
     let id = world.node(1);
     add_keys(&mut world);
@@ -210,7 +210,7 @@ fn a_login_that_only_renews_or_changes_the_node_uses_up_its_key() {
 
 /// The results must match those of the previous release, which may still run on other replicas.
 #[test]
-fn registrations_from_before_format_8_are_judged_as_they_were() {
+fn keeps_rules_from_before_format_8() {
     let (mut world, id) = machine(&ALICE, LoggedOut);
     let old = |node_key: u8| Registration { node_key: NodeKey([node_key; 32]), applies_key: false, ..registration(1) };
     assert_eq!((with_key("x", old(1)).format(), with_key("x", registration(1)).format()), (7, 8));

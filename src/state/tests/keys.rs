@@ -7,7 +7,7 @@ fn revoke(id: u64) -> Command {
 }
 
 #[test]
-fn a_revoked_key_lets_nobody_in_and_is_gone_after_a_week() {
+fn revoked_key_is_rejected_then_deleted() {
     let mut world = World::new();
     world.key("ci", Owner::Tags(tags(&["tag:ci"])), true, false);
     let node = world.register("ci", registration(1));
@@ -31,7 +31,7 @@ fn a_revoked_key_lets_nobody_in_and_is_gone_after_a_week() {
 }
 
 #[test]
-fn a_note_needs_a_release_that_knows_it_and_a_user_who_is_there() {
+fn note_needs_format_and_valid_creator() {
     let key = |note: KeyNote| Command::CreatePreAuthKey {
         prefix: "ci".into(),
         hash: SecretHash::of("ci"),
@@ -53,7 +53,7 @@ fn a_note_needs_a_release_that_knows_it_and_a_user_who_is_there() {
 }
 
 #[test]
-fn an_oauth_client_is_there_once_until_it_is_deleted() {
+fn oauth_client_create_and_delete() {
     let mut world = World::new();
     let create = || Command::CreateOauthClient {
         id: "0123456789ab".into(),

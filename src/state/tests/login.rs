@@ -35,7 +35,7 @@ impl World {
 }
 
 #[test]
-fn an_approved_login_becomes_a_node_and_tells_who_waits_for_it() {
+fn approval_registers_node_and_notifies() {
     let mut world = World::new();
     let login = login(world.now, 1, "1");
     world.ok(Command::StartLogin(login.clone()));
@@ -49,7 +49,7 @@ fn an_approved_login_becomes_a_node_and_tells_who_waits_for_it() {
 }
 
 #[test]
-fn a_decision_needs_a_waiting_login_a_user_and_the_policy_in_force() {
+fn approval_checks_login_user_and_policy() {
     let mut world = World::new();
     let login = login(world.now, 1, "1");
     assert_eq!(world.refused(approve(&login, 1, alice())), Refused::LoginNotFound);
@@ -68,7 +68,7 @@ fn a_decision_needs_a_waiting_login_a_user_and_the_policy_in_force() {
 }
 
 #[test]
-fn a_verdict_without_a_node_is_kept_for_who_waits() {
+fn verdict_without_node_is_stored() {
     let mut world = World::new();
     for (n, approve, verdict) in [(1, true, LoginDecision::Approved), (2, false, LoginDecision::Rejected)] {
         let login = login(world.now, n, &n.to_string());
@@ -81,7 +81,7 @@ fn a_verdict_without_a_node_is_kept_for_who_waits() {
 }
 
 #[test]
-fn a_login_is_forgotten_at_its_deadline_and_its_waiters_wake() {
+fn login_expires_and_wakes_waiters() {
     let mut world = World::new();
     let login = login(world.now, 1, "1");
     world.ok(Command::StartLogin(login.clone()));
@@ -96,7 +96,7 @@ fn a_login_is_forgotten_at_its_deadline_and_its_waiters_wake() {
 }
 
 #[test]
-fn a_flood_of_logins_from_one_address_hurts_only_that_address() {
+fn login_limit_is_per_address() {
     let mut world = World::new();
     for n in 0..64 {
         world.wait(1);
@@ -112,7 +112,7 @@ fn a_flood_of_logins_from_one_address_hurts_only_that_address() {
 }
 
 #[test]
-fn a_node_that_logs_in_again_stays_what_it_is() {
+fn reauthentication_preserves_node() {
     let mut world = World::new();
     let id = world.log_in(&login(world.now, 1, "1"), 1, alice());
     world.ok(Command::RenameNode { id, given_name: "kept".into() });
@@ -128,7 +128,7 @@ fn a_node_that_logs_in_again_stays_what_it_is() {
 }
 
 #[test]
-fn tags_make_a_personal_node_tagged_and_none_make_it_personal_again() {
+fn login_switches_between_user_and_tags() {
     let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
     let rotated =
         |world: &World, n: u8| PendingLogin { node_key: NodeKey([n; 32]), ..login(world.now, 1, &n.to_string()) };
@@ -146,7 +146,7 @@ fn tags_make_a_personal_node_tagged_and_none_make_it_personal_again() {
 }
 
 #[test]
-fn another_users_login_on_one_machine_is_a_second_node() {
+fn second_user_gets_second_node() {
     let mut world = World::new();
     let alices = world.log_in(&login(world.now, 1, "1"), 1, alice());
     let other = PendingLogin { node_key: NodeKey([7; 32]), ..login(world.now, 1, "2") };
@@ -156,7 +156,7 @@ fn another_users_login_on_one_machine_is_a_second_node() {
 }
 
 #[test]
-fn a_login_with_another_machines_node_key_cannot_be_approved() {
+fn approval_rejects_stolen_node_key() {
     let mut world = World::new();
     world.node(1);
     let thief = PendingLogin { node_key: NodeKey([1; 32]), ..login(world.now, 2, "1") };
@@ -166,7 +166,7 @@ fn a_login_with_another_machines_node_key_cannot_be_approved() {
 
 /// Found by `fuzz_apply`: subtracting two extreme timestamps must not overflow.
 #[test]
-fn a_deadline_at_the_end_of_time_ends_no_replica() {
+fn extreme_deadline_does_not_panic() {
     let mut world = World::new();
     let (first, last) = (Time(i64::MIN), Time(i64::MAX));
     let login = PendingLogin { created: first, deadline: last, ..login(world.now, 1, "a") };
@@ -176,7 +176,7 @@ fn a_deadline_at_the_end_of_time_ends_no_replica() {
 }
 
 #[test]
-fn an_office_may_be_allowed_more_logins_than_usual() {
+fn login_limits_can_be_raised() {
     let mut world = World::new();
     let start = |world: &World, n: usize, per_source: u64, in_all: u64| Command::StartBoundedLogin {
         login: login(world.now, 1, &n.to_string()),

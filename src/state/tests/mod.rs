@@ -311,7 +311,7 @@ pub(super) fn login(now: Time, n: u8, id: &str) -> PendingLogin {
 }
 
 #[test]
-fn nothing_but_bootstrap_is_accepted_before_bootstrap() {
+fn commands_require_bootstrap() {
     let mut world = World::blank();
     assert_eq!(world.refused(create_user("alice")), Refused::NotBootstrapped);
     assert_eq!(world.refused(Command::Report(Vec::new())), Refused::NotBootstrapped);
@@ -324,7 +324,7 @@ fn nothing_but_bootstrap_is_accepted_before_bootstrap() {
 }
 
 #[test]
-fn the_clock_never_goes_back() {
+fn clock_is_monotonic() {
     let mut world = World::new();
     let late = world.now;
     let tick = world.proposal(Command::Tick);
@@ -333,7 +333,7 @@ fn the_clock_never_goes_back() {
 }
 
 #[test]
-fn a_policy_counts_its_versions_and_refuses_one_made_for_another() {
+fn policy_rejects_stale_version() {
     let mut world = World::new();
     let set = |expected_version| Command::SetPolicy { text: "{}".into(), author: "socket".into(), expected_version };
     assert_eq!(world.ok(set(Some(0))), Done::PolicyVersion(1));
@@ -344,14 +344,14 @@ fn a_policy_counts_its_versions_and_refuses_one_made_for_another() {
 }
 
 #[test]
-fn the_data_key_can_be_wrapped_anew() {
+fn data_key_can_be_rewrapped() {
     let mut world = World::new();
     world.ok(Command::WrapDataKey { wrapped_data_key: "again".into() });
     assert_eq!(world.state.server_keys().expect("keys").wrapped_data_key, "again");
 }
 
 #[test]
-fn a_state_can_be_loaded_from_its_rows_and_a_row_of_a_newer_release_is_an_error() {
+fn load_round_trips_and_rejects_unknown_rows() {
     let mut world = World::new();
     let node = world.node(1);
     world.open(node, 1);

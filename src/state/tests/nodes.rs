@@ -15,7 +15,7 @@ fn logout(n: u8) -> Command {
 }
 
 #[test]
-fn a_key_expires_when_its_time_comes_and_others_learn_of_it_once() {
+fn key_expiry_notifies_once() {
     let mut world = World::new();
     let id = world.node(1);
     world.ok(expire(id, Expiry::At(world.now + Duration::from_secs(60))));
@@ -34,7 +34,7 @@ fn a_key_expires_when_its_time_comes_and_others_learn_of_it_once() {
 }
 
 #[test]
-fn an_administrator_may_expire_prolong_and_disable() {
+fn admin_can_set_or_disable_expiry() {
     let mut world = World::new();
     let id = world.node(1);
     world.ok(expire(id, Expiry::Now));
@@ -50,7 +50,7 @@ fn an_administrator_may_expire_prolong_and_disable() {
 }
 
 #[test]
-fn a_client_may_shorten_its_expiry_and_never_prolong_it() {
+fn client_cannot_extend_expiry() {
     let mut world = World::new();
     let id = world.node(1);
     let shorten = |now: Time, seconds| Command::ShortenExpiry {
@@ -69,7 +69,7 @@ fn a_client_may_shorten_its_expiry_and_never_prolong_it() {
 }
 
 #[test]
-fn a_logout_expires_the_key_and_keeps_the_node() {
+fn logout_expires_key_and_keeps_node() {
     let mut world = World::new();
     let id = world.node(1);
     let stolen = Command::Logout { node_key: NodeKey([1; 32]), machine_key: MachineKey([2; 32]) };
@@ -86,7 +86,7 @@ fn a_logout_expires_the_key_and_keeps_the_node() {
 }
 
 #[test]
-fn an_ephemeral_node_that_logs_out_is_gone_at_once() {
+fn logout_deletes_ephemeral_node() {
     let mut world = World::new();
     world.key("ci", Owner::User(UserId(1)), true, true);
     let id = world.register("ci", registration(1));
@@ -106,7 +106,7 @@ fn wait_with_a_leader(world: &mut World, seconds: u64) {
 }
 
 #[test]
-fn an_ephemeral_node_goes_some_time_after_it_went_away() {
+fn idle_ephemeral_node_is_deleted() {
     let mut world = World::new();
     world.key("ci", Owner::User(UserId(1)), true, true);
     let id = world.register("ci", registration(1));
@@ -150,7 +150,7 @@ fn ephemeral_ttl_starts_after_first_poll() {
 
 /// Regression test: `tailscaled --state=mem:` is a new machine on every start, and its nodes used to accumulate.
 #[test]
-fn a_client_that_asks_for_it_has_an_ephemeral_node_whatever_its_key_or_login_says() {
+fn client_can_request_ephemeral_node() {
     let mut world = World::new();
     world.key("lasting", Owner::User(UserId(1)), true, false);
     let by_key = Registration { ephemeral: true, ..registration(1) };
@@ -183,7 +183,7 @@ fn a_client_that_asks_for_it_has_an_ephemeral_node_whatever_its_key_or_login_say
 }
 
 #[test]
-fn an_ephemeral_node_that_never_polls_does_not_stay_for_ever() {
+fn ephemeral_node_expires_without_poll() {
     let mut world = World::new();
     world.key("ci", Owner::User(UserId(1)), true, true);
     let id = world.register("ci", registration(1));
@@ -194,7 +194,7 @@ fn an_ephemeral_node_that_never_polls_does_not_stay_for_ever() {
 }
 
 #[test]
-fn an_ephemeral_node_is_not_removed_because_there_was_no_leader_for_long() {
+fn ephemeral_ttl_pauses_without_leader() {
     let mut world = World::new();
     world.key("ci", Owner::User(UserId(1)), true, true);
     let id = world.register("ci", registration(1));
@@ -211,7 +211,7 @@ fn an_ephemeral_node_is_not_removed_because_there_was_no_leader_for_long() {
 }
 
 #[test]
-fn a_key_expires_at_its_time_whether_there_was_a_leader_or_not() {
+fn key_expiry_counts_leaderless_time() {
     let mut world = World::new();
     let id = world.node(1);
     world.ok(Command::SetNodeExpiry { id, expiry: Expiry::At(world.now + Duration::from_secs(600)) });
@@ -221,7 +221,7 @@ fn a_key_expires_at_its_time_whether_there_was_a_leader_or_not() {
 }
 
 #[test]
-fn a_chosen_name_must_be_valid_and_free_and_sticks() {
+fn rename_validates_and_pins_name() {
     let mut world = World::new();
     let (id, _other) = (world.node(1), world.node(2));
     assert_eq!(
@@ -241,7 +241,7 @@ fn a_chosen_name_must_be_valid_and_free_and_sticks() {
 }
 
 #[test]
-fn a_derived_name_follows_the_host_name() {
+fn derived_name_follows_host_name() {
     let mut world = World::new();
     let (id, _) = (world.node(1), world.node(2));
     let mut named = |hostname: &str| {
@@ -256,7 +256,7 @@ fn a_derived_name_follows_the_host_name() {
 }
 
 #[test]
-fn tags_replace_the_owner_and_end_the_expiry() {
+fn tagging_replaces_owner_and_clears_expiry() {
     let mut world = World::new();
     let id = world.node(1);
     world.ok(expire(id, Expiry::At(world.now + Duration::from_secs(60))));
@@ -271,7 +271,7 @@ fn tags_replace_the_owner_and_end_the_expiry() {
 }
 
 #[test]
-fn a_deleted_node_takes_its_sessions_along_and_its_number_is_never_used_again() {
+fn delete_closes_sessions_and_retires_id() {
     let mut world = World::new();
     let id = world.node(1);
     world.open(id, 1);
@@ -283,7 +283,7 @@ fn a_deleted_node_takes_its_sessions_along_and_its_number_is_never_used_again() 
 }
 
 #[test]
-fn addresses_are_filled_in_and_taken_away_as_the_prefixes_say() {
+fn backfill_follows_configured_prefixes() {
     let mut world = World::with(Settings { prefix_v6: None, ..settings() });
     let id = world.node(1);
     assert_eq!(world.get(id).ipv6, None);

@@ -9,7 +9,7 @@ fn versions(world: &World) -> Vec<u64> {
 }
 
 #[test]
-fn every_policy_is_kept_with_its_author_and_time() {
+fn history_keeps_author_and_time() {
     let mut world = World::new();
     let first = world.now;
     assert_eq!(world.ok(put("{}", Some(0))), Done::PolicyVersion(1));
@@ -25,7 +25,7 @@ fn every_policy_is_kept_with_its_author_and_time() {
 }
 
 #[test]
-fn the_policy_that_is_in_force_already_is_no_new_version() {
+fn unchanged_policy_keeps_version() {
     let mut world = World::new();
     world.ok(put("{}", None));
     let before = world.state.policy().cloned();
@@ -36,7 +36,7 @@ fn the_policy_that_is_in_force_already_is_no_new_version() {
 }
 
 #[test]
-fn the_oldest_policies_are_forgotten_by_count_and_by_size() {
+fn history_is_limited_by_count_and_size() {
     let mut world = World::new();
     world.in_bulk(|world| {
         for n in 0..150 {
@@ -54,7 +54,7 @@ fn the_oldest_policies_are_forgotten_by_count_and_by_size() {
 }
 
 #[test]
-fn a_record_of_the_first_release_is_read_and_stays_as_it_is() {
+fn first_release_record_round_trips() {
     let stored = r#"{"version":3,"text":"{}","updated":1700000000000,"author":"socket"}"#;
     let policy: PolicyText = serde_json::from_str(stored).expect("it is read");
     assert_eq!((policy.version, policy.restores), (3, None));

@@ -291,7 +291,7 @@ proptest! {
     /// After every command, names, keys, addresses and IDs are unique, owners exist, and the stored rows load into an
     /// equal state. A freshly loaded replica also behaves exactly like one that has been running all along.
     #[test]
-    fn any_order_of_commands_keeps_everything_unique_and_replicas_equal(settings in draw_settings(), draws in draws()) {
+    fn invariants_hold_for_random_commands(settings in draw_settings(), draws in draws()) {
         let mut world = World::with(settings);
         for n in 0..4 {
             world.key(&format!("first-{n}"), owner([0, 1, 3, 0][n]), true, n == 3);

@@ -24,7 +24,7 @@ impl World {
 }
 
 #[test]
-fn a_person_is_one_user_whatever_the_provider_calls_them() {
+fn identity_survives_profile_changes() {
     let mut world = World::new();
     let carol = world.person(person("7", Some("carol"), Some("carol@example.com")));
     assert_eq!((&*carol.name, &*carol.provider, carol.created), ("carol", "oidc", world.now));
@@ -42,7 +42,7 @@ fn a_person_is_one_user_whatever_the_provider_calls_them() {
 }
 
 #[test]
-fn nobody_becomes_somebody_else_by_a_name_or_an_e_mail_address() {
+fn name_or_email_never_merges_users() {
     let mut world = World::new();
     let alice = world.state.user_by_name("alice").expect("alice").clone();
     let other = world.person(person("1", Some("alice"), Some("alice@example.com")));
@@ -57,7 +57,7 @@ fn nobody_becomes_somebody_else_by_a_name_or_an_e_mail_address() {
 }
 
 #[test]
-fn a_person_keeps_their_name_beside_a_local_user_who_has_it() {
+fn provider_user_can_share_local_name() {
     let mut world = World::new();
     let local = world.state.user_by_name("alice").expect("alice").clone();
     let sharing = |person: ProviderUser| ProviderUser { shares_name: true, ..person };
@@ -80,7 +80,7 @@ fn a_person_keeps_their_name_beside_a_local_user_who_has_it() {
 }
 
 #[test]
-fn a_name_that_no_user_can_have_is_not_given() {
+fn invalid_provider_name_is_not_used() {
     let mut world = World::new();
     for (subject, name) in [("1", ""), ("2", "tagged-devices"), ("3", "a b"), ("4", "bob@")] {
         let user = world.person(person(subject, Some(name), None));
@@ -90,7 +90,7 @@ fn a_name_that_no_user_can_have_is_not_given() {
 }
 
 #[test]
-fn a_deleted_person_who_logs_in_again_is_somebody_new() {
+fn deleted_user_returns_with_new_id() {
     let mut world = World::new();
     let before = world.person(person("1", Some("carol"), None));
     world.ok(Command::DeleteUser { id: before.id });
@@ -99,7 +99,7 @@ fn a_deleted_person_who_logs_in_again_is_somebody_new() {
 }
 
 #[test]
-fn what_the_provider_said_ends_the_key_unless_the_machine_asked_for_an_end() {
+fn provider_expiry_is_the_default() {
     let mut world = World::new();
     let until = world.now + Duration::from_secs(600);
     let asked = world.now + Duration::from_secs(60);

@@ -10,7 +10,7 @@ fn rotated(n: u8, node_key: u8) -> Registration {
 }
 
 #[test]
-fn a_new_node_gets_id_name_addresses_and_the_keys_owner() {
+fn new_node_gets_identity_and_owner() {
     let mut world = World::new();
     let id = world.node(1);
     assert_eq!(world.changes, [Change::NodeAdded(id)]);
@@ -40,7 +40,7 @@ fn a_single_use_key_registers_exactly_one_node() {
 }
 
 #[test]
-fn a_reusable_key_registers_many_and_is_never_used_up() {
+fn reusable_key_is_never_consumed() {
     let mut world = World::new();
     for n in 1..=5 {
         world.node(n);
@@ -50,7 +50,7 @@ fn a_reusable_key_registers_many_and_is_never_used_up() {
 }
 
 #[test]
-fn an_unknown_key_and_a_wrong_secret_are_the_same_error() {
+fn wrong_secret_looks_like_unknown_key() {
     let mut world = World::new();
     world.key("k", ALICE, false, false);
     assert_eq!(world.refused(with_key("nope", registration(1))), Refused::AuthKeyInvalid);
@@ -60,7 +60,7 @@ fn an_unknown_key_and_a_wrong_secret_are_the_same_error() {
 }
 
 #[test]
-fn an_expired_key_registers_nobody() {
+fn expired_key_is_rejected() {
     let mut world = World::new();
     world.key("k", ALICE, false, false);
     world.wait(3600);
@@ -69,7 +69,7 @@ fn an_expired_key_registers_nobody() {
 
 /// Regression test: a container with `TS_AUTHKEY` used to be logged out after its key was deleted.
 #[test]
-fn a_machine_that_comes_back_unchanged_needs_no_key_that_is_good_or_there() {
+fn unchanged_machine_needs_no_valid_key() {
     let mut world = World::new();
     world.key("once", ALICE, false, false);
     let id = world.register("once", registration(1));
@@ -89,7 +89,7 @@ fn a_machine_that_comes_back_unchanged_needs_no_key_that_is_good_or_there() {
 }
 
 #[test]
-fn a_machine_that_comes_back_unchanged_cannot_prolong_its_key() {
+fn unchanged_machine_cannot_extend_expiry() {
     let mut world = World::new();
     world.key("once", ALICE, false, false);
     let expiry = Some(world.now + Duration::from_secs(100));
@@ -103,7 +103,7 @@ fn a_machine_that_comes_back_unchanged_cannot_prolong_its_key() {
 
 /// Regression test: a container that restarted every week with a valid key still expired at its original time.
 #[test]
-fn a_good_key_renews_the_expiry_of_a_machine_that_comes_back_and_a_spent_one_can_only_shorten_it() {
+fn only_valid_key_renews_expiry() {
     let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
     let id = world.node(1);
     world.wait(500);
@@ -133,7 +133,7 @@ fn a_good_key_renews_the_expiry_of_a_machine_that_comes_back_and_a_spent_one_can
 
 /// Every release must get the same result from the same log entry.
 #[test]
-fn registrations_from_before_format_7_are_judged_as_they_were() {
+fn keeps_rules_from_before_format_7() {
     let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
     let old = Registration { renews: false, applies_key: false, ..registration(1) };
     assert_eq!(with_key("alice", old.clone()).format(), 1);
@@ -148,7 +148,7 @@ fn registrations_from_before_format_7_are_judged_as_they_were() {
 }
 
 #[test]
-fn a_new_node_key_keeps_the_node_and_changes_only_its_key() {
+fn key_rotation_preserves_node() {
     let mut world = World::new();
     let id = world.node(1);
     let update = NodeUpdate {
@@ -169,7 +169,7 @@ fn a_new_node_key_keeps_the_node_and_changes_only_its_key() {
 }
 
 #[test]
-fn the_same_machine_with_another_users_key_is_a_second_node() {
+fn other_users_key_creates_second_node() {
     let mut world = World::new();
     let alices = world.node(1);
     world.key("bob", BOB, true, false);
@@ -182,14 +182,14 @@ fn the_same_machine_with_another_users_key_is_a_second_node() {
 }
 
 #[test]
-fn a_node_key_of_another_machine_is_refused() {
+fn rejects_node_key_of_other_machine() {
     let mut world = World::new();
     world.node(1);
     assert_eq!(world.refused(with_key("alice", rotated(2, 1))), Refused::NodeKeyInUse);
 }
 
 #[test]
-fn a_tagged_key_makes_tagged_nodes_that_never_expire() {
+fn tagged_nodes_never_expire() {
     let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
     let web = Owner::Tags(tags(&["tag:web"]));
     world.key("web", web.clone(), true, false);
@@ -199,7 +199,7 @@ fn a_tagged_key_makes_tagged_nodes_that_never_expire() {
 }
 
 #[test]
-fn tags_that_a_machine_asks_for_are_refused_when_it_has_a_key() {
+fn requested_tags_must_match_key() {
     let mut world = World::new();
     world.key("web", Owner::Tags(tags(&["tag:web"])), true, false);
     let asking = |n: u8| {
@@ -218,7 +218,7 @@ fn tags_that_a_machine_asks_for_are_refused_when_it_has_a_key() {
 
 /// Regression test: `up --authkey --advertise-tags` used to log out registered machines.
 #[test]
-fn a_machine_that_has_its_node_may_ask_for_any_tags_and_gets_none() {
+fn existing_node_ignores_requested_tags() {
     let mut world = World::new();
     let web = Owner::Tags(tags(&["tag:web"]));
     world.key("web", web.clone(), true, false);
@@ -237,7 +237,7 @@ fn a_machine_that_has_its_node_may_ask_for_any_tags_and_gets_none() {
 }
 
 #[test]
-fn expiry_is_what_the_client_asks_for_else_the_default_else_none() {
+fn expiry_prefers_request_over_default() {
     let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
     let by_default = world.node(1);
     assert_eq!(world.get(by_default).expiry, Some(world.now + Duration::from_secs(600)));
@@ -264,7 +264,7 @@ fn host_names_become_unique_labels() {
 }
 
 #[test]
-fn a_full_prefix_refuses_and_a_deleted_node_makes_room() {
+fn full_prefix_reuses_freed_address() {
     let mut world = World::with(Settings { prefix_v4: Some("10.0.0.0/30".parse().expect("a prefix")), ..settings() });
     let (first, second) = (world.node(1), world.node(2));
     let full = world.refused(with_key("alice", registration(3)));
@@ -288,7 +288,7 @@ fn random_allocation_follows_the_seed() {
 }
 
 #[test]
-fn a_new_node_gets_its_address_from_the_first_pool_with_room_and_keeps_it() {
+fn allocates_from_first_pool_with_room() {
     let mut world = World::new();
     world.key("alice", ALICE, true, false);
     let from = |n: u8, pools: &[&str]| {

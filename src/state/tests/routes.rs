@@ -32,7 +32,7 @@ impl World {
 }
 
 #[test]
-fn a_route_is_in_effect_when_it_is_announced_and_approved() {
+fn route_must_be_advertised_and_approved() {
     let mut world = World::new();
     let id = world.node(1);
     world.open(id, 1);
@@ -48,7 +48,7 @@ fn a_route_is_in_effect_when_it_is_announced_and_approved() {
 }
 
 #[test]
-fn one_exit_route_approves_both_and_neither_is_elected() {
+fn exit_routes_are_paired_and_unelected() {
     let mut world = World::new();
     let (a, b) = (world.router(1, &["0.0.0.0/0", "::/0"]), world.node(2));
     world.open(a, 1);
@@ -61,7 +61,7 @@ fn one_exit_route_approves_both_and_neither_is_elected() {
 }
 
 #[test]
-fn of_several_online_routers_exactly_one_has_the_route_and_another_takes_over() {
+fn primary_fails_over_to_online_router() {
     let mut world = World::new();
     let lan = ["192.168.0.0/16"];
     let (a, b, c) = (world.router(1, &lan), world.router(2, &lan), world.router(3, &lan));
@@ -85,7 +85,7 @@ fn of_several_online_routers_exactly_one_has_the_route_and_another_takes_over() 
 }
 
 #[test]
-fn when_no_router_is_online_the_last_one_keeps_the_route_while_it_is_approved() {
+fn offline_primary_stays_without_standby() {
     let mut world = World::new();
     let lan = ["192.168.0.0/16"];
     let (a, b) = (world.router(1, &lan), world.router(2, &lan));
@@ -102,7 +102,7 @@ fn when_no_router_is_online_the_last_one_keeps_the_route_while_it_is_approved() 
 }
 
 #[test]
-fn a_route_is_kept_without_its_host_bits() {
+fn route_host_bits_are_cleared() {
     let mut world = World::new();
     let id = world.node(1);
     world.announce(id, &["10.1.2.3/8"]);
@@ -112,7 +112,7 @@ fn a_route_is_kept_without_its_host_bits() {
 }
 
 #[test]
-fn a_router_on_a_replica_that_is_away_gives_its_routes_to_one_that_is_reached() {
+fn unreachable_replica_triggers_failover() {
     let mut world = World::new();
     let route: IpNet = "10.1.0.0/16".parse().expect("a prefix");
     world.ok(Command::ReplicaUp(replica(1, 1)));
@@ -149,7 +149,7 @@ fn a_router_on_a_replica_that_is_away_gives_its_routes_to_one_that_is_reached() 
 }
 
 #[test]
-fn a_router_that_does_not_answer_gives_its_routes_to_one_that_does_and_does_not_take_them_back() {
+fn failed_probe_fails_over_without_failback() {
     let mut world = World::new();
     let lan = ["192.168.0.0/16"];
     let (a, b) = (world.router(1, &lan), world.router(2, &lan));
@@ -172,7 +172,7 @@ fn a_router_that_does_not_answer_gives_its_routes_to_one_that_does_and_does_not_
 }
 
 #[test]
-fn silence_in_one_session_says_nothing_of_the_next() {
+fn failed_probe_applies_to_one_session() {
     let mut world = World::new();
     let lan = ["192.168.0.0/16"];
     let (a, b) = (world.router(1, &lan), world.router(2, &lan));
@@ -189,7 +189,7 @@ fn silence_in_one_session_says_nothing_of_the_next() {
 }
 
 #[test]
-fn routers_of_different_routes_cannot_stand_in_for_each_other() {
+fn redundancy_requires_shared_route() {
     let mut world = World::new();
     let a = world.router(1, &["10.1.0.0/16", "10.3.0.0/16"]);
     world.router(2, &["10.2.0.0/16"]);

@@ -7,7 +7,7 @@ fn endpoint(text: &str) -> Endpoint {
 }
 
 #[test]
-fn a_node_is_online_while_it_has_a_session_wherever() {
+fn node_is_online_with_any_session() {
     let mut world = World::new();
     let id = world.node(1);
     world.open(id, 1);
@@ -27,7 +27,7 @@ fn a_node_is_online_while_it_has_a_session_wherever() {
 }
 
 #[test]
-fn a_late_close_of_an_old_session_does_not_end_a_newer_one() {
+fn late_close_keeps_newer_session() {
     let mut world = World::new();
     let id = world.node(1);
     world.open(id, 1);
@@ -39,7 +39,7 @@ fn a_late_close_of_an_old_session_does_not_end_a_newer_one() {
 }
 
 #[test]
-fn a_node_that_comes_back_within_one_command_never_was_offline() {
+fn reconnect_within_batch_stays_online() {
     let mut world = World::new();
     let id = world.node(1);
     world.open(id, 1);
@@ -52,7 +52,7 @@ fn a_node_that_comes_back_within_one_command_never_was_offline() {
 }
 
 #[test]
-fn reports_are_accepted_or_refused_each_for_itself() {
+fn reports_succeed_or_fail_independently() {
     let mut world = World::new();
     let (a, b) = (world.node(1), world.node(2));
     let stale = NodeUpdate { node_key: NodeKey([9; 32]), ..world.update(a) };
@@ -73,7 +73,7 @@ fn reports_are_accepted_or_refused_each_for_itself() {
 }
 
 #[test]
-fn news_is_told_as_cheaply_as_it_can_be_and_no_news_not_at_all() {
+fn updates_produce_minimal_changes() {
     let mut world = World::new();
     let id = world.node(1);
     let base = world.update(id);
@@ -107,7 +107,7 @@ fn news_is_told_as_cheaply_as_it_can_be_and_no_news_not_at_all() {
 }
 
 #[test]
-fn nothing_never_overwrites_something() {
+fn empty_values_keep_stored_ones() {
     let mut world = World::new();
     let id = world.node(1);
     let full = NodeUpdate { disco_key: disco(1), endpoints: Some(vec![endpoint("192.0.2.1:1")]), ..world.update(id) };
@@ -119,7 +119,7 @@ fn nothing_never_overwrites_something() {
 }
 
 #[test]
-fn the_end_of_a_replicas_run_ends_the_sessions_of_that_run() {
+fn closing_run_closes_only_its_sessions() {
     let mut world = World::new();
     let (a, b) = (world.node(1), world.node(2));
     world.ok(Command::ReplicaUp(replica(1, 1)));
@@ -144,7 +144,7 @@ fn the_end_of_a_replicas_run_ends_the_sessions_of_that_run() {
 }
 
 #[test]
-fn a_removed_replica_takes_its_sessions_along() {
+fn replica_removal_closes_sessions() {
     let mut world = World::new();
     let id = world.node(1);
     world.ok(Command::ReplicaUp(replica(1, 1)));

@@ -27,7 +27,7 @@ fn pair() -> (World, NodeId, NodeId) {
 }
 
 #[test]
-fn an_approval_lets_sessions_through_for_the_check_period_and_no_longer() {
+fn approval_lasts_for_check_period() {
     let (mut world, from, to) = pair();
     let one = check(&world, 1, from, to);
     world.ok(Command::StartSshCheck(one.clone()));
@@ -48,7 +48,7 @@ fn an_approval_lets_sessions_through_for_the_check_period_and_no_longer() {
 }
 
 #[test]
-fn a_rejected_session_and_one_that_is_always_asked_about_leave_no_approval() {
+fn rejection_or_zero_period_is_not_cached() {
     let (mut world, from, to) = pair();
     let rejected = check(&world, 1, from, to);
     let always = SshCheck { period: Duration::ZERO, ..check(&world, 2, from, to) };
@@ -62,7 +62,7 @@ fn a_rejected_session_and_one_that_is_always_asked_about_leave_no_approval() {
 }
 
 #[test]
-fn a_session_is_decided_once_and_in_time() {
+fn check_is_decided_once_before_deadline() {
     let (mut world, from, to) = pair();
     let (one, late) = (check(&world, 1, from, to), check(&world, 2, from, to));
     world.ok(Command::StartSshCheck(one.clone()));
@@ -79,7 +79,7 @@ fn a_session_is_decided_once_and_in_time() {
 }
 
 #[test]
-fn a_changed_policy_forgets_approvals_and_one_that_comes_late_is_for_its_session_alone() {
+fn policy_change_invalidates_approvals() {
     let (mut world, from, to) = pair();
     let put = |text: &str| Command::PutPolicy {
         text: text.into(),
@@ -101,7 +101,7 @@ fn a_changed_policy_forgets_approvals_and_one_that_comes_late_is_for_its_session
 }
 
 #[test]
-fn a_node_that_changed_hands_is_asked_anew() {
+fn owner_change_invalidates_approval() {
     let (mut world, from, to) = pair();
     let one = check(&world, 1, from, to);
     world.ok(Command::StartSshCheck(one.clone()));
@@ -111,7 +111,7 @@ fn a_node_that_changed_hands_is_asked_anew() {
 }
 
 #[test]
-fn a_flood_of_sessions_cannot_use_up_what_others_have() {
+fn check_flood_does_not_block_others() {
     let (mut world, from, to) = pair();
     let other = world.node(3);
     let mut refused = None;
@@ -133,7 +133,7 @@ fn a_flood_of_sessions_cannot_use_up_what_others_have() {
 }
 
 #[test]
-fn a_session_of_nodes_that_are_not_there_is_refused() {
+fn check_requires_existing_nodes() {
     let (mut world, from, to) = pair();
     let one = check(&world, 1, from, NodeId(99));
     assert_eq!(world.refused(Command::StartSshCheck(one)), Refused::NodeNotFound);

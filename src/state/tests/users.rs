@@ -7,7 +7,7 @@ fn rename(id: u64, name: &str) -> Command {
 }
 
 #[test]
-fn user_names_are_unique_and_ids_are_never_used_again() {
+fn names_are_unique_and_ids_not_reused() {
     let mut world = World::new();
     assert_eq!(world.refused(create_user("alice")), Refused::UserExists);
     assert_eq!(world.refused(rename(2, "alice")), Refused::UserExists);
@@ -22,7 +22,7 @@ fn user_names_are_unique_and_ids_are_never_used_again() {
 }
 
 #[test]
-fn a_user_name_that_a_policy_could_not_name_is_refused_with_the_reason() {
+fn invalid_user_name_reports_reason() {
     let mut world = World::new();
     for (name, reason) in [
         ("", "empty"),
@@ -42,7 +42,7 @@ fn a_user_name_that_a_policy_could_not_name_is_refused_with_the_reason() {
 }
 
 #[test]
-fn a_user_with_nodes_stays_and_takes_its_keys_along_when_it_goes() {
+fn delete_needs_no_nodes_and_removes_keys() {
     let mut world = World::new();
     let node = world.node(1);
     assert_eq!(world.refused(Command::DeleteUser { id: UserId(1) }), Refused::UserNotEmpty);
@@ -54,7 +54,7 @@ fn a_user_with_nodes_stays_and_takes_its_keys_along_when_it_goes() {
 }
 
 #[test]
-fn keys_need_an_owner_and_a_prefix_of_their_own() {
+fn keys_need_owner_and_unique_prefix() {
     let mut world = World::new();
     let create = |owner: Owner| Command::CreatePreAuthKey {
         prefix: "p".into(),
@@ -73,7 +73,7 @@ fn keys_need_an_owner_and_a_prefix_of_their_own() {
 }
 
 #[test]
-fn keys_expire_now_and_go_and_unknown_ones_are_an_error() {
+fn keys_can_be_expired_and_deleted() {
     let mut world = World::new();
     world.key("k", Owner::User(UserId(1)), false, false);
     world.wait(5);
