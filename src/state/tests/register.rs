@@ -30,7 +30,7 @@ fn new_node_gets_identity_and_owner() {
 }
 
 #[test]
-fn a_single_use_key_registers_exactly_one_node() {
+fn single_use_key_registers_one_node() {
     let mut world = World::new();
     world.key("once", ALICE, false, false);
     world.register("once", registration(1));
