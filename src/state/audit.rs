@@ -76,7 +76,8 @@ impl std::fmt::Display for Actor {
     }
 }
 
-/// Entries are stored in one list for each kind of [`Actor`], so that members and nodes never affect the entries of admins.
+/// Entries are stored in one list for each kind of [`Actor`], so that members and nodes never affect the entries of
+/// admins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum AuditList {
     Administration = 1,

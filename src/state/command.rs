@@ -20,7 +20,7 @@ use std::time::Duration;
 /// releases do not support. See [`Command::format`].
 pub const COMMAND_FORMAT: u32 = 10;
 
-/// The format from which the access rules of 0.3.0 apply: see [`State::has_strict_access`](super::State::has_strict_access).
+/// The first format with the access rules of 0.3.0. See [`State::has_strict_access`](super::State::has_strict_access).
 pub const STRICT_ACCESS_FORMAT: u32 = 10;
 
 /// A command and its metadata, as stored in the log.
@@ -89,7 +89,7 @@ pub enum Command {
     },
     /// Creates or updates a user after a login through an identity provider.
     PutProviderUser(ProviderUser),
-    /// Replaces a user's groups and role. A disabled user loses the refresh token and the console's sessions.
+    /// Replaces a user's groups and role. Disabling a user also deletes their refresh token and console sessions.
     SetUserAccess {
         user: UserId,
         access: UserAccess,

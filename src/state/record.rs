@@ -353,7 +353,7 @@ pub struct Settings {
     pub prefix_v4: Option<Ipv4Net>,
     pub prefix_v6: Option<Ipv6Net>,
     pub allocation: Allocation,
-    /// Without a trailing dot; may be empty (no MagicDNS names).
+    /// The MagicDNS domain, without a trailing dot. Empty if nodes have no MagicDNS names.
     pub base_domain: String,
     /// The default key expiry for personal nodes. Zero disables expiry.
     pub node_expiry: Duration,

@@ -33,7 +33,8 @@ pub struct SettingsEdit {
     pub core: Option<Box<CoreChange>>,
 }
 
-/// A change to the [`Settings`] record. An import or `dns set-domain` can also change it, so the edit names both versions.
+/// A change to the [`Settings`] record. An import or `dns set-domain` can also change it, so the edit includes both
+/// versions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CoreChange {
     pub before: Settings,

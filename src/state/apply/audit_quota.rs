@@ -23,8 +23,8 @@ pub(super) fn append(txn: &mut Transaction, proposal: &Proposal, done: &Done, re
     }
 }
 
-/// Returns the owner on whose behalf a login or a client acts. Keys and machines are free to create, so they don't count
-/// as actors.
+/// Returns the owner that a login or client acts for. Keys and machines are not actors, because they can be created
+/// without limit.
 fn actor_of(txn: &Transaction, command: &Command, done: &Done) -> Option<Actor> {
     let of_owner = |owner: &Owner| match owner {
         Owner::User(user) => Actor::Member(*user),

@@ -299,7 +299,7 @@ fn describe_claim(kind: ClaimKind, name: &str) -> String {
     }
 }
 
-/// Returns whether a record has the name that a node with this label would have.
+/// Returns true if a DNS record already uses the full name for this node label.
 fn is_record_name(state: &State, label: &str) -> bool {
     let dns = state.dns();
     let has_records = |name: DnsName| dns.records_of(&name).next().is_some();

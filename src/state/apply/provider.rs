@@ -72,8 +72,8 @@ pub(super) fn set_access(
     Ok(Done::Nothing)
 }
 
-/// Returns the address that the provider gave, or else the stored one. A user does not get an address that another user
-/// of a provider has, even if both log in at the same moment: a policy could no longer tell them apart.
+/// Returns the provider's email address for the user, or else the stored one. An address that another provider user
+/// already has is never assigned, even during concurrent logins, because a policy could not distinguish the two.
 fn choose_email(txn: &Transaction, new: &ProviderUser, known: Option<&User>) -> String {
     let stored = known.map_or("", |user| &user.email);
     let Some(email) = &new.email else { return stored.into() };

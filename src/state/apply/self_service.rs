@@ -1,5 +1,5 @@
-//! Limits on the keys and nodes that members create without an admin. Anyone with an account at the identity provider can
-//! be a member.
+//! Limits on the keys and nodes that members create without an admin. Anyone with an account at the identity provider
+//! can be a member.
 
 use super::super::*;
 use super::keys::{self, REVOKED_KEPT};
@@ -25,7 +25,7 @@ pub(super) fn make_room_for_key(txn: &mut Transaction, key: &PreAuthKey) -> Resu
     own.iter().filter(|key| is_old(key)).try_for_each(|key| keys::delete_pre_auth_key(txn, key.id).map(drop))
 }
 
-/// Refuses another node for a user who has too many. Tagged nodes are limited by `tagOwners` instead.
+/// Rejects a new node if its user is at the limit. Tagged nodes are limited by `tagOwners` instead.
 pub(super) fn check_node_limit(state: &State, owner: &Owner) -> Result<(), Refused> {
     match owner {
         Owner::User(user) if state.nodes_of_user(*user).nth(MAX_NODES - 1).is_some() => {
