@@ -1,4 +1,4 @@
-//! How a policy names sources and destinations.
+//! Aliases: the names that a policy uses for sources and destinations.
 
 use super::ipset::IpSet;
 use super::posture::{Posture, Postures};
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// One name in a rule, with what the document says about it.
+/// A name in a rule, resolved against the policy's definitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Alias {
     /// `*`
@@ -21,19 +21,19 @@ pub(super) enum Alias {
     User(UserToken),
     Group(String),
     Tag(Tag),
-    /// A name of `hosts`, and what it stands for.
+    /// A name from `hosts` and its prefix.
     Host(String, IpNet),
-    /// An address or prefix, also one of an `ipset`.
+    /// An address or prefix, either literal or from an `ipset`.
     Net(IpNet),
-    /// A prefix that an `ipset` has from `autogroup:internet`: behind exit nodes too.
+    /// A prefix that an `ipset` takes from `autogroup:internet`. It is also reachable through exit nodes.
     Beyond(IpNet),
-    /// An `ipset` that is not empty. [`Alias::members`] has its prefixes.
+    /// A non-empty `ipset`. [`Alias::members`] returns its prefixes.
     Set(Arc<IpSet>),
-    /// `user:*@domain`: all users with an e-mail address there.
+    /// `user:*@domain`: all users with an email address in the domain.
     UsersOf(String),
     /// `autogroup:member`
     Member,
-    /// `autogroup:admin` and its like: users with a role.
+    /// A role autogroup, such as `autogroup:admin`.
     Role(String),
     /// `autogroup:tagged`
     Tagged,
@@ -41,14 +41,14 @@ pub(super) enum Alias {
     SelfOwned,
     /// `autogroup:internet`
     Internet,
-    /// `autogroup:danger-all`: all addresses, tailnet or not.
+    /// `autogroup:danger-all`: all addresses, including those outside the tailnet.
     DangerAll,
 }
 
-/// Roles of users at Tailscale, as autogroups name them.
+/// Tailscale's user roles, as spelled in autogroups.
 pub(super) const ROLES: [&str; 6] = ["owner", "admin", "it-admin", "network-admin", "billing-admin", "auditor"];
 
-/// What a document defines that aliases refer to.
+/// The definitions in a policy that aliases can refer to.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Names {
     pub groups: BTreeMap<String, Vec<UserToken>>,
@@ -56,14 +56,14 @@ pub(super) struct Names {
     pub hosts: BTreeMap<String, IpNet>,
     pub ipsets: BTreeMap<String, Arc<IpSet>>,
     pub postures: BTreeMap<String, Arc<Posture>>,
-    /// Of rules that name none.
+    /// The postures for rules without `srcPosture`.
     pub default_postures: Postures,
 }
 
-/// A text is not an alias in this policy.
+/// An error from resolving an alias.
 #[derive(Debug)]
 pub(super) enum AliasError {
-    /// The policy does not define the name. Each section reports this in its own words.
+    /// The policy does not define the name. Each section formats its own message for this.
     NotFound(NameKind),
     Invalid(InvalidAlias),
 }
@@ -119,7 +119,7 @@ pub(super) enum InvalidAlias {
 }
 
 impl Names {
-    /// As [`Names::alias`], but also accepts an `ipset`. Returns `None` for an empty one.
+    /// Like [`Names::alias`], but also accepts an `ipset`. Returns `None` for an empty one.
     pub fn alias_or_set(&self, text: &str) -> Result<Option<Alias>, AliasError> {
         if !text.starts_with("ipset:") {
             return self.alias(text).map(Some);
@@ -128,7 +128,7 @@ impl Names {
         Ok((set.len() > 0).then(|| Alias::Set(set.clone())))
     }
 
-    /// Reads an alias, whatever it may be used for.
+    /// Parses an alias. The caller checks whether it is allowed in its context.
     pub fn alias(&self, text: &str) -> Result<Alias, AliasError> {
         if let Some(net) = network(text) {
             return Ok(Alias::Net(net));
@@ -182,7 +182,7 @@ pub(super) fn is_provider_group(group: &str) -> bool {
     group.rsplit_once('@').is_some_and(|(name, provider)| name != "group:" && super::is_provider_name(provider))
 }
 
-/// An address or prefix, without its host bits.
+/// Parses an address or prefix and clears the host bits.
 pub(super) fn network(text: &str) -> Option<IpNet> {
     match text.parse::<IpAddr>() {
         Ok(ip) => Some(IpNet::from(ip)),
@@ -191,7 +191,7 @@ pub(super) fn network(text: &str) -> Option<IpNet> {
 }
 
 impl Alias {
-    /// Returns the prefixes of an `ipset`, and any other alias as it is.
+    /// Returns the prefixes of an `ipset`, or the alias itself otherwise.
     pub fn members(&self) -> &[Alias] {
         match self {
             Self::Set(set) => set.members(),
@@ -199,7 +199,7 @@ impl Alias {
         }
     }
 
-    /// Returns the bytes of text that a copy of the alias has.
+    /// Returns the length of the alias's name in bytes.
     pub fn name_len(&self) -> usize {
         match self {
             Self::User(token) => token.as_str().len(),
@@ -209,7 +209,7 @@ impl Alias {
         }
     }
 
-    /// The addresses that it stands for by itself.
+    /// Returns the prefix of a host or address alias.
     pub fn net(&self) -> Option<IpNet> {
         match self {
             Self::Host(_, net) | Self::Net(net) | Self::Beyond(net) => Some(*net),
@@ -217,7 +217,7 @@ impl Alias {
         }
     }
 
-    /// Whether it can be a user's alone: what may use `autogroup:self`.
+    /// Returns whether the alias matches only user-owned nodes, as a source for `autogroup:self` must.
     pub fn is_personal(&self) -> bool {
         matches!(self, Self::User(_) | Self::Group(_) | Self::UsersOf(_) | Self::Role(_) | Self::Member)
     }
@@ -226,7 +226,7 @@ impl Alias {
 /// The direct definition of an alias, which tests compare selectors with.
 #[cfg(test)]
 impl Alias {
-    /// The users whose personal devices it means; `None`: it does not mean users.
+    /// Returns the users whose nodes the alias matches, or `None` if it does not refer to users.
     pub fn users(&self, names: &Names, tailnet: &Tailnet) -> Option<BTreeSet<UserId>> {
         let people = &tailnet.people;
         match self {
@@ -251,7 +251,7 @@ impl Alias {
         }
     }
 
-    /// Whether a device belongs to it by its owner or tags. Addresses and `*` do not count here.
+    /// Returns whether the alias matches a node by owner or tag. Addresses and `*` never match here.
     pub fn owns(&self, users: Option<&BTreeSet<UserId>>, device: &Device) -> bool {
         match self {
             Self::Tag(tag) => device.has_tag(tag),
@@ -265,7 +265,7 @@ impl Alias {
     }
 }
 
-/// The part of an e-mail address after `@`, in small letters, as policies have it once they are read.
+/// Returns the domain of an email address in lowercase, which is how parsed policies store domains.
 pub(super) fn domain_of(email: &str) -> Option<String> {
     email.rsplit_once('@').map(|(_, domain)| domain.to_ascii_lowercase())
 }

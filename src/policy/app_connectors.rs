@@ -1,4 +1,4 @@
-//! App connectors: nodes that resolve the names of some domains for others, and become routers of the addresses.
+//! App connectors: nodes that resolve certain domains for their peers and route to the resulting addresses.
 
 use super::{Policy, PolicyView};
 use quorumscale_state::{DnsName, Node, Owner, State};
@@ -6,7 +6,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-/// The node attribute that says which connectors serve which domains.
+/// The node attribute that assigns domains to connectors.
 pub(super) const APP_CONNECTORS: &str = "tailscale.com/app-connectors";
 
 impl Policy {
@@ -25,10 +25,10 @@ impl Policy {
 }
 
 impl PolicyView {
-    /// Returns for each domain the peer API addresses of the connectors that `viewer` has to ask.
+    /// Returns the peer API addresses of the connectors that `viewer` must query, by domain.
     ///
-    /// Clients ask all of them and take the first answer. If none is online, the offline ones are returned, so that traffic
-    /// does not bypass the connectors.
+    /// Clients query all of them and use the first response. If no connector is online, the offline ones are returned
+    /// so that traffic does not bypass the connectors.
     pub fn connector_resolvers(&self, state: &State, viewer: &Node) -> BTreeMap<DnsName, BTreeSet<SocketAddr>> {
         let [mut online, mut offline] = [const { BTreeMap::<DnsName, BTreeSet<SocketAddr>>::new() }; 2];
         for node in state.app_connectors().filter(|node| self.sees(viewer, node)) {
@@ -38,7 +38,7 @@ impl PolicyView {
             self.domains_of(node).for_each(|domain| _ = found.entry(domain).or_default().insert(address));
         }
         offline.extend(online);
-        // Two connectors would ask each other in a loop.
+        // Otherwise two connectors for the same domain would query each other in a loop.
         self.domains_of(viewer).for_each(|domain| _ = offline.remove(&domain));
         offline
     }
@@ -49,7 +49,7 @@ impl PolicyView {
     }
 }
 
-/// Returns the list in a field. Clients ignore the case of its name.
+/// Returns the strings in a list field. Like clients, this matches the field name case-insensitively.
 fn texts<'a>(app: &'a Value, field: &'a str) -> impl Iterator<Item = &'a str> {
     let fields = app.as_object().into_iter().flatten().filter(move |(name, _)| name.eq_ignore_ascii_case(field));
     fields.filter_map(|(_, list)| list.as_array()).flatten().filter_map(Value::as_str)

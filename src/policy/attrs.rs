@@ -7,26 +7,27 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-/// Attributes of one node, with their values; most have none.
+/// A node's attributes and their values. Most attributes have no values.
 pub type Attributes = BTreeMap<String, Vec<Value>>;
 
-/// No IPv4 address: for networks whose own addresses are those of the tailnet.
+/// Removes the node's IPv4 address, for local networks that overlap the tailnet's range.
 pub(super) const DISABLE_IPV4: &str = "disable-ipv4";
 
-/// On exit nodes: clients suggest them.
+/// Marks an exit node that clients may suggest.
 pub(super) const SUGGEST_EXIT_NODE: &str = "suggest-exit-node";
 
-/// What clients read of their peers, too: whether names below the peer's own are its, and how to greet it.
+/// The attributes that clients also read from their peers: whether subdomains of the peer's name resolve to the peer,
+/// and which handshake to use.
 pub(super) const SHOWN_TO_PEERS: [&str; 2] =
     ["dns-subdomain-resolve", "https://tailscale.com/cap/disable-hybrid-handshakes"];
 
-/// Addresses that no node gets: Tailscale's own services, and ChromeOS's.
+/// The ranges reserved for Tailscale's services and ChromeOS, which are never assigned to nodes.
 const RESERVED: [Ipv4Net; 2] =
     [Ipv4Net::new_assert(Ipv4Addr::new(100, 100, 100, 0), 24), Ipv4Net::new_assert(Ipv4Addr::new(100, 115, 92, 0), 23)];
 
 impl Policy {
-    /// Refuses pools with reserved addresses. It is no part of reading a policy: one that has such a pool and is
-    /// in force already has to stay readable.
+    /// Rejects pools that overlap reserved ranges. This is separate from parsing because a stored policy with such a
+    /// pool must still load.
     pub(super) fn check_pools(&self) -> Result<(), PolicyError> {
         for pool in self.attrs.iter().flat_map(|entry| &entry.pools) {
             if let Some(reserved) = RESERVED.iter().find(|reserved| reserved.contains(pool) || pool.contains(*reserved))
@@ -40,34 +41,35 @@ impl Policy {
         Ok(())
     }
 
-    /// Whether the policy says which exit nodes clients suggest. Else they suggest all that they may use.
+    /// Returns whether the policy selects the exit nodes to suggest. If not, clients may suggest any that they can use.
     pub(super) fn picks_suggested(&self) -> bool {
         self.attrs.iter().flat_map(|entry| &entry.attributes).any(|name| name == SUGGEST_EXIT_NODE)
     }
 
-    /// Whether any device may get an attribute.
+    /// Returns whether the policy can assign an attribute to any node.
     pub(super) fn gives_attributes(&self) -> bool {
         !self.attrs.is_empty() || self.randomize_client_port || self.disable_ipv4
     }
 
-    /// Whether any device may get an attribute that shows in what others are told of it.
+    /// Returns whether the policy can assign an attribute that affects how a node appears to its peers.
     pub(super) fn gives_traits(&self) -> bool {
         let mut given = self.attrs.iter().flat_map(|entry| &entry.attributes);
         self.disable_ipv4 || given.any(|name| name == DISABLE_IPV4 || SHOWN_TO_PEERS.contains(&name.as_str()))
     }
 
-    /// Whether it says for any node where its IPv4 address comes from.
+    /// Returns whether any entry of `nodeAttrs` has an `ipPool`.
     pub(super) fn has_ip_pools(&self) -> bool {
         self.attrs.iter().any(|entry| !entry.pools.is_empty())
     }
 
-    /// Returns the pools for a new node's IPv4 address, in order; empty: anywhere. `is_target` tests a name against the node.
+    /// Returns the pools for a new node's IPv4 address in order of preference, or an empty list if there is no
+    /// restriction. `is_target` tests an alias against the node.
     pub(super) fn ip_pools(&self, is_target: impl Fn(&Alias) -> bool + Copy) -> Vec<Ipv4Net> {
         let entries = self.attrs.iter().filter(|entry| !entry.pools.is_empty());
         entries.filter(|entry| entry.targets.iter().any(is_target)).flat_map(|entry| entry.pools.clone()).collect()
     }
 
-    /// Returns the attributes of a device. `is_target` tests a name against the device.
+    /// Returns a node's attributes. `is_target` tests an alias against the node.
     pub(super) fn attributes(&self, is_target: impl Fn(&Alias) -> bool + Copy) -> Attributes {
         let mut attributes = Attributes::new();
         for entry in &self.attrs {

@@ -1,4 +1,4 @@
-//! `autoApprovers`: routes that need no administrator.
+//! `autoApprovers`: routes that are approved without an administrator.
 
 use super::Policy;
 use super::document_rules::Approver;
@@ -8,9 +8,9 @@ use quorumscale_state::{Owner, UserId};
 use std::collections::BTreeSet;
 
 impl Policy {
-    /// Whether a node with this owner may have this route: one that is part of a prefix
-    /// which the owner may have, or an exit route. The prefixes `0.0.0.0/0` and `::/0` cover other routes only for app
-    /// connectors, whose routes are not known in advance.
+    /// Returns whether a subnet or exit route is approved automatically for this owner. An entry for a prefix also
+    /// covers its subnets. The exceptions are `0.0.0.0/0` and `::/0`, which cover subnets only for app connectors,
+    /// whose routes are not known in advance.
     pub(super) fn approves(&self, tailnet: &Tailnet, owner: &Owner, route: IpNet, is_connector: bool) -> bool {
         let mut seen_groups = BTreeSet::new();
         let is_user =

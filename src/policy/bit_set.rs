@@ -27,18 +27,18 @@ impl BitSet {
         full * 64 + self.0.get(full).map_or(0, |word| word.trailing_ones() as usize)
     }
 
-    /// Whether they have a number in common.
+    /// Returns whether the two sets intersect.
     pub fn meets(&self, other: &Self) -> bool {
         self.0.iter().zip(&other.0).any(|(a, b)| a & b != 0)
     }
 
-    /// Whether the other set has all of its numbers.
+    /// Returns whether this set is a subset of `other`.
     pub fn is_within(&self, other: &Self) -> bool {
         let words = self.0.iter().enumerate();
         words.into_iter().all(|(place, word)| word & !other.0.get(place).copied().unwrap_or_default() == 0)
     }
 
-    /// How many numbers it has.
+    /// Returns the number of elements.
     pub fn len(&self) -> usize {
         self.0.iter().map(|word| word.count_ones() as usize).sum()
     }
@@ -56,7 +56,7 @@ impl BitSet {
         self.0.iter_mut().zip(&other.0).for_each(|(a, b)| *a |= b);
     }
 
-    /// Ascending.
+    /// Iterates over the elements in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = usize> + '_ {
         self.0.iter().enumerate().flat_map(|(place, &word)| {
             let mut rest = word;

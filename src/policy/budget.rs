@@ -15,7 +15,7 @@ const BASE_BYTES: usize = 128 << 20;
 const STEPS_PER_RECORD: usize = 10_000;
 const BYTES_PER_RECORD: usize = 4 << 10;
 
-/// The work that a check, comparison or explanation may still do.
+/// The remaining work allowed for a check, comparison or explanation.
 #[derive(Debug)]
 pub struct Budget {
     max_steps: usize,
@@ -41,7 +41,7 @@ impl Cancellation {
     }
 }
 
-/// Why work was stopped.
+/// The reason that work was stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum OverBudget {
     #[error("the request needs more than the limit of {0} evaluation steps")]

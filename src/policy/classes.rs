@@ -1,8 +1,7 @@
-//! Devices in classes that the policy cannot tell apart, kept up as they change.
+//! Groups nodes into classes that the policy treats identically, and updates the classes incrementally.
 //!
-//! Who sees whom, and which rules a device gets, hangs on its class only. A device
-//! that joins a class which is there adds its addresses to the lists of the sources
-//! that the class is one of, and nothing is compiled.
+//! A node's peers and rules depend only on its class. When a node joins an existing class, its addresses are added to
+//! the source lists that include the class, and nothing is recompiled.
 
 mod budgeted;
 mod reclassify;
@@ -25,64 +24,65 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// Empty classes that are kept beside as many as are in use: someone may come back.
+/// The number of empty classes to tolerate beyond the number in use. Empty classes are kept because nodes may rejoin
+/// them.
 pub(super) const SPARE_CLASSES: usize = 256;
 
-/// The number of a class: the same in all [`Classes`] of one [`Program`].
+/// A class's number, which is the same in all [`Classes`] that share a [`Program`].
 pub(super) type ClassId = usize;
 
-/// Stamps of classes are never used again.
+/// The next class stamp. Stamps are never reused.
 static NEXT_STAMP: AtomicU64 = AtomicU64::new(1);
 
-/// All devices, by class. Cloning is cheap.
+/// All nodes, grouped by class. Cloning is cheap.
 #[derive(Clone, Debug)]
 pub(super) struct Classes {
     pub program: Arc<Program>,
     pub people: UserIndex,
-    /// What holds for the devices of each user.
+    /// The selectors that match each user's nodes.
     user_bits: IdMap<UserId, BitSet>,
     nodes: IdMap<NodeId, Arc<ClassifiedDevice>>,
     of_user: OrdSet<(UserId, NodeId)>,
-    /// Devices with approved routes, exit routes included.
+    /// The nodes with approved subnet or exit routes.
     pub routers: OrdSet<NodeId>,
     classes: IdMap<ClassId, Arc<Class>>,
-    /// By class: another one when its rules may read differently; 0 if there is no such class. One new device changes the
-    /// rules of many classes, and to copy all stamps costs less than to copy those classes.
+    /// A stamp for each class that changes whenever its rules may have changed, or 0 if the class does not exist. A new
+    /// node affects the rules of many classes, and copying all stamps is cheaper than copying those classes.
     stamps: Arc<Vec<u64>>,
     sources: Vector<Arc<SourceSet>>,
-    /// What `*` means as a source beside [`TAILNET`], and how many devices make it so.
+    /// The ranges outside [`TAILNET`] that `*` includes as a source, each with the number of nodes that contribute it.
     beyond: OrdMap<Range, u32>,
-    /// The classes of one user's devices, where rules tell them from those of others.
+    /// Each user's classes, for users whose nodes have per-user rules.
     own_classes: OrdMap<UserId, Vec<ClassId>>,
     empty: usize,
 }
 
-/// A device in its class.
+/// A node and its class.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct ClassifiedDevice {
     pub device: Device,
     pub class: ClassId,
 }
 
-/// Devices that the policy cannot tell apart.
+/// A set of nodes that the policy treats identically.
 #[derive(Clone, Debug)]
 pub(super) struct Class {
     pub shape: Arc<ClassTraits>,
     pub nodes: OrdSet<NodeId>,
-    /// Made when first asked for.
+    /// Computed on first use.
     filter: Stamped<Arc<ClassFilter>>,
     ssh: Stamped<Arc<str>>,
     pub attributes: OnceLock<Arc<Attributes>>,
 }
 
 impl ClassTraits {
-    /// Whether its devices are among these sources.
+    /// Returns whether the given source set includes this class.
     pub fn is_from(&self, source: usize) -> bool {
         self.from.has(source)
     }
 }
 
-/// What has to be made anew.
+/// The cached data that an update has invalidated.
 #[derive(Default)]
 struct StaleClasses {
     sources: BTreeMap<usize, BTreeSet<u64>>,
@@ -92,7 +92,7 @@ struct StaleClasses {
 }
 
 impl Classes {
-    /// No devices.
+    /// Compiles the policy, without any nodes.
     fn new(policy: &Policy) -> Self {
         Self::without_devices(Program::new(policy))
     }
@@ -115,7 +115,7 @@ impl Classes {
         }
     }
 
-    /// The users and devices of a tailnet.
+    /// Classifies the nodes of a tailnet.
     pub fn of(policy: &Policy, tailnet: Tailnet) -> Self {
         let mut classes = Self::new(policy);
         let people = tailnet.people.into_iter().map(|person| (person.id, Some(person)));
@@ -124,8 +124,7 @@ impl Classes {
         classes
     }
 
-    /// Takes over what became of some users and devices. `false`: the policy says
-    /// the same of all.
+    /// Applies changes to users and nodes. Returns false if none of the changes affect the policy.
     pub fn update(
         &mut self,
         people: impl Iterator<Item = (UserId, Option<Person>)>,
@@ -145,7 +144,7 @@ impl Classes {
             self.name(user, &mut dirty);
         }
         for (id, device) in devices {
-            // Most changes of nodes are of no interest to the policy.
+            // Most node changes are irrelevant to the policy.
             if self.nodes.get(&id).map(|known| &known.device) == device.as_ref() {
                 continue;
             }
@@ -155,7 +154,7 @@ impl Classes {
         dirty.changed
     }
 
-    /// Whether so many classes are empty that it is better to start again.
+    /// Returns whether so many classes are empty that the classification should be rebuilt.
     pub fn is_sparse(&self) -> bool {
         self.empty > SPARE_CLASSES + (self.classes.len() - self.empty)
     }
@@ -177,28 +176,28 @@ impl Classes {
         self.stamps.get(class).copied().unwrap_or_default()
     }
 
-    /// The packet filter of a class.
+    /// Returns the packet filter of a class.
     pub fn filter(&self, class: ClassId) -> Arc<ClassFilter> {
         self.class(class).filter.get_or_make(self.stamp(class), || Arc::new(ClassFilter::new(self, class)))
     }
 
-    /// The SSH policy of a class whose devices all have the same one.
+    /// Returns the cached SSH policy of a class. Only valid if all its nodes have the same SSH policy.
     pub fn ssh(&self, class: ClassId, make: impl FnOnce() -> Arc<str>) -> Arc<str> {
         self.class(class).ssh.get_or_make(self.stamp(class), make)
     }
 
-    /// Whether there ever was a device of this class.
+    /// Returns whether the class exists, even if it is now empty.
     pub fn has_class(&self, class: ClassId) -> bool {
         self.classes.contains_key(&class)
     }
 
-    /// Whether class numbers mean the same in both.
+    /// Returns whether both use the same class numbering.
     pub fn is_like(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.program, &other.program)
     }
 
-    /// Nodes that are not the same, with their classes in this and in the other one.
-    /// The work follows the differences.
+    /// Returns the nodes that differ, with their classes in `self` and in `other`. The cost is proportional to the
+    /// number of differences.
     pub fn moved<'c>(
         &'c self,
         other: &'c Self,
@@ -207,14 +206,14 @@ impl Classes {
         self.nodes.diff(&other.nodes).into_iter().map(move |(id, old, new)| (id, class(old), class(new)))
     }
 
-    /// Classes of the other one whose rules may read differently than in this one.
+    /// Returns the classes of `other` whose rules may differ from those in `self`.
     pub fn with_changed_rules<'c>(&'c self, other: &'c Self) -> impl Iterator<Item = ClassId> + 'c {
         let stamps = if Arc::ptr_eq(&self.stamps, &other.stamps) { &[] } else { other.stamps.as_slice() };
         let changed = stamps.iter().enumerate().filter(|(class, stamp)| **stamp != 0 && **stamp != self.stamp(*class));
         changed.map(|(class, _)| class)
     }
 
-    /// All classes, some of them without devices.
+    /// Returns all classes, including empty ones.
     pub fn classes(&self) -> impl Iterator<Item = (ClassId, &Arc<Class>)> {
         self.classes.iter()
     }
@@ -223,7 +222,7 @@ impl Classes {
         self.nodes.iter().map(|(id, placed)| (id, placed.class))
     }
 
-    /// What `*` means as a source beside [`TAILNET`].
+    /// Returns the ranges outside [`TAILNET`] that `*` includes as a source.
     pub fn beyond(&self) -> impl Iterator<Item = &Range> {
         self.beyond.keys()
     }
@@ -232,20 +231,20 @@ impl Classes {
         &self.sources[source]
     }
 
-    /// The devices of a user.
+    /// Returns a user's nodes.
     pub fn devices_of(&self, user: UserId) -> impl Iterator<Item = &Device> {
         let all = self.of_user.range((user, NodeId(0))..=(user, NodeId(u64::MAX)));
         all.filter_map(|(_, id)| self.nodes.get(id)).map(|placed| &placed.device)
     }
 
-    /// Whether devices of one class may reach those of the other, or the other way round.
+    /// Returns whether either class may reach the other.
     pub fn see_each_other(&self, a: ClassId, b: ClassId) -> bool {
         let (a, b) = (&self.class(a).shape, &self.class(b).shape);
         let own = || a.own.is_some() && a.own == b.own && !(a.own_lines.is_empty() && b.own_lines.is_empty());
         a.from.meets(&b.to) || b.from.meets(&a.to) || own()
     }
 
-    /// All classes with devices that see, and are seen by, those of this one.
+    /// Returns the classes that are visible to this class. Visibility is symmetric.
     pub fn seen_by(&self, class: ClassId) -> BitSet {
         let shape = &self.class(class).shape;
         let mut all = BitSet::default();
@@ -257,7 +256,7 @@ impl Classes {
         all
     }
 
-    /// The addresses of a set of sources.
+    /// Returns the address list of a source set.
     pub fn list(&self, source: usize) -> &Arc<SourceList> {
         let state = &self.sources[source];
         state.list.get_or_init(|| {
@@ -273,7 +272,7 @@ impl Classes {
         })
     }
 
-    /// The devices of some classes, class by class.
+    /// Returns the nodes of the given classes, grouped by class.
     pub fn nodes_of<'c>(&'c self, classes: &'c BitSet) -> impl Iterator<Item = NodeId> + 'c {
         classes.iter().flat_map(|class| self.class(class).nodes.iter().copied())
     }
@@ -293,7 +292,7 @@ impl Classes {
         nodes.filter(|(_, placed)| classes.has(placed.class)).flat_map(|(_, placed)| placed.device.ranges())
     }
 
-    /// A user is named otherwise: their devices may be others to the policy.
+    /// Recomputes a user's selectors, and reclassifies the user's nodes if they changed.
     fn name(&mut self, user: UserId, dirty: &mut StaleClasses) {
         let bits = self.people.bits(user, &self.program.selectors);
         if self.user_bits.get(&user) == bits.as_ref() {
@@ -353,8 +352,8 @@ impl Classes {
         }
     }
 
-    /// Keeps what `*` means as a source: all subnets behind routers, and addresses of
-    /// devices outside the usual ranges.
+    /// Updates the ranges that `*` includes as a source: all routed subnets, and node addresses outside the standard
+    /// ranges.
     fn count_beyond(
         &mut self,
         old: Option<&ClassifiedDevice>,
@@ -379,14 +378,14 @@ impl Classes {
         }
     }
 
-    /// The selectors that hold for a device.
+    /// Returns the selectors that match a node.
     pub fn bits_of(&self, device: &Device) -> BitSet {
         let mut bits = device.user().and_then(|user| self.user_bits.get(&user)).cloned().unwrap_or_default();
         self.program.selectors.of_device(device, &mut bits);
         bits
     }
 
-    /// A new class gets the `preferred` number if that is free.
+    /// Returns a node's class, creating it if necessary. A new class gets the `preferred` number if that is free.
     fn class_for(&mut self, device: &Device, preferred: Option<ClassId>) -> ClassId {
         let (id, shape) = self.program.class(self.bits_of(device), device.user(), preferred);
         if !self.classes.contains_key(&id) {
@@ -407,7 +406,7 @@ impl Classes {
         id
     }
 
-    /// Tells the sources of a new class.
+    /// Adds a new class to the source sets that it is related to.
     fn register_class(&mut self, id: ClassId, shape: &ClassTraits) {
         for (sources, set) in [
             (&shape.from, (|source| &mut source.from) as fn(&mut SourceSet) -> &mut Arc<BitSet>),
@@ -427,7 +426,7 @@ impl Classes {
         }
     }
 
-    /// Makes lists anew where they were made, and forgets what was made of them.
+    /// Updates the cached source lists and invalidates the filters and SSH rules derived from them.
     fn settle(&mut self, dirty: &StaleClasses) {
         let mut classes = dirty.classes.clone();
         if dirty.beyond {

@@ -1,4 +1,4 @@
-//! The policy that is in force, applied once to each version of what it is about.
+//! Caches the compiled form of the active policy.
 
 use super::tailnet::{Device, Person, Tailnet};
 use super::{Policy, PolicyView};
@@ -6,32 +6,31 @@ use arc_swap::ArcSwapOption;
 use quorumscale_state::State;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The compiled form of whatever policy is in force, kept up with users and nodes.
+/// The compiled active policy, updated incrementally as users and nodes change.
 #[derive(Default)]
 pub struct CompiledPolicies {
     kept: ArcSwapOption<CompiledPolicy>,
     making: Mutex<()>,
 }
 
-/// What was made of one state.
+/// A policy compiled against one state.
 struct CompiledPolicy {
-    /// The newest state that it is known to be right for.
+    /// The newest state for which `view` is known to be correct.
     state: State,
     view: Arc<PolicyView>,
-    /// What was made of the policy before: readers of a state that is a little older ask for it.
+    /// The previous policy, for readers that hold a slightly older state.
     before: Option<Arc<CompiledPolicy>>,
 }
 
 impl CompiledPolicies {
-    /// The policy that `state` has in force, applied to it. A stored text that this
-    /// release cannot read leaves the last good one in force (with a log line); when
-    /// there is none, nobody sees anybody: it may be a text that forbids, written by
-    /// a newer release.
+    /// Returns the active policy of `state`, applied to its users and nodes. If this release cannot parse the stored
+    /// text, it logs an error and keeps the last valid policy. Without one, it hides all nodes from each other, because
+    /// the text may be a restrictive policy written by a newer release.
     pub fn in_force(&self, state: &State) -> Arc<PolicyView> {
         if let Some(kept) = self.kept.load().as_ref().filter(|kept| kept.state.index() == state.index()) {
             return kept.view.clone();
         }
-        // Many streams ask at once: one makes it, the others find it.
+        // Many streams call this concurrently. One compiles the view, and the others reuse it.
         let _one = self.making.lock().unwrap_or_else(PoisonError::into_inner);
         let kept = self.kept.load_full();
         let has_policy = |kept: &Arc<CompiledPolicy>| kept.state.policy_version() == state.policy_version();
@@ -56,7 +55,7 @@ impl CompiledPolicies {
         view
     }
 
-    /// A reader with an older view must not take the newer one from the others.
+    /// Caches a view, unless the cache already holds one for a newer state.
     fn keep(
         &self,
         state: &State,
@@ -71,17 +70,17 @@ impl CompiledPolicies {
 }
 
 impl CompiledPolicy {
-    /// Another policy, applied to `state` with the devices that this one has, instead of all nodes' records.
+    /// Applies a different policy to `state`, reusing the cached nodes instead of reading every node record.
     fn with_policy(&self, state: &State, policy: Arc<Policy>) -> PolicyView {
         let view = self.at(state).with_policy(policy);
-        // The policy says which of these are connectors.
+        // Which of these nodes are app connectors depends on the policy.
         let offering = state.app_connectors().filter(|node| state.is_authorized(node));
         let devices = offering.map(|node| (node.id, Some(Device::of(state, node, &view.policy))));
         view.updated(std::iter::empty(), devices).unwrap_or(view)
     }
 
-    /// Where users and nodes became others. The work follows what changed between the
-    /// two states, whichever of them is newer.
+    /// Returns the view for `state`, which may be older or newer than the cached state. The cost is proportional to the
+    /// differences between the two.
     fn at(&self, state: &State) -> Arc<PolicyView> {
         let people = self.state.differing_users(state).filter_map(|(old, new)| {
             let person = new.map(Person::of);

@@ -1,4 +1,4 @@
-//! From one application of a policy to the next: whose view of the others changed.
+//! Compares two policy views to find the viewers that a change affects.
 
 use super::bit_set::BitSet;
 use super::classes::ClassId;
@@ -8,53 +8,52 @@ use quorumscale_state::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// What is different in one view from another. The work follows the differences and
-/// the number of classes.
+/// The differences between two views. The cost is proportional to the differences and the number of classes.
 pub struct ViewDiff {
     old: Arc<PolicyView>,
     new: Arc<PolicyView>,
-    /// Whether both have the same rules, and so the same classes.
+    /// Whether both views have the same rules, and therefore the same class numbering.
     alike: bool,
-    /// Nodes of whom something changed, by their class before and after.
+    /// The changed nodes, grouped by their old and new class.
     groups: Vec<Group>,
-    /// The positions in `groups` by the class before, and by the class after.
+    /// The indexes into `groups`, by old class and by new class.
     by_class: [Vec<Vec<usize>>; 2],
     moved: HashMap<NodeId, ClassMove>,
     plans: Mutex<HashMap<ClassMove, Arc<ClassDiff>>>,
 }
 
-/// A node's class before and after; `None`: it was not, or is not, there.
+/// A node's old and new class. `None` if the node is absent from that view.
 type ClassMove = (Option<ClassId>, Option<ClassId>);
 
-/// Nodes that have the same class before, and the same class after.
+/// Nodes that share both their old and their new class.
 struct Group {
     classes: ClassMove,
     nodes: Vec<NodeId>,
-    /// Those of whom something changed that their viewers are told.
+    /// The nodes with a change that must be sent to their viewers.
     changed: Vec<NodeId>,
 }
 
-/// A plan looks at all groups if there are at most this many, and at those of the visible classes otherwise.
+/// With at most this many groups, a plan scans all of them. Otherwise it scans only those of the visible classes.
 const FEW_GROUPS: usize = 8;
 
-/// What the viewers of one class are to be told.
+/// The updates for the viewers in one class.
 #[derive(Debug, Default)]
 pub struct ClassDiff {
-    /// Changed nodes that they see as before.
+    /// The changed nodes that remain visible.
     pub seen: Vec<NodeId>,
-    /// Nodes that came into sight, or are out of it.
+    /// The nodes that became visible or invisible.
     pub flipped: Vec<NodeId>,
-    /// Whether their packet filter, SSH rules or attributes may read differently.
+    /// Whether the viewers' packet filter, SSH rules or attributes may have changed.
     pub rules: bool,
-    /// Whether another policy probably changes something for them. This only decides who is served first.
+    /// Whether a new policy probably affects these viewers. This only determines who is served first.
     pub is_urgent: bool,
 }
 
 impl ViewDiff {
-    /// From `old` to `new`; `changed` are nodes of whom something else changed.
+    /// Compares `old` with `new`. `changed` lists nodes that changed in ways unrelated to the policy.
     pub fn new(old: Arc<PolicyView>, new: Arc<PolicyView>, changed: impl Iterator<Item = NodeId>) -> Self {
         let alike = old.classes.is_like(&new.classes);
-        // A node that is not among these has the same class number in both, also if the rules differ.
+        // All other nodes have the same class number in both views, even if the rules differ.
         let mut moved: HashMap<NodeId, ClassMove> =
             old.classes.moved(&new.classes).map(|(id, before, after)| (id, (before, after))).collect();
         let changed: BTreeSet<NodeId> = changed.collect();
@@ -75,13 +74,13 @@ impl ViewDiff {
         Self { old, new, alike, groups, by_class, moved, plans: Mutex::default() }
     }
 
-    /// Whether the rules themselves are others.
+    /// Returns whether the two views have different rules.
     pub fn is_other_policy(&self) -> bool {
         !self.alike
     }
 
-    /// Everybody who may have to be told something, if these are fewer than `enough`. They come class by class, so
-    /// that those with the same plan follow each other.
+    /// Returns all nodes that may need an update, if there are fewer than `enough`. They are grouped by class, so nodes
+    /// with the same plan are adjacent.
     pub fn audience(&self, enough: usize) -> Option<Vec<NodeId>> {
         if !self.alike {
             return None;
@@ -100,7 +99,7 @@ impl ViewDiff {
         Some(self.new.classes.nodes_of(&there).chain(others.map(|(id, _)| *id)).collect())
     }
 
-    /// What one viewer is to be told: made once for all of its class.
+    /// Returns the updates for a viewer. They are computed once per class.
     pub fn plan(&self, viewer: NodeId) -> Arc<ClassDiff> {
         let unmoved = || self.new.class_of(viewer).map_or((None, None), |class| (Some(class), Some(class)));
         let classes = self.moved.get(&viewer).copied().unwrap_or_else(unmoved);
@@ -128,7 +127,7 @@ impl ViewDiff {
             before.iter().flat_map(|class| of(0, class)).chain(new).for_each(add);
         }
         if !self.alike || viewer.0 != viewer.1 {
-            // Nodes that stayed in their classes may come into sight, or leave it, too.
+            // Nodes that kept their class can also become visible or invisible.
             let flipped = before.iter().chain(after.iter()).filter(|class| before.has(*class) != after.has(*class));
             let flipped: BitSet = flipped.filter(|class| self.new.classes.has_class(*class)).collect();
             plan.flipped.extend(self.new.classes.nodes_of(&flipped).filter(|node| !self.moved.contains_key(node)));
@@ -139,7 +138,8 @@ impl ViewDiff {
         plan
     }
 
-    /// Returns whether the viewer's packet rules have the same classes as sources, and the same ports, in both policies.
+    /// Returns whether the viewer's packet rules have the same classes as sources, and the same ports, in both
+    /// policies.
     fn has_similar_filter(&self, viewer: ClassMove) -> bool {
         let (Some(before), Some(after)) = viewer else { return false };
         let [old, new] = [(&self.old.classes, before), (&self.new.classes, after)].map(|(classes, class)| {

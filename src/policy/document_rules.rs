@@ -1,4 +1,4 @@
-//! Rules as a document has them, read but not yet applied to a tailnet.
+//! Parsed rules, before they are applied to a tailnet.
 
 use super::alias::Alias;
 use super::posture::{MachineAttributes, Postures};
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A range of ports, both ends in it.
+/// An inclusive range of ports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Ports {
     pub first: u16,
@@ -23,25 +23,25 @@ impl Ports {
 /// One entry of `acls` or `grants`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rule {
-    /// The section and the place in it, from 0.
+    /// The section name and the rule's zero-based index in it.
     pub number: (&'static str, usize),
     /// Shared by rules with the same `src`, so that it is compiled once.
     pub sources: Arc<[Alias]>,
     pub access: Vec<Access>,
-    /// Capabilities of applications, with their values as JSON.
+    /// Application capabilities and their JSON values.
     pub app: BTreeMap<String, serde_json::Value>,
-    /// Whom the capabilities are for.
+    /// The destinations of the capabilities.
     pub app_destinations: Vec<Alias>,
-    /// Only through routers with one of these tags, where it is not empty.
+    /// If not empty, traffic must go through a router with one of these tags.
     pub via: Arc<[Tag]>,
-    /// Only from machines of one of these postures, where it is not empty.
+    /// If not empty, the source must meet one of these postures.
     pub postures: Postures,
 }
 
-/// What may be reached with one protocol.
+/// The destinations that a rule allows for one protocol.
 #[derive(Clone, Debug)]
 pub(super) struct Access {
-    /// The IP protocol; `None`: TCP, UDP and ICMP.
+    /// The IP protocol, or `None` for TCP, UDP and ICMP.
     pub protocol: Option<u8>,
     pub destinations: Vec<(Alias, Arc<[Ports]>)>,
 }
@@ -54,24 +54,24 @@ pub(super) struct SshRule {
     pub destinations: Vec<Alias>,
     pub users: Vec<SshUser>,
     pub accept_env: Vec<String>,
-    /// As in [`Rule`].
+    /// Same as in [`Rule`].
     pub postures: Postures,
 }
 
-/// How long an approval holds.
+/// How long an SSH approval remains valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CheckPeriod {
     Always,
     For(Duration),
 }
 
-/// Whom a session may log in as.
+/// A local user that a session may log in as.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum SshUser {
     Literal(String),
     /// `autogroup:nonroot`
     NonRoot,
-    /// `localpart:*@domain`: what is before the `@` of the user's own e-mail address.
+    /// `localpart:*@domain`: the part of the user's email address before the `@`.
     LocalPart(String),
 }
 
@@ -80,20 +80,20 @@ pub(super) enum SshUser {
 pub(super) struct NodeAttr {
     pub targets: Vec<Alias>,
     pub attributes: Vec<String>,
-    /// Capabilities of applications, with their values.
+    /// Application capabilities and their values.
     pub app: BTreeMap<String, Vec<serde_json::Value>>,
-    /// Where new nodes get their IPv4 addresses from.
+    /// The pools from which new nodes get their IPv4 addresses.
     pub pools: Vec<Ipv4Net>,
 }
 
-/// One entry of `tests`, as its text has it: a name that means nothing fails the test, not the document.
+/// One entry of `tests`. Names stay unresolved, so an unknown name fails the test instead of the parse.
 #[derive(Clone, Debug)]
 pub(super) struct PolicyTest {
     pub source: String,
     pub protocol: String,
     pub accept: Vec<String>,
     pub deny: Vec<String>,
-    /// What the source's machine is taken to be.
+    /// The posture attributes assumed for the source.
     pub facts: MachineAttributes,
 }
 
@@ -101,23 +101,23 @@ pub(super) struct PolicyTest {
 #[derive(Clone, Debug)]
 pub(super) struct SshTest {
     pub source: String,
-    /// Each with the text that names it.
+    /// Each destination's original text and parsed alias.
     pub destinations: Vec<(String, Alias)>,
     pub accept: Vec<String>,
     pub deny: Vec<String>,
     pub check: Vec<String>,
-    /// As in [`PolicyTest`].
+    /// Same as in [`PolicyTest`].
     pub facts: MachineAttributes,
 }
 
-/// `autoApprovers`: whose routes need no administrator.
+/// `autoApprovers`: the owners whose routes are approved automatically.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Approvers {
     pub routes: Vec<(IpNet, Vec<Approver>)>,
     pub exit: Vec<Approver>,
 }
 
-/// A user, a group or a tag, or any of its kind.
+/// A user, group, tag or autogroup in `autoApprovers`.
 #[derive(Clone, Debug)]
 pub(super) enum Approver {
     User(UserToken),
@@ -127,7 +127,7 @@ pub(super) enum Approver {
     Member,
     /// `autogroup:tagged`
     Tagged,
-    /// `autogroup:admin` and its like.
+    /// A role autogroup, such as `autogroup:admin`.
     Role(String),
 }
 

@@ -1,11 +1,11 @@
-//! Keeps error messages short, however long the names in a policy are and however many of them are wrong.
+//! Keeps error messages short, even if a policy has very long names or many errors.
 
-/// The most bytes of one fault that are shown.
+/// The maximum number of bytes shown for one error.
 const MAX_FAULT: usize = 2000;
-/// The most faults that one message lists.
+/// The maximum number of errors listed in one message.
 const MAX_LISTED: usize = 50;
 
-/// The faults for one message. All are counted, but only the first ones are kept.
+/// The errors for one message. All are counted, but only the first ones are kept.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Faults {
     listed: Vec<String>,
@@ -13,7 +13,7 @@ pub(super) struct Faults {
 }
 
 impl Faults {
-    /// Adds a fault. `describe` is called only if the fault will be listed.
+    /// Adds an error. `describe` is called only if the error will be listed.
     pub fn add(&mut self, describe: impl FnOnce() -> String) {
         if self.listed.len() < MAX_LISTED {
             self.listed.push(shortened(describe()));
@@ -38,7 +38,7 @@ impl Faults {
     }
 }
 
-/// Replaces the middle of a long text with a note. Messages have the rule at their start and the fix at their end.
+/// Replaces the middle of a long message with a note, which keeps the rule at the start and the fix at the end.
 pub(super) fn shortened(text: String) -> String {
     if text.len() <= MAX_FAULT {
         return text;

@@ -1,4 +1,4 @@
-//! HuJSON: JSON with comments and trailing commas, and nothing looser.
+//! Parses HuJSON: JSON with comments and trailing commas, and no other extensions.
 
 use super::PolicyError;
 use super::faults::{Faults, shortened};
@@ -8,12 +8,12 @@ use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 use quorumscale_util::text_file;
 use std::collections::HashSet;
 
-/// What is said to whoever writes policies in YAML, which Headscale read once.
+/// The hint for policies written in YAML, which older Headscale versions accepted.
 const YAML: &str = "; this looks like YAML, and a policy is HuJSON (JSON with comments): convert it, such as with \"yq -o \
                     json . policy.yaml > policy.hujson\"";
 
-/// Whether a text that is no HuJSON is YAML: the first line that says something is `---` or begins with a bare name and
-/// a colon.
+/// Returns whether text that failed to parse looks like YAML: its first significant line is `---`, or starts with a
+/// bare name and a colon.
 fn is_yaml(text: &str) -> bool {
     let first = text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with(['#', '%']));
     first.is_some_and(|line| {
@@ -26,14 +26,14 @@ fn is_yaml(text: &str) -> bool {
 /// The prefix of syntax errors.
 pub(super) const SYNTAX_ERROR: &str = "parsing HuJSON:";
 
-/// A text that was read, for messages with line and column.
+/// A parsed document. It keeps the text so that errors can include a line and column.
 pub(super) struct Document<'a> {
     text: &'a str,
-    /// `None`: nothing but space and comments.
+    /// `None` if the text has only whitespace and comments.
     pub root: Option<Object<'a>>,
 }
 
-/// As strict as the Go implementation that administrators know.
+/// Returns options that are as strict as the Go implementation of HuJSON.
 fn strict() -> ParseOptions {
     ParseOptions {
         allow_comments: true,
@@ -50,7 +50,7 @@ fn strict() -> ParseOptions {
 }
 
 impl<'a> Document<'a> {
-    /// Reads a document whose top is an object, or empty.
+    /// Parses a document, which must be an object or empty.
     pub fn read(text: &'a str) -> Result<Self, PolicyError> {
         let text = text_file::without_mark(text);
         let syntax = |e: jsonc_parser::errors::ParseError| {
@@ -67,12 +67,12 @@ impl<'a> Document<'a> {
         }
     }
 
-    /// An error at this place of the text.
+    /// Returns an error that points at `place`.
     pub fn error(&self, place: &impl Ranged, what: impl std::fmt::Display) -> PolicyError {
         self.located(place, &shortened(what.to_string()))
     }
 
-    /// Returns one error for several faults, the first of which is at `place`.
+    /// Combines several errors into one. `place` is the location of the first.
     pub fn errors(&self, place: &impl Ranged, faults: &Faults) -> PolicyError {
         self.located(place, &faults.join("; "))
     }
@@ -84,13 +84,12 @@ impl<'a> Document<'a> {
         PolicyError::new(format!("{what} (line {line}, column {column})"))
     }
 
-    /// The object's members, where the document chooses the names: each at most once.
+    /// Returns the members of an object with user-defined keys. Rejects duplicate keys.
     pub fn members<'o>(&self, object: &'o Object<'a>) -> Result<Vec<(String, &'o Value<'a>)>, PolicyError> {
         self.unique(object, str::to_owned)
     }
 
-    /// The object's members, where the language has the names: each at most once,
-    /// whatever its case.
+    /// Returns the members of an object with predefined field names. Rejects duplicates, ignoring case.
     pub fn fields<'o>(&self, object: &'o Object<'a>) -> Result<Vec<(String, &'o Value<'a>)>, PolicyError> {
         self.unique(object, str::to_ascii_lowercase)
     }
@@ -112,7 +111,7 @@ impl<'a> Document<'a> {
         Ok(members)
     }
 
-    /// A value that must be a list of texts; `what` names it in the error. `null` is the empty list, as in Go.
+    /// Parses a list of strings. `what` names the value in errors. As in Go, `null` is an empty list.
     pub fn strings<'v>(&self, value: &'v Value<'a>, what: &str) -> Result<Vec<(&'v str, &'v Value<'a>)>, PolicyError> {
         let not_texts = |place: &Value| self.error(place, format!("{what} must be a list of texts, [\"…\"]"));
         let array = match value {

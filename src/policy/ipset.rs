@@ -1,4 +1,4 @@
-//! Sets of addresses: prefixes, put together and taken away from each other.
+//! Sets of IP addresses, with union and difference.
 
 use super::alias::Alias;
 use super::ranges::Range;
@@ -6,16 +6,15 @@ use ipnet::{IpNet, Ipv4Subnets, Ipv6Subnets};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::OnceLock;
 
-/// How many ranges one set may have: each is one or several entries in the filters of
-/// the nodes that it concerns.
+/// The maximum number of ranges in a set. Each range adds at least one entry to the filters of the affected nodes.
 pub(super) const MAX_RANGES: usize = 1000;
 
 /// An entry of `ipsets`. All rules that name it share one copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct IpSet {
-    /// What was added as addresses, prefixes and hosts.
+    /// The ranges that come from addresses, prefixes and hosts.
     pub plain: AddressSet,
-    /// What is left of `autogroup:internet`: behind exit nodes.
+    /// The ranges that come from `autogroup:internet`, which are reached through exit nodes.
     pub internet: AddressSet,
     /// Computed on first use, because one range can have hundreds of prefixes.
     members: OnceLock<Vec<Alias>>,
@@ -40,10 +39,10 @@ impl IpSet {
     }
 }
 
-/// Addresses, as ranges that are in order and do not touch.
+/// A set of addresses, stored as sorted, non-adjacent ranges.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct AddressSet {
-    /// Of both families, which a flag tells apart.
+    /// Each range is `(is_ipv6, first, last)`.
     ranges: Vec<(bool, u128, u128)>,
 }
 
@@ -69,7 +68,7 @@ impl AddressSet {
         self.ranges.shrink_to_fit();
     }
 
-    /// Takes all addresses of another set away.
+    /// Removes all addresses of another set.
     pub fn remove(&mut self, other: &Self) {
         let mut left = Vec::new();
         let mut holes = other.ranges.as_slice();
@@ -77,7 +76,7 @@ impl AddressSet {
             while holes.first().is_some_and(|hole| (hole.0, hole.2) < (v6, first)) {
                 holes = &holes[1..];
             }
-            // `None`: a hole ends at the highest address.
+            // Becomes `None` if a hole ends at the highest address.
             let mut next = Some(first);
             for &(_, from, to) in holes.iter().take_while(|hole| (hole.0, hole.1) <= (v6, last)) {
                 left.extend(next.filter(|next| *next < from).map(|next| (v6, next, from - 1)));
@@ -101,23 +100,23 @@ impl AddressSet {
         self.ranges.first() == Some(&(false, 0, u32::MAX.into())) || self.ranges.last() == Some(&(true, 0, u128::MAX))
     }
 
-    /// The ranges, in order.
+    /// Returns the ranges in ascending order.
     pub fn ranges(&self) -> impl Iterator<Item = Range> + '_ {
         self.ranges.iter().map(|&(v6, first, last)| Range { first: address(v6, first), last: address(v6, last) })
     }
 
-    /// How many ranges it has.
+    /// Returns the number of ranges.
     pub fn len(&self) -> usize {
         self.ranges.len()
     }
 
-    /// The same addresses as prefixes.
+    /// Converts the set to a list of prefixes.
     pub fn prefixes(&self) -> Vec<IpNet> {
         let of_range = |range: Range| -> Vec<IpNet> {
             match (range.first, range.last) {
                 (IpAddr::V4(first), IpAddr::V4(last)) => Ipv4Subnets::new(first, last, 0).map(IpNet::V4).collect(),
                 (IpAddr::V6(first), IpAddr::V6(last)) => Ipv6Subnets::new(first, last, 0).map(IpNet::V6).collect(),
-                // Both ends are made of the same family.
+                // Unreachable, because both ends of a range have the same family.
                 _ => Vec::new(),
             }
         };
@@ -144,7 +143,7 @@ fn bounds(range: Range) -> (bool, u128, u128) {
 fn address(v6: bool, bits: u128) -> IpAddr {
     match v6 {
         true => Ipv6Addr::from_bits(bits).into(),
-        // The cast keeps everything: IPv4 ranges are made of 32-bit numbers.
+        // The cast is lossless, because IPv4 ranges hold 32-bit values.
         false => Ipv4Addr::from_bits(bits as u32).into(),
     }
 }

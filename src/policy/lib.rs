@@ -1,4 +1,4 @@
-//! The access policy: which nodes see each other, what they may send, and who owns which tag.
+//! The access policy: which nodes see each other, which traffic is allowed, and who owns each tag.
 //!
 //! This crate is pure, like `quorumscale_state`. Each replica compiles the replicated text for itself, in these steps:
 //!
@@ -93,13 +93,12 @@ use users::UserToken;
 #[doc(hidden)]
 pub use self::{ClassDiff as Plan, CompiledPolicies as Policies, PeerVisibility as Told, ViewDiff as Step};
 
-/// A policy that was read and found good. The default one has no rules, so
-/// everybody may reach everything, and no tags.
+/// A parsed, valid policy. The default policy has no rules, so it allows all traffic, and defines no tags.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
     names: Arc<Names>,
     tag_owners: BTreeMap<Tag, Vec<TagGranter>>,
-    /// `None`: neither `acls` nor `grants` is there, and everything is allowed.
+    /// `None` if the policy has neither `acls` nor `grants`, which allows all traffic.
     rules: Option<Vec<Rule>>,
     ssh: Vec<SshRule>,
     attrs: Vec<NodeAttr>,
@@ -112,28 +111,28 @@ pub struct Policy {
     has_postures: bool,
     /// The expanded size in entries (see `parse::expansion`).
     size: usize,
-    /// Nobody sees anybody: for when there is a policy, but it cannot be read.
+    /// Hides all nodes from each other. Set when the stored policy cannot be parsed.
     closed: bool,
 }
 
-/// The longest text of a policy, in bytes: it is replicated, and read by every replica.
+/// The maximum size of a policy, in bytes. Every replica stores and parses the text.
 pub const MAX_TEXT: usize = 4 << 20;
 
-/// Returns whether a text can be the name of an identity provider in `group:NAME@PROVIDER`.
+/// Returns whether `text` is a valid identity provider name for `group:NAME@PROVIDER`.
 pub fn is_provider_name(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
 }
 
-/// Who may give a tag to nodes.
+/// An owner in `tagOwners`, who may assign the tag to nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum TagGranter {
     User(UserToken),
     Group(String),
-    /// Whoever may give that tag.
+    /// The owners of another tag.
     Tag(Tag),
     /// `autogroup:member`: every user.
     Member,
-    /// `autogroup:admin` and its like.
+    /// A role autogroup, such as `autogroup:admin`.
     Role(String),
 }
 
@@ -157,16 +156,16 @@ impl PolicyError {
 }
 
 impl Policy {
-    /// Whether `tagOwners` has the tag at all.
+    /// Returns whether `tagOwners` defines the tag.
     pub fn defines_tag(&self, tag: &Tag) -> bool {
         self.tag_owners.contains_key(tag)
     }
 
-    /// Whether `tagOwners` lets this user give the tag to a node.
+    /// Returns whether `tagOwners` allows the user to assign the tag to a node.
     pub fn may_own(&self, state: &State, user: UserId, tag: &Tag) -> bool {
         let Some(access) = state.user(user).map(|user| &user.access) else { return false };
         let is_user = |token: &UserToken| token.resolve(state).is_some_and(|named| named.id == user);
-        // Tags may own each other in a circle: each is looked at once.
+        // Tag ownership can be cyclic, so visit each tag only once.
         let (mut seen, mut todo) = (BTreeSet::from([tag]), vec![tag]);
         let mut seen_groups = BTreeSet::new();
         while let Some(tag) = todo.pop() {
@@ -194,8 +193,8 @@ impl Policy {
         false
     }
 
-    /// Whether somebody who has the tags in `held` may give this one: it is one of them, or `tagOwners`
-    /// lets one of them own it, directly or through other tags.
+    /// Returns whether a holder of the tags in `held` may assign `tag`. This is the case if `held` contains it, or if
+    /// one of the held tags owns it, directly or through other tags.
     pub fn may_tags_own(&self, held: &BTreeSet<Tag>, tag: &Tag) -> bool {
         let (mut seen, mut todo) = (BTreeSet::from([tag]), vec![tag]);
         while let Some(tag) = todo.pop() {
@@ -213,14 +212,13 @@ impl Policy {
         false
     }
 
-    /// Reads a text that is to be put in force, and refuses it where it would not act
-    /// as it says: it does not parse, names a user in a way that fits several, has
-    /// parts that this server does not act on, or fails its own tests.
+    /// Parses and validates a policy before it is applied. Fails if the policy is malformed, has an ambiguous user
+    /// name, uses an unsupported feature, or fails its own tests.
     pub fn check(text: &str, state: &State) -> Result<Self, PolicyError> {
         Self::check_within(text, state, &Budget::of(state))
     }
 
-    /// As [`Policy::check`], with the caller's budget.
+    /// Like [`Policy::check`], with the caller's budget.
     pub fn check_within(text: &str, state: &State, budget: &Budget) -> Result<Self, PolicyError> {
         let policy = Self::check_text(text, state, budget)?;
         policy.check_domains(&state.users().filter_map(|user| alias::domain_of(&user.email)).collect())?;
@@ -230,8 +228,8 @@ impl Policy {
         Ok(policy)
     }
 
-    /// As [`Policy::check`], for the first policy of a cluster, whose users may be yet to come: domains that none of
-    /// them has, and tests that fail, are no fault then.
+    /// Like [`Policy::check`], for a cluster's first policy. Its users may not exist yet, so this skips the domain
+    /// check and the policy's tests.
     pub fn check_first(text: &str, state: &State) -> Result<Self, PolicyError> {
         Self::check_text(text, state, &Budget::of(state))
     }
@@ -247,8 +245,8 @@ impl Policy {
         Ok(policy)
     }
 
-    /// Refuses a text of nothing but spaces and comments. [`Policy::parse`] takes it for a policy that allows
-    /// everything, but where another one is in force it is a file that somebody failed to write.
+    /// Rejects a policy that contains only whitespace and comments. [`Policy::parse`] treats it as allowing all
+    /// traffic, but an empty file that replaces an active policy is most likely a mistake.
     pub fn refuse_empty(text: &str) -> Result<(), PolicyError> {
         match hujson::Document::read(text)?.root {
             Some(_) => Ok(()),
@@ -256,7 +254,7 @@ impl Policy {
         }
     }
 
-    /// Refuses by name what is understood but not acted on.
+    /// Rejects role autogroups that parse but that this server does not support.
     fn check_supported(&self) -> Result<(), PolicyError> {
         let in_rules = self.aliases().filter_map(|alias| match alias {
             Alias::Role(role) => Some(role),
@@ -280,17 +278,17 @@ impl Policy {
         }
     }
 
-    /// Whether it has `tests` or `sshTests`.
+    /// Returns whether the policy has `tests` or `sshTests`.
     pub fn has_tests(&self) -> bool {
         !self.tests.is_empty() || !self.ssh_tests.is_empty()
     }
 
-    /// Whether a rule asks what machine its source is.
+    /// Returns whether any rule has a source posture.
     fn asks_postures(&self) -> bool {
         self.has_postures
     }
 
-    /// All names in rules and node attributes.
+    /// Returns all aliases in rules and node attributes.
     fn aliases(&self) -> impl Iterator<Item = &Alias> {
         let from_rules = self.rules.iter().flatten().flat_map(|rule| {
             let accessed = rule.access.iter().flat_map(|access| access.destinations.iter().map(|(alias, _)| alias));
@@ -300,7 +298,8 @@ impl Policy {
         from_rules.chain(from_ssh).chain(self.attrs.iter().flat_map(|entry| &entry.targets))
     }
 
-    /// Refuses a domain that is none of the tailnet's. Here those are the domains of its users' e-mail addresses.
+    /// Rejects domains that do not belong to the tailnet. The tailnet's domains are those of its users' email
+    /// addresses.
     fn check_domains(&self, own: &BTreeSet<String>) -> Result<(), PolicyError> {
         let domains = self.aliases().filter_map(|alias| match alias {
             Alias::UsersOf(domain) => Some(domain),
@@ -320,7 +319,7 @@ impl Policy {
         Ok(())
     }
 
-    /// Refuses a policy that names a user in a way that fits several.
+    /// Rejects user names that match more than one user.
     fn check_users(&self, state: &State, budget: &Budget) -> Result<(), PolicyError> {
         let in_owners = self.tag_owners.values().flatten().filter_map(|owner| match owner {
             TagGranter::User(token) => Some(token),
@@ -330,7 +329,7 @@ impl Policy {
             Alias::User(token) => Some(token),
             _ => None,
         });
-        // A search among all users for each name would be quadratic, so only texts that several users have are searched.
+        // Scanning all users for every name would be quadratic, so only scan for names that several users share.
         let mut index = user_index::UserIndex::default();
         state.users().for_each(|user| _ = index.set(user.id, Some(tailnet::Person::of(user))));
         let (user_count, mut searched) = (state.users().count(), BTreeSet::new());
@@ -352,7 +351,7 @@ impl Policy {
         Ok(())
     }
 
-    /// Nobody sees anybody, and nobody owns a tag.
+    /// Returns a policy that hides all nodes from each other and defines no tags.
     fn closed() -> Self {
         Self { closed: true, ..Self::default() }
     }

@@ -22,7 +22,7 @@ impl<'m> Membership<'m> {
         Self { selectors, names, people }
     }
 
-    /// Returns the selectors that hold for all devices of an owner.
+    /// Returns the selectors that match all nodes of an owner.
     pub fn of_owner(&self, owner: &Owner) -> BitSet {
         let mut bits = match owner {
             Owner::User(user) => self.people.bits(*user, &self.selectors).unwrap_or_default(),
@@ -55,7 +55,7 @@ impl<'m> Membership<'m> {
     }
 }
 
-/// Indexes users by the texts that name them.
+/// Builds an index of users by name, email address and identity.
 pub(super) fn index(people: &[Person]) -> UserIndex {
     let mut index = UserIndex::default();
     people.iter().for_each(|person| _ = index.set(person.id, Some(person.clone())));
@@ -63,7 +63,7 @@ pub(super) fn index(people: &[Person]) -> UserIndex {
 }
 
 impl Device {
-    /// Returns a device without addresses, which only names of users and tags include.
+    /// Returns a node without addresses, which only aliases for users and tags can match.
     pub fn placeholder(owner: &Owner) -> Self {
         Self {
             id: NodeId(0),

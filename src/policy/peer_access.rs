@@ -1,4 +1,4 @@
-//! On which ports one node reaches another, for administrators.
+//! Lists the open ports between two nodes, for administrators.
 
 use super::PolicyView;
 use super::document_rules::Ports;

@@ -1,9 +1,7 @@
-//! What one viewer is told of one peer, where not everybody is told the same: the
-//! routes that go through it.
+//! The parts of a peer's netmap entry that depend on the viewer, mainly its routes.
 //!
-//! A viewer is told of a route when one of the two may send packets to the other: the
-//! viewer to addresses of the route, or those to the viewer. A rule with `via` tells
-//! the way: only through routers with one of its tags.
+//! A viewer receives a route if packets may flow in either direction between the viewer and the route's addresses. A
+//! rule with `via` restricts the route to routers with one of its tags.
 
 use super::attrs::{DISABLE_IPV4, SHOWN_TO_PEERS, SUGGEST_EXIT_NODE};
 use super::classes::{ClassId, ClassifiedDevice};
@@ -15,37 +13,37 @@ use quorumscale_state::{Masquerade, Node, NodeId, Owner, State, Tag};
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
 
-/// What a viewer is told of a peer.
+/// The policy-dependent parts of a peer's netmap entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PeerVisibility {
-    /// Subnet routes that go through it, for this viewer.
+    /// The subnet routes that this viewer reaches through the peer.
     pub routes: Vec<IpNet>,
-    /// Exit routes.
+    /// The exit routes that this viewer may use.
     pub exits: Vec<IpNet>,
-    /// It is shown without its IPv4 address.
+    /// Whether the peer's IPv4 address is hidden.
     pub no_ipv4: bool,
-    /// Attributes of its own that matter to its peers.
+    /// The peer's attributes that other nodes read.
     pub attributes: Vec<&'static str>,
-    /// It is an exit node that the policy leaves out of those that clients suggest.
+    /// Whether the peer is an exit node that the policy excludes from suggestions.
     pub unsuggested: bool,
-    /// The viewer's own source addresses towards a WireGuard peer, if they are not the common ones.
+    /// The viewer's source addresses toward a WireGuard peer, if they override the peer's defaults.
     pub masquerade: Option<Masquerade>,
 }
 
-/// How the viewers of a class reach one route of a router.
+/// How the viewers in a class may reach one route of a router.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RouteAccess {
-    /// By rules that leave the way open.
+    /// Whether a rule without `via` allows the route.
     direct: bool,
-    /// By rules that want a router with one of these tags.
+    /// The `via` tags of each rule that allows the route only through certain routers.
     via: Vec<Arc<[Tag]>>,
 }
 
-/// By the class of the viewer, and the router: one for each of its routes.
+/// The access to each of a router's routes, keyed by viewer class and router.
 pub(super) type RouteAccessByClass = HashMap<(ClassId, NodeId), Arc<[RouteAccess]>>;
 
 impl PolicyView {
-    /// What `viewer` is told of `peer`, which it sees.
+    /// Returns how `peer` appears to `viewer`, which must be able to see it.
     pub fn visibility(&self, state: &State, viewer: NodeId, peer: &Node) -> PeerVisibility {
         let masquerade = peer.wireguard.as_ref().and_then(|peer| peer.masquerade_by_node.get(&viewer)).copied();
         if peer.approved_routes.is_empty() {
@@ -61,12 +59,12 @@ impl PolicyView {
         self.with_traits(peer.id, PeerVisibility { routes, exits, masquerade, ..PeerVisibility::default() })
     }
 
-    /// Whether every viewer is told the same of `peer`: nothing beside what it is.
+    /// Returns whether `peer` appears the same to every viewer, with no policy-dependent parts.
     pub fn is_same_for_all(&self, peer: &Node) -> bool {
         peer.approved_routes.is_empty() && peer.wireguard.is_none() && !self.has_traits(peer.id)
     }
 
-    /// What the node's own client is told of it.
+    /// Returns how a node appears in its own netmap.
     pub fn own_visibility(&self, state: &State, node: &Node) -> PeerVisibility {
         if node.approved_routes.is_empty() {
             return self.with_traits(node.id, PeerVisibility::default());
@@ -78,7 +76,7 @@ impl PolicyView {
         )
     }
 
-    /// Nodes of which not everybody may be told the same. One may be listed twice.
+    /// Returns the nodes whose appearance may depend on the viewer. The list can contain duplicates.
     pub fn special(&self) -> &[NodeId] {
         self.special.get_or_init(|| {
             // All devices of a class have the same attributes.
@@ -90,9 +88,8 @@ impl PolicyView {
         })
     }
 
-    /// The exit routes and the subnet routes of `peer` that `viewer` is told, of all that
-    /// it has. `leads`: whether it is the one router of a route, or of a route among
-    /// routers with one of these tags.
+    /// Filters the `routes` of `peer` to the exit routes and subnet routes that `viewer` receives. `leads` reports
+    /// whether the peer is the chosen router for a route, either overall or among the routers with the given tags.
     pub(super) fn visible_routes(
         &self,
         viewer: NodeId,
@@ -105,7 +102,7 @@ impl PolicyView {
             return told.partition(|route| is_exit(route));
         }
         let reached = if routes.is_empty() { Arc::default() } else { self.reached(viewer, peer, routes) };
-        // A router that has the same route is told who it stands in for.
+        // A standby router for the same route also learns which router is primary.
         let also_has = |route: &IpNet| self.classes.placed(viewer).is_some_and(|own| own.device.routes.contains(route));
         let told = routes.iter().zip(reached.iter()).filter(|(route, reached)| match is_exit(route) {
             true => reached.direct || !reached.via.is_empty(),
@@ -131,7 +128,7 @@ impl PolicyView {
         told
     }
 
-    /// One for each of the routes: made once for all viewers of a class.
+    /// Returns the viewer's access to each of `routes`. The result is cached per viewer class.
     fn reached(&self, viewer: NodeId, peer: NodeId, routes: &[IpNet]) -> Arc<[RouteAccess]> {
         let (Some(class), Some(placed)) = (self.classes.placed(viewer), self.classes.placed(peer)) else {
             return routes.iter().map(|_| RouteAccess::default()).collect();
@@ -140,7 +137,7 @@ impl PolicyView {
         let mut known = self.reached.lock().unwrap_or_else(PoisonError::into_inner);
         let make = || routes.iter().map(|route| self.reach(class, placed, *route)).collect();
         let reached = known.entry((class, peer)).or_insert_with(make);
-        // Whoever reads an older state may ask for other routes than those that were looked at.
+        // A reader with an older state may pass different routes than the cached ones.
         if reached.len() == routes.len() { reached.clone() } else { make() }
     }
 
@@ -175,7 +172,7 @@ impl PolicyView {
                 }
             }
         }
-        // The other way round: the subnet's packets to the viewer.
+        // Check the opposite direction, from the subnet to the viewer.
         let sends = |source: usize| {
             let spec = &program.sources[source];
             spec.everywhere || spec.any || spec.ranges.iter().any(|other| other.overlaps(&range))
@@ -192,8 +189,8 @@ fn is_exit(route: &IpNet) -> bool {
     route.prefix_len() == 0
 }
 
-/// Of the routers of a route with one of these tags, the one that it goes through: one
-/// that is online, and of those the primary one, else the one with the lowest id.
+/// Selects the router for a route among those with one of `tags`. Prefers online routers, then the primary router, then
+/// the lowest ID.
 fn first_router(state: &State, route: IpNet, tags: &[Tag]) -> Option<NodeId> {
     let has_tag = |node: &Node| matches!(&node.owner, Owner::Tags(own) if tags.iter().any(|tag| own.contains(tag)));
     let routers =

@@ -1,12 +1,11 @@
-//! Device posture: what a rule may ask of its sources' machines, by what their
-//! clients report.
+//! Device posture: conditions that a rule places on its sources, based on what their clients report.
 
 use quorumscale_state::Node;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Attributes that clients report, as policies name them.
+/// The attributes that clients report, as spelled in policies.
 pub(super) const ATTRIBUTES: [&str; 6] = [
     "node:os",
     "node:osVersion",
@@ -22,7 +21,7 @@ pub(super) type Posture = Vec<Condition>;
 /// Postures of which one must hold. An empty list accepts every device.
 pub(super) type Postures = Arc<[Arc<Posture>]>;
 
-/// Returns the number of comparisons that evaluate the postures. A long value counts as several.
+/// Returns the number of comparisons needed to evaluate the postures. A long value counts as several.
 pub(super) fn weight(postures: &[Arc<Posture>]) -> usize {
     let of_condition = |condition: &Condition| match &condition.test {
         AttributeTest::IsSet | AttributeTest::NotSet => 1,
@@ -35,21 +34,21 @@ pub(super) fn weight(postures: &[Arc<Posture>]) -> usize {
     postures.iter().flat_map(|posture| posture.iter()).map(of_condition).sum()
 }
 
-/// One condition, `node:os == 'macos'`.
+/// A condition, such as `node:os == 'macos'`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Condition {
     pub attribute: String,
     pub test: AttributeTest,
 }
 
-/// What an attribute must be.
+/// The test that a condition applies to an attribute.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum AttributeTest {
     IsSet,
     NotSet,
     In(Vec<AttributeValue>),
     NotIn(Vec<AttributeValue>),
-    /// Compared as versions.
+    /// This and the following variants compare values as versions.
     Below(AttributeValue),
     AtMost(AttributeValue),
     AtLeast(AttributeValue),
@@ -60,23 +59,23 @@ pub(super) enum AttributeTest {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum AttributeValue {
     Text(String),
-    /// As it is written.
+    /// A number in its original spelling.
     Number(String),
     Bool(bool),
 }
 
-/// What is known of one machine.
+/// The posture attributes of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct MachineAttributes(pub BTreeMap<String, AttributeValue>);
 
 impl MachineAttributes {
-    /// What the node's client reported (docs/contributing/protocol.md, "Hostinfo").
+    /// Returns the attributes that the node's client reported (docs/contributing/protocol.md, "Hostinfo").
     pub fn of(node: &Node) -> Self {
         let reported: serde_json::Value = serde_json::from_str(&node.hostinfo.json).unwrap_or_default();
         let mut facts = BTreeMap::new();
         let mut add = |name: &str, fact: Option<AttributeValue>| fact.map(|fact| facts.insert(name.to_owned(), fact));
         let text = |text: &str| (!text.is_empty()).then(|| AttributeValue::Text(text.to_owned()));
-        // Clients report `macOS`, `iOS`; policies name them in small letters.
+        // Clients report `macOS` and `iOS`, but policies use lowercase.
         add("node:os", text(&node.hostinfo.os.to_lowercase()));
         add("node:osVersion", text(reported["OSVersion"].as_str().unwrap_or_default()));
         let version = node.hostinfo.ipn_version.split(['-', '+']).next().unwrap_or_default();
@@ -92,7 +91,7 @@ impl MachineAttributes {
         self.0.values().map(AttributeValue::weight).max().unwrap_or(1)
     }
 
-    /// Whether all conditions hold. Of an attribute that is not known only `NOT SET` does.
+    /// Returns whether all conditions hold. A missing attribute satisfies only `NOT SET`.
     pub fn meet(&self, posture: &Posture) -> bool {
         posture.iter().all(|condition| {
             let fact = self.0.get(&condition.attribute);
@@ -111,7 +110,7 @@ impl MachineAttributes {
     }
 }
 
-/// Odd minor versions are those that are not released.
+/// Returns the release track of a version. Odd minor versions are unstable.
 fn release_track(version: &str) -> Option<&'static str> {
     let minor: u64 = version.split('.').nth(1)?.parse().ok()?;
     Some(if minor.is_multiple_of(2) { "stable" } else { "unstable" })
@@ -134,7 +133,7 @@ impl AttributeValue {
         }
     }
 
-    /// As versions; `None`: they have no order.
+    /// Compares two values as versions. Returns `None` if either is not a version.
     fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
             (Self::Text(a) | Self::Number(a), Self::Text(b) | Self::Number(b)) => {
@@ -149,8 +148,7 @@ fn is_version(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_digit())
 }
 
-/// Compares numbers between dots, as far as there are any: `10.9` is below `10.15`, and
-/// `6.8.0-45-generic` is `6.8`.
+/// Compares the leading dot-separated numbers: `10.9` is less than `10.15`, and `6.8.0-45-generic` equals `6.8`.
 fn versions(a: &str, b: &str) -> Ordering {
     let numbers = |text: &str| -> Vec<u64> {
         let plain = text.split(|c: char| !c.is_ascii_digit() && c != '.').next().unwrap_or_default();

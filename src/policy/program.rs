@@ -1,5 +1,4 @@
-//! A policy's rules in terms of selectors: what is the same whatever users and
-//! devices there are.
+//! Compiles a policy's rules into selectors. The result is independent of the tailnet's users and nodes.
 
 use super::Policy;
 use super::alias::{Alias, Names};
@@ -13,149 +12,149 @@ use quorumscale_state::{Tag, UserId};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Capabilities whose grant gives the destination one on the source in return.
+/// Pairs of capabilities. Granting the first also grants the second in the opposite direction.
 pub(super) const COMPANIONS: [(&str, &str); 2] = [
     ("tailscale.com/cap/drive", "tailscale.com/cap/drive-sharer"),
     ("tailscale.com/cap/relay", "tailscale.com/cap/relay-target"),
 ];
 
-/// The rules of one policy.
+/// The compiled rules of a policy.
 #[derive(Debug, Default)]
 pub(super) struct Program {
     pub selectors: Selectors,
-    /// Each set of sources that a rule has, once.
+    /// The distinct source sets of all rules.
     pub sources: Vec<Arc<SourceSpec>>,
     pub lines: Vec<CompiledRule>,
     /// The position in `sources` for each entry of `acls` and `grants`.
     pub rule_sources: Vec<usize>,
-    /// Those that ask come first, as in the document otherwise.
+    /// The SSH rules, with `check` rules first and otherwise in document order.
     pub ssh: Vec<CompiledSshRule>,
     index: SelectorIndex,
     known: Mutex<KnownClasses>,
 }
 
-/// The classes that were seen so far: they keep their numbers.
+/// The classes seen so far. A class never changes its number.
 #[derive(Debug, Default)]
 struct KnownClasses {
     by_key: BTreeMap<DeviceKey, (usize, Arc<ClassTraits>)>,
     numbers: BitSet,
 }
 
-/// What the policy knows of a device.
+/// The properties that determine a node's class.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct DeviceKey {
     bits: BitSet,
-    /// The user, where a rule is about each user's own devices.
+    /// The node's user, if a per-user rule such as `autogroup:self` applies.
     own: Option<UserId>,
 }
 
-/// What a class of devices is, whichever are in it.
+/// The properties of a class that do not depend on its members.
 #[derive(Debug)]
 pub(super) struct ClassTraits {
     pub bits: BitSet,
     pub own: Option<UserId>,
-    /// The sources that its devices are among.
+    /// The source sets that include this class.
     pub from: BitSet,
-    /// The sources whose packets may reach it.
+    /// The source sets that may send packets to this class.
     pub to: BitSet,
-    /// The sources that its packet filter names: those, and what it lets through as an exit node.
+    /// The source sets in this class's packet filter: `to`, plus those whose traffic it forwards as an exit node.
     pub filtered: BitSet,
-    /// The sources whose lists have its addresses.
+    /// The source sets whose address lists include this class's addresses.
     pub feeds: BitSet,
-    /// The sources that its SSH rules name.
+    /// The source sets in this class's SSH rules.
     pub ssh: BitSet,
-    /// Lines with a target here, ascending.
+    /// The rules with a destination in this class, in ascending order.
     pub lines: Vec<usize>,
-    /// Lines from the user's own devices.
+    /// The rules that allow traffic from the same user's nodes.
     pub own_lines: Vec<usize>,
 }
 
-/// What a class is found by: lines and sources that ask for a selector.
+/// Maps selectors to the rules and source sets that use them.
 #[derive(Debug, Default)]
 struct SelectorIndex {
-    /// By selector: lines with a target at devices for which it holds.
+    /// For each selector, the rules with a destination that uses it.
     lines_at: Vec<Vec<usize>>,
-    /// Lines that concern every device.
+    /// The rules whose destinations include every node.
     lines_at_all: Vec<usize>,
-    /// Lines from each user's devices to the user's own.
+    /// The rules for traffic between nodes of the same user.
     own_lines: Vec<usize>,
-    /// By selector: sources that such a device is one of.
+    /// For each selector, the source sets that include the matching nodes.
     sources_of: Vec<Vec<usize>>,
-    /// Sources that every device is one of.
+    /// The source sets that include every node.
     sources_of_all: Vec<usize>,
-    /// By selector: sources that have such a device's addresses.
+    /// For each selector, the source sets that list the addresses of the matching nodes.
     fed_by: Vec<Vec<usize>>,
 }
 
-/// Where packets or sessions come from.
+/// The sources of a packet or SSH rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SourceSpec {
-    /// All addresses there are.
+    /// Matches every IP address.
     pub everywhere: bool,
-    /// `*`: the tailnet, and all subnets behind it.
+    /// `*`: the tailnet and all routed subnets.
     pub any: bool,
     pub ranges: BTreeSet<Range>,
-    /// Devices for which one of these holds, with their addresses.
+    /// Selects nodes whose addresses are added to the source list.
     pub owners: SelectorSet,
-    /// Devices that have, or route to, an address of `ranges`.
+    /// Selects nodes that have or route to an address in `ranges`.
     pub places: SelectorSet,
 }
 
-/// One rule for packets or capabilities.
+/// A compiled rule for packets or capabilities.
 #[derive(Debug)]
 pub(super) struct CompiledRule {
     pub from: SourceMatch,
     pub gives: RuleEffect,
     pub targets: Vec<Destination>,
-    /// Whether it is kept where the sources mean nobody at the moment.
+    /// Whether the rule is rendered even if its sources currently match no nodes.
     pub kept_empty: bool,
 }
 
 #[derive(Debug)]
 pub(super) enum SourceMatch {
-    /// By number in [`Program::sources`].
+    /// An index into [`Program::sources`].
     Sources(usize),
-    /// Each user's own devices, for users of whose devices one of these holds; `None`: for all;
-    /// of those the ones with one of these postures, where there are any.
+    /// The nodes of the destination's own user. The selectors limit the rule to certain users, and `None` means all
+    /// users. If there are postures, a source must meet one of them.
     Own(Option<SelectorSet>, Postures),
 }
 
 #[derive(Debug, PartialEq)]
 pub(super) enum RuleEffect {
-    /// `None`: TCP, UDP and ICMP.
+    /// The IP protocol, or `None` for TCP, UDP and ICMP.
     Packets(Option<u8>),
-    /// A JSON object: capabilities and their values.
+    /// A JSON object that maps capabilities to their values.
     Capabilities(Arc<str>),
 }
 
-/// A destination.
+/// A destination of a compiled rule.
 #[derive(Clone, Debug)]
 pub(super) struct Destination {
     pub to: DestinationMatch,
     pub ports: Arc<[Ports]>,
-    /// A device is part of it when one of these holds; `None`: every device is.
+    /// Selects the nodes that are part of the destination. `None` selects all nodes.
     pub here: Option<SelectorSet>,
-    /// [`Selector::Exit`], where exit nodes let packets for it through. They are no part of it: nobody is told of
-    /// them for its sake.
+    /// The number of [`Selector::Exit`], if exit nodes forward packets to this destination. They are not part of the
+    /// destination, so the rule does not make them visible.
     pub passes: Option<usize>,
-    /// Only through routers with one of these tags, where it is not empty.
+    /// If not empty, traffic must go through a router with one of these tags.
     pub via: Arc<[Tag]>,
-    /// Whether it is a part of the internet, behind exit nodes.
+    /// Whether the destination is part of the internet, reached through exit nodes.
     pub beyond: bool,
 }
 
 impl Destination {
-    /// All devices, or those for which one of `here` holds.
+    /// Creates a destination for the nodes that `here` selects, or for all nodes if it is `None`.
     fn at(to: DestinationMatch, ports: Arc<[Ports]>, here: Option<SelectorSet>) -> Self {
         Self { to, ports, here, passes: None, via: Arc::default(), beyond: false }
     }
 
-    /// Whether devices with these bits are part of it.
+    /// Returns whether nodes with these selector bits are part of the destination.
     pub fn is_at(&self, bits: &BitSet) -> bool {
         self.here.as_ref().is_none_or(|here| here.meets(bits))
     }
 
-    /// Whether devices with these bits have to let packets for it in.
+    /// Returns whether nodes with these selector bits must accept packets for the destination.
     pub fn is_let_in_at(&self, bits: &BitSet) -> bool {
         self.is_at(bits) || self.passes.is_some_and(|exit| bits.has(exit))
     }
@@ -164,30 +163,30 @@ impl Destination {
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub(super) enum DestinationMatch {
     Everything,
-    /// The devices themselves.
+    /// The selected nodes' own addresses.
     Devices,
     Range(Range),
     Internet,
 }
 
 impl DestinationMatch {
-    /// Whether it is a range with nothing but addresses of the internet.
+    /// Returns whether this is a range that contains only internet addresses.
     fn is_on_internet(&self) -> bool {
         matches!(self, Self::Range(range) if INTERNET.iter().any(|part| part.covers(range)))
     }
 }
 
-/// One rule for SSH.
+/// A compiled SSH rule.
 #[derive(Debug)]
 pub(super) struct CompiledSshRule {
     pub source: usize,
-    /// Devices of others; the user's own are in `own`.
+    /// The destinations other than `autogroup:self`.
     pub destinations: SelectorSet,
-    /// Whether there are destinations but the user's own.
+    /// Whether the rule has a destination other than `autogroup:self`.
     pub to_others: bool,
-    /// `autogroup:self`
+    /// Whether the rule has `autogroup:self` as a destination.
     pub to_self: bool,
-    /// Where a user may log in as the part of the e-mail address before the `@`.
+    /// The domains whose users may log in as the local part of their email address.
     pub domains: Vec<String>,
     pub rule: SshRule,
 }
@@ -215,7 +214,7 @@ impl Program {
         program
     }
 
-    /// The class of devices for which these selectors hold. A new class gets the `preferred` number if that is free.
+    /// Returns the class of nodes with these selector bits. A new class gets the `preferred` number if that is free.
     pub fn class(&self, bits: BitSet, user: Option<UserId>, preferred: Option<usize>) -> (usize, Arc<ClassTraits>) {
         let own = |line: &&usize| match &self.lines[**line].from {
             SourceMatch::Own(of, _) => user.is_some() && of.as_ref().is_none_or(|of| of.meets(&bits)),
@@ -257,21 +256,21 @@ impl Program {
         }
     }
 
-    /// Whether what a node is told hangs on the users' e-mail addresses themselves.
+    /// Returns whether any rendered rule depends on the users' exact email addresses.
     pub fn names_people(&self) -> bool {
         self.ssh.iter().any(|line| !line.domains.is_empty())
     }
 }
 
 impl CompiledSshRule {
-    /// Whether a user whose devices have these bits gets a rule for them.
+    /// Returns whether nodes with these selector bits get an entry for sessions from their own user.
     pub fn is_for_own(&self, program: &Program, bits: &BitSet) -> bool {
         (self.to_self || !self.domains.is_empty()) && program.sources[self.source].owners.meets(bits)
     }
 }
 
 impl CompiledRule {
-    /// The number of its sources, where they are not the user's own devices.
+    /// Returns the number of the rule's source set, or `None` for an `autogroup:self` rule.
     pub fn source(&self) -> Option<usize> {
         match self.from {
             SourceMatch::Sources(source) => Some(source),
@@ -328,12 +327,12 @@ struct Builder<'p> {
     known: BTreeMap<Arc<SourceSpec>, usize>,
     /// The numbers of source lists that rules share, by list and posture list.
     shared_sources: HashMap<(*const [Alias], Option<usize>), usize>,
-    /// The results of [`Builder::at`].
+    /// Caches the results of [`Builder::at`].
     places: HashMap<Range, SelectorSet>,
 }
 
 impl Builder<'_> {
-    /// Everybody may reach everything.
+    /// Adds a rule that allows all traffic.
     fn everything(&mut self) {
         let from = SourceMatch::Sources(self.source(&[Alias::Any], None));
         let targets = vec![Destination::at(DestinationMatch::Everything, [Ports::ALL].into(), None)];
@@ -364,7 +363,7 @@ impl Builder<'_> {
     fn capabilities(&mut self, rule: &Rule, source: usize) {
         let map: Arc<str> = json(&rule.app).into();
         let companions = COMPANIONS.iter().filter(|(name, _)| rule.app.contains_key(*name));
-        // Each in a rule of its own, as the service has them.
+        // Tailscale's service puts each companion capability in a separate rule.
         let back: Vec<Arc<str>> =
             companions.map(|(_, companion)| json(&BTreeMap::from([(*companion, ())])).into()).collect();
         if !rule.sources.is_empty() {
@@ -383,7 +382,7 @@ impl Builder<'_> {
         let targets = if rule.postures.is_empty() {
             self.targets(rule.sources.iter().map(|alias| (alias, Arc::default())), &Arc::default())
         } else {
-            // Back to the machines that the rule lets in.
+            // Grant the companions only to the sources that meet the postures.
             let here = self.program.sources[source].owners.clone();
             vec![Destination::at(DestinationMatch::Devices, Arc::default(), Some(here))]
         };
@@ -392,7 +391,7 @@ impl Builder<'_> {
         }
     }
 
-    /// From each user's devices to the user's own.
+    /// Adds a rule for traffic between nodes of the same user.
     fn own(&mut self, rule: &Rule, gives: RuleEffect, ports: Arc<[Ports]>) {
         let sources = &rule.sources;
         let everybody = sources.iter().any(|alias| matches!(alias, Alias::Any | Alias::Member));
@@ -448,8 +447,7 @@ impl Builder<'_> {
         self.program.selectors.of_owner(alias, self.names)
     }
 
-    /// Devices that an alias means by their owner or address, as far as their machines
-    /// have one of these postures.
+    /// Returns the selector for nodes that match an alias by owner or address and meet one of the postures.
     fn postured(&mut self, alias: &Alias, posture_list: usize) -> Option<usize> {
         let inner = match (alias, alias.net()) {
             (Alias::Any | Alias::DangerAll, _) => None,
@@ -463,7 +461,7 @@ impl Builder<'_> {
         self.program.selectors.number(selector, self.names)
     }
 
-    /// Devices that have, or route to, an address of the range.
+    /// Returns the selectors for nodes that have or route to an address in the range.
     fn at(&mut self, range: Range) -> SelectorSet {
         let (selectors, names) = (&mut self.program.selectors, self.names);
         let both = [Selector::In(range), Selector::RoutesTo(range)];
@@ -471,7 +469,7 @@ impl Builder<'_> {
         self.places.entry(range).or_insert_with(number).clone()
     }
 
-    /// Destinations but for `autogroup:self`, which is another one for each user.
+    /// Compiles all destinations except `autogroup:self`, which differs for each user.
     fn targets<'a>(
         &mut self,
         aliases: impl Iterator<Item = (&'a Alias, Arc<[Ports]>)>,
@@ -499,7 +497,7 @@ impl Builder<'_> {
                 _ => (DestinationMatch::Devices, Some(self.owners(alias).into_iter().collect())),
             };
             let here = if via.is_empty() { here } else { Some(self.routers(&to, via, beyond)) };
-            // Capabilities, which have no ports, are for the devices themselves.
+            // Capabilities have no ports and apply only to the nodes themselves, so exit nodes do not forward them.
             let passes =
                 (via.is_empty() && !ports.is_empty() && to.is_on_internet()).then(|| self.selector(Selector::Exit));
             targets.push(Destination { to, ports, here, passes, via: via.clone(), beyond });
@@ -508,7 +506,7 @@ impl Builder<'_> {
         targets
     }
 
-    /// The routers with one of these tags through which packets for `to` go.
+    /// Returns the selectors for routers that have one of these tags and route to `to`.
     fn routers(&mut self, to: &DestinationMatch, via: &Arc<[Tag]>, beyond: bool) -> SelectorSet {
         let mut routers = Vec::new();
         if let DestinationMatch::Range(range) = to {

@@ -1,9 +1,9 @@
-//! Ranges of addresses, as packet filters name them.
+//! IP address ranges, as used in packet filters.
 
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// All addresses from `first` to `last`, both of one family.
+/// An inclusive range of addresses in one family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Range {
     pub first: IpAddr,
@@ -16,8 +16,8 @@ const fn v4(first: [u8; 4], last: [u8; 4]) -> Range {
     Range { first: IpAddr::V4(Ipv4Addr::new(a, b, c, d)), last: IpAddr::V4(Ipv4Addr::new(e, f, g, h)) }
 }
 
-/// Where a client's address may come from: the shared address space of RFC 6598
-/// without 100.115.92.0/23, which belongs to ChromeOS, and Tailscale's ULA.
+/// The ranges for node addresses: the shared address space of RFC 6598, except for ChromeOS's 100.115.92.0/23, and
+/// Tailscale's ULA prefix.
 pub(super) const TAILNET: [Range; 3] = [
     v4([100, 64, 0, 0], [100, 115, 91, 255]),
     v4([100, 115, 94, 0], [100, 127, 255, 255]),
@@ -27,7 +27,7 @@ pub(super) const TAILNET: [Range; 3] = [
     },
 ];
 
-/// What `autogroup:internet` means: all addresses but private, link-local and tailnet ones.
+/// The ranges of `autogroup:internet`: everything except private, link-local and tailnet addresses.
 pub(super) const INTERNET: [Range; 7] = [
     v4([0, 0, 0, 0], [9, 255, 255, 255]),
     v4([11, 0, 0, 0], [100, 63, 255, 255]),
@@ -42,17 +42,17 @@ pub(super) const INTERNET: [Range; 7] = [
 ];
 
 impl Range {
-    /// Whether the address is in it. Addresses of the other family are not.
+    /// Returns whether the range contains the address. Addresses of the other family never match.
     pub fn contains(&self, ip: IpAddr) -> bool {
         ip.is_ipv4() == self.first.is_ipv4() && self.first <= ip && ip <= self.last
     }
 
-    /// Whether all addresses of the other one are in it.
+    /// Returns whether this range contains all of `other`.
     pub fn covers(&self, other: &Range) -> bool {
         self.contains(other.first) && self.contains(other.last)
     }
 
-    /// Whether they have an address in common.
+    /// Returns whether the two ranges overlap.
     pub fn overlaps(&self, other: &Range) -> bool {
         self.first.is_ipv4() == other.first.is_ipv4() && self.first <= other.last && other.first <= self.last
     }
@@ -75,7 +75,7 @@ impl From<IpAddr> for Range {
     }
 }
 
-/// An address, a prefix where the range is one, or `first-last`.
+/// Formats the range as an address or a prefix if possible, and otherwise as `first-last`.
 impl std::fmt::Display for Range {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if self.first == self.last {
@@ -90,7 +90,8 @@ impl std::fmt::Display for Range {
             IpAddr::V4(ip) => u128::from(ip.to_bits()),
             IpAddr::V6(ip) => ip.to_bits(),
         };
-        // A prefix: the ends differ in their last bits only, 0 in one and 1 in the other.
+        // The range is a prefix if its ends differ only in their low bits, which are all 0 in `first` and all 1 in
+        // `last`.
         if host_bits & host_bits.wrapping_add(1) == 0 && first & host_bits == 0 {
             return write!(f, "{}/{}", self.first, width - host_bits.count_ones());
         }

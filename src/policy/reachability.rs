@@ -1,4 +1,4 @@
-//! Whether packets from one address get to another, and which rules let them.
+//! Determines whether packets from one address reach another, and which rules allow them.
 
 use super::budget::{Budget, OverBudget};
 use super::classes::{Classes, ClassifiedDevice};
@@ -8,25 +8,25 @@ use super::ranges::{INTERNET, Range, TAILNET};
 use std::collections::HashMap;
 use std::net::IpAddr;
 
-/// Answers for single addresses.
+/// Evaluates the rules for individual addresses.
 pub(super) struct Reachability<'c> {
     classes: &'c Classes,
     devices: HashMap<IpAddr, &'c ClassifiedDevice>,
     /// The subnets that `*` includes as a source.
     beyond: Vec<Range>,
-    /// The cost of looking at every destination.
+    /// The cost of scanning every destination.
     scan_steps: usize,
 }
 
-/// What a packet is, besides where it comes from and goes to.
+/// A packet's protocol and port.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Packet<'p> {
-    /// One of these IP protocols.
+    /// The IP protocols to test. A rule needs to allow only one of them.
     pub protocols: &'p [u8],
     pub port: u16,
 }
 
-/// What rules without a protocol let through: TCP, UDP and ICMP.
+/// The protocols that a rule allows by default: TCP, UDP and ICMP.
 const USUAL: [u8; 4] = [6, 17, 1, 58];
 
 impl<'c> Reachability<'c> {
@@ -38,7 +38,7 @@ impl<'c> Reachability<'c> {
         Self { classes, devices, beyond: classes.beyond().copied().collect(), scan_steps }
     }
 
-    /// Returns the lines that let packets in at an address, from any source.
+    /// Returns the rules that allow the packet to reach an address, from any source.
     pub fn lines_to(&self, to: IpAddr, packet: Packet<'_>, budget: &Budget) -> Result<Vec<usize>, OverBudget> {
         budget.spend(self.scan_steps)?;
         let shape = self.shape(to);
@@ -79,7 +79,7 @@ impl<'c> Reachability<'c> {
         Ok(postures.is_empty() || placed.device.has_posture(postures))
     }
 
-    /// Whether a set of sources has the address.
+    /// Returns whether a source set contains the address.
     fn contains(
         &self,
         source: usize,
@@ -96,7 +96,7 @@ impl<'c> Reachability<'c> {
         Ok(spec.everywhere || spec.any && any() || spec.ranges.iter().any(|range| range.contains(ip)))
     }
 
-    /// Whether both are addresses of one user's devices, whom the line is about.
+    /// Returns whether both addresses belong to the same user, and the rule applies to that user.
     fn are_own(&self, line: usize, from: IpAddr, to: IpAddr) -> bool {
         match (self.shape(from), self.shape(to)) {
             (Some(from), Some(to)) => {

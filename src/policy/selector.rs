@@ -1,4 +1,4 @@
-//! What a policy can tell of a device: each is one bit of the device's class.
+//! Selectors: the yes-or-no properties of a node that a policy can test. Each is one bit of the node's class.
 
 use super::Policy;
 use super::alias::{Alias, Names, domain_of};
@@ -11,51 +11,51 @@ use quorumscale_state::{Owner, Tag};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// One thing that rules ask of a device.
+/// A property of a node that a rule tests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Selector {
-    /// It belongs to the one user that this text names.
+    /// The node belongs to the user with this name, if the name is unambiguous.
     User(String),
-    /// It belongs to a user of this group.
+    /// The node's user is in this group.
     Group(String),
-    /// It belongs to a user who is in this group at an identity provider.
+    /// The node's user is in this identity provider group.
     ProviderGroup(String),
-    /// It belongs to a user whose e-mail address is in this domain.
+    /// The node's user has an email address in this domain.
     Domain(String),
-    /// It belongs to a user with this role.
+    /// The node's user has this role.
     Role(String),
-    /// It belongs to a user.
+    /// The node belongs to a user.
     Member,
-    /// It has a tag.
+    /// The node is tagged.
     Tagged,
     Tag(Tag),
-    /// An address of its own is in the range.
+    /// One of the node's addresses is in the range.
     In(Range),
-    /// It routes to a part of the range.
+    /// The node routes to part of the range.
     RoutesTo(Range),
-    /// It is an exit node or an app connector.
+    /// The node is an exit node or an app connector.
     Exit,
-    /// This selector holds (`None`: any device will do), and the device has a posture of this [`Selectors::posture_list`].
+    /// The node matches the inner selector, if there is one, and meets a posture in this [`Selectors::posture_list`].
     Postured(Option<usize>, usize),
-    /// It has one of the tags, and routes to a part of the range; no range: it is an exit node.
+    /// The node has one of the tags and routes to part of the range. Without a range, it must be an exit node or an app
+    /// connector.
     Router(Arc<[Tag]>, Option<Range>),
 }
 
-/// All selectors of one policy, numbered, and how those that hold for a device are
-/// found without trying each.
+/// A policy's numbered selectors, with indexes for finding those that match a node.
 #[derive(Debug, Default)]
 pub(super) struct Selectors {
     numbers: BTreeMap<Selector, usize>,
-    /// Those of users and groups, by how a user may be named.
+    /// The user and group selectors, keyed by user name as spelled in the policy.
     by_name: HashMap<String, Vec<usize>>,
-    /// The same names by how they read in small letters, as e-mail addresses are compared.
+    /// The keys of `by_name`, indexed by their lowercase form, because email addresses are case-insensitive.
     names: HashMap<String, BTreeSet<String>>,
     by_tag: HashMap<Tag, usize>,
-    /// Those that ask for addresses and routes.
+    /// The selectors that depend on addresses, routes or postures.
     places: Vec<(usize, Selector)>,
     posture_numbers: BTreeMap<Postures, usize>,
     posture_lists: Vec<Postures>,
-    /// The steps that numbering the selectors took.
+    /// The number of steps spent numbering the selectors.
     pub steps: usize,
 }
 
@@ -78,12 +78,12 @@ impl Selectors {
         self.places.len() / 2 + self.places.iter().map(|(_, selector)| tags(selector)).sum::<usize>()
     }
 
-    /// Returns the comparisons that evaluate all postures for one device.
+    /// Returns the number of comparisons needed to evaluate all postures for one node.
     pub fn posture_weight(&self) -> usize {
         self.posture_lists.iter().map(|list| posture::weight(list)).sum()
     }
 
-    /// The number of a selector.
+    /// Returns a selector's number, assigning one if necessary.
     pub fn number(&mut self, selector: Selector, names: &Names) -> usize {
         self.steps += LOOKUP_STEPS;
         if let Some(known) = self.numbers.get(&selector) {
@@ -117,24 +117,24 @@ impl Selectors {
         self.steps += 2 * LOOKUP_STEPS + name.len();
         self.names.entry(name.to_ascii_lowercase()).or_default().insert(name.into());
         let there = self.by_name.entry(name.into()).or_default();
-        // Numbers only grow, so a repetition is always the last one.
+        // Numbers are assigned in ascending order, so a duplicate can only be the last entry.
         if there.last() != Some(&number) {
             there.push(number);
         }
     }
 
-    /// How the policy names users with a text that differs from this one at most in capital letters.
+    /// Returns the user names in the policy whose lowercase form is `text`.
     pub fn names_like(&self, text: &str) -> impl Iterator<Item = &str> {
         self.names.get(text).into_iter().flatten().map(String::as_str)
     }
 
-    /// The selector of an alias that means devices by their owner or tags.
+    /// Returns the selector for an alias that matches nodes by owner or tag.
     pub fn of_owner(&mut self, alias: &Alias, names: &Names) -> Option<usize> {
         self.steps += alias.name_len();
         Some(self.number(owner_selector(alias, names)?, names))
     }
 
-    /// Numbers the selector for the devices that an alias means by owner, tag or their own address.
+    /// Assigns a number to the selector for an alias that matches nodes by owner, tag or address.
     pub fn add_name(&mut self, alias: &Alias, names: &Names) {
         self.steps += alias.name_len();
         if let Some(selector) = name_selector(alias, names) {
@@ -150,8 +150,7 @@ impl Selectors {
         move |bits| is_any || number.is_some_and(|number| bits.has(number))
     }
 
-    /// What holds for the devices of a user. `named`: the texts that name this user
-    /// and nobody else.
+    /// Returns the selectors that match a user's nodes. `named` yields the names that resolve to this user.
     pub fn of_person<'t>(&self, person: &Person, named: impl Iterator<Item = &'t str>) -> BitSet {
         let mut bits: BitSet = named.filter_map(|name| self.by_name.get(name)).flatten().copied().collect();
         let domain = domain_of(&person.email).map(Selector::Domain);
@@ -165,7 +164,7 @@ impl Selectors {
         bits
     }
 
-    /// What holds for a device, added to what holds for its owner as a user.
+    /// Adds the selectors that match a node to `bits`, which already holds those of its user.
     pub fn of_device(&self, device: &Device, bits: &mut BitSet) {
         let kind = match &device.owner {
             Owner::User(_) => Selector::Member,
@@ -181,7 +180,7 @@ impl Selectors {
                 Selector::In(range) => device.is_in(range),
                 Selector::RoutesTo(range) => device.routes_to(range),
                 Selector::Exit => device.exit || device.connector,
-                // The one that it is about has a lower number, and was looked at before.
+                // The inner selector has a lower number, so it has already been evaluated.
                 Selector::Postured(inner, list) => {
                     inner.is_none_or(|inner| bits.has(inner))
                         && *has_posture[*list].get_or_insert_with(|| device.has_posture(&self.posture_lists[*list]))
@@ -198,7 +197,7 @@ impl Selectors {
         }
     }
 
-    /// Numbers what the policy's node attributes ask for.
+    /// Assigns numbers to the selectors for the targets of `nodeAttrs`.
     pub fn add_attributes(&mut self, policy: &Policy) {
         policy.attrs.iter().flat_map(|entry| &entry.targets).for_each(|alias| self.add_name(alias, &policy.names));
     }
@@ -223,7 +222,7 @@ fn owner_selector(alias: &Alias, names: &Names) -> Option<Selector> {
     Some(selector)
 }
 
-/// What a token has to be equal to.
+/// Returns a token without its trailing `@`, for comparison with user names.
 fn name_of(token: &UserToken) -> &str {
     token.as_str().strip_suffix('@').unwrap_or(token.as_str())
 }

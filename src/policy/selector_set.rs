@@ -3,8 +3,8 @@
 use super::bit_set::BitSet;
 use std::sync::Arc;
 
-/// Selector numbers in ascending order. A [`BitSet`] for each destination would grow with the number of selectors in the
-/// whole policy, which makes memory quadratic. Cloning is cheap.
+/// Selector numbers in ascending order. A [`BitSet`] for each destination would grow with the number of selectors in
+/// the whole policy, which makes memory quadratic. Cloning is cheap.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SelectorSet(Arc<[usize]>);
 

@@ -1,7 +1,6 @@
-//! The addresses of one set of sources, as filters and SSH rules name them.
+//! The address list of a source set, as it appears in packet filters and SSH rules.
 //!
-//! A list is kept in blocks of neighbouring node ids, so that a node that comes or
-//! goes costs its block and not the list.
+//! A list is stored in blocks of consecutive node IDs, so adding or removing a node rebuilds only one block.
 
 use super::bit_set::BitSet;
 use super::ranges::Range;
@@ -12,62 +11,62 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, OnceLock};
 
-/// Node ids whose addresses share a block.
+/// The number of node IDs per block.
 const BLOCK: u64 = 128;
 
-/// What hangs on one set of sources. Classes are by number.
+/// The classes and cached lists that belong to a source set. The bit sets hold class numbers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SourceSet {
-    /// Classes whose devices are among the sources.
+    /// The classes whose nodes are among the sources.
     pub from: Arc<BitSet>,
-    /// Classes whose addresses the list has.
+    /// The classes whose addresses are in the list.
     pub fed_by: Arc<BitSet>,
-    /// Classes that packets from here may reach.
+    /// The classes that these sources may reach.
     pub to: Arc<BitSet>,
-    /// Classes whose filter or SSH rules name the list.
+    /// The classes whose packet filter or SSH rules contain the list.
     pub used_by: Arc<BitSet>,
-    /// Made when first asked for.
+    /// Computed on first use.
     pub list: OnceLock<Arc<SourceList>>,
-    /// The list as SSH rules have it.
+    /// The list in the format of SSH principals.
     pub principals: OnceLock<Arc<str>>,
 }
 
-/// A set of ranges.
+/// The source address ranges of a rule.
 #[derive(Clone, Debug)]
 pub struct SourceList {
     everywhere: bool,
-    /// What rules name themselves.
+    /// The ranges that the rule names explicitly.
     fixed: Arc<BTreeSet<Range>>,
-    /// Whether the list is without what one of `fixed` covers.
+    /// Whether the list omits ranges that are covered by a range in `fixed`.
     merged: bool,
     fixed_part: Arc<RangeGroup>,
-    /// By node id, divided.
+    /// The node addresses, keyed by block number.
     blocks: OrdMap<u64, Arc<RangeGroup>>,
-    /// Equal for equal sets, whatever rules they come from.
+    /// A hash that is equal for equal sets, even if they come from different rules.
     pub hash: u128,
-    /// The length of the blocks' texts, with a comma for each.
+    /// The total length of the blocks' JSON, including one comma per block.
     blocks_len: usize,
 }
 
-/// Some of the ranges: their JSON texts with commas between, and the sum of their hashes.
+/// A group of ranges, stored as comma-separated JSON strings and the sum of their hashes.
 #[derive(Debug, Default)]
 struct RangeGroup {
     text: String,
     hash: u128,
 }
 
-/// The block of a node.
+/// Returns the number of the block that contains a node.
 pub(super) fn block(node: NodeId) -> u64 {
     node.0 / BLOCK
 }
 
-/// The lowest node id of a block.
+/// Returns the lowest node ID in a block.
 pub(super) fn first_id(block: u64) -> NodeId {
     NodeId(block * BLOCK)
 }
 
 impl SourceList {
-    /// With what rules name themselves, and no block.
+    /// Creates a list with the given explicit ranges and no node addresses.
     pub(super) fn new(everywhere: bool, fixed: BTreeSet<Range>) -> Self {
         let fixed_part = Arc::new(RangeGroup::of(fixed.iter()));
         let hash = fixed_part.hash.wrapping_add(u128::from(everywhere));
@@ -82,12 +81,12 @@ impl SourceList {
         }
     }
 
-    /// As [`SourceList::new`], but without what is in another one of the prefixes: so the service names the sources
-    /// of a rule, where `*` is none of them.
+    /// Like [`SourceList::new`], but omits ranges that another prefix covers. Tailscale's service does this for rules
+    /// that do not have `*` as a source.
     pub(super) fn merged(everywhere: bool, prefixes: &BTreeSet<Range>) -> Self {
         let mut outermost: Vec<Range> = Vec::new();
-        // Prefixes are one in the other or apart. In their order, what is in another one comes after it, or right
-        // before it where both begin with the same address.
+        // Two prefixes are either nested or disjoint. In sorted order, a nested prefix follows the one that covers it,
+        // or comes directly before it if both start at the same address.
         for prefix in prefixes {
             while outermost.pop_if(|last| prefix.covers(last)).is_some() {}
             if !outermost.last().is_some_and(|last| last.covers(prefix)) {
@@ -97,7 +96,7 @@ impl SourceList {
         Self { merged: true, ..Self::new(everywhere, outermost.into_iter().collect()) }
     }
 
-    /// Puts a block's addresses in the place of those that it had.
+    /// Replaces the addresses in a block.
     pub(super) fn set_block(&mut self, block: u64, ranges: impl Iterator<Item = Range>) {
         let ranges: BTreeSet<Range> = ranges.filter(|range| !self.is_named(range)).collect();
         if let Some(old) = self.blocks.remove(&block) {
@@ -112,27 +111,27 @@ impl SourceList {
         }
     }
 
-    /// Whether what rules name themselves says this range already.
+    /// Returns whether the explicit ranges already include this range.
     fn is_named(&self, range: &Range) -> bool {
         if !self.merged {
             return self.fixed.contains(range);
         }
-        // They are apart, so it can only be in the last one that does not begin after it.
+        // The ranges are disjoint, so only the last one that starts at or before `range` can cover it.
         let end = Range { first: range.first, last: IpAddr::V6(Ipv6Addr::from_bits(u128::MAX)) };
         self.fixed.range(..=end).next_back().is_some_and(|last| last.covers(range))
     }
 
-    /// Whether nothing comes from here.
+    /// Returns whether the list matches no addresses.
     pub(super) fn is_empty(&self) -> bool {
         !self.everywhere && self.fixed.is_empty() && self.blocks.is_empty()
     }
 
-    /// Returns about how many bytes [`Self::write_to`] writes.
+    /// Estimates the number of bytes that [`Self::write_to`] writes.
     pub fn text_len(&self) -> usize {
         if self.everywhere { "\"*\"".len() } else { self.fixed_part.text.len() + self.blocks_len }
     }
 
-    /// Writes the inside of `SrcIPs`.
+    /// Writes the elements of the `SrcIPs` array.
     pub fn write_to(&self, text: &mut String) {
         if self.everywhere {
             return text.push_str("\"*\"");
@@ -153,7 +152,7 @@ impl RangeGroup {
         let mut part = Self::default();
         for range in ranges {
             let comma = if part.text.is_empty() { "" } else { "," };
-            // Writing to a text cannot fail.
+            // Writing to a `String` cannot fail.
             let _ = write!(part.text, "{comma}\"{range}\"");
             part.hash = part.hash.wrapping_add(hash(range));
         }
@@ -161,7 +160,7 @@ impl RangeGroup {
     }
 }
 
-/// 128 bits, so that two lists which are taken for one are one.
+/// Hashes a range to 128 bits, so that lists with equal hashes can safely be treated as equal.
 fn hash(range: &Range) -> u128 {
     let half = |salt: u8| {
         let mut hasher = DefaultHasher::new();

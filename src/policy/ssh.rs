@@ -1,4 +1,4 @@
-//! SSH rules, as clients read them (docs/contributing/protocol.md, "SSH policy").
+//! SSH rules in the clients' wire format (docs/contributing/protocol.md, "SSH policy").
 
 use super::alias::domain_of;
 use super::document_rules::{CheckPeriod, SshRule};
@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// Where the client asks whether a session may start, on its connection to this server.
+/// The URL that a client requests over its control connection to check whether a session may start.
 const ACTION: &str = "https://unused/machine/ssh/action/$SRC_NODE_ID/to/$DST_NODE_ID?local_user=$LOCAL_USER";
 
 /// One rule of an `SSHPolicy`.
 #[derive(Debug)]
 pub(super) struct SshEntry {
     pub principals: Vec<IpAddr>,
-    /// Whom a session may log in as: the name that was asked for, and the one it becomes.
+    /// Maps each requested user name to the local user that the session runs as.
     pub users: BTreeMap<String, String>,
-    /// Whether somebody has to let each session through, and how long that holds.
+    /// If set, sessions require approval, which remains valid for this period.
     pub check: Option<CheckPeriod>,
     pub accept_env: Vec<String>,
 }
@@ -47,7 +47,7 @@ impl SshEntry {
         rule
     }
 
-    /// Whether some session that it lets in becomes `local`.
+    /// Returns whether the entry allows any session to run as `local`.
     fn becomes(&self, local: &str) -> bool {
         let as_asked = |asked: &str| asked == "*" && !self.users.contains_key(local);
         let mut users = self.users.iter();
@@ -55,17 +55,18 @@ impl SshEntry {
     }
 }
 
-/// What the policy says about a session.
+/// The policy's decision about an SSH session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SshAnswer {
     Denied,
     Accepted,
-    /// Somebody has to let it through; this holds so long for later ones (zero: not at all).
+    /// The session requires approval, which also covers later sessions for this duration. Zero means that every session
+    /// requires its own approval.
     Checked(Duration),
 }
 
-/// About a session from a device that becomes `local_user`, by the entries of its
-/// destination: the first entry that fits decides, as at the client.
+/// Evaluates a session from `source` as `local_user` against the destination's entries. As in the client, the first
+/// matching entry wins.
 pub(super) fn answer(entries: &[SshEntry], source: &Device, local_user: &str) -> SshAnswer {
     let from = |entry: &SshEntry| source.ips.iter().any(|ip| entry.principals.contains(ip));
     let fits = |entry: &&SshEntry| from(entry) && entry.becomes(local_user);

@@ -1,4 +1,4 @@
-//! What a policy is applied to: people and devices, with only what a policy can tell apart.
+//! The input to a policy: users and nodes, reduced to the properties that a policy can test.
 
 use super::Policy;
 use super::posture::{MachineAttributes, Posture};
@@ -23,7 +23,7 @@ pub(super) struct Person {
     pub name: String,
     pub email: String,
     pub provider_id: String,
-    /// As autogroups name them. An ordinary member has none.
+    /// The user's roles, as spelled in autogroups. Empty for an ordinary member.
     pub roles: Vec<String>,
     /// The groups at the identity provider.
     pub groups: Vec<String>,
@@ -35,18 +35,18 @@ pub(super) struct Device {
     pub id: NodeId,
     pub owner: Owner,
     pub ips: Vec<IpAddr>,
-    /// Announced and approved, without exit routes.
+    /// The advertised and approved subnet routes. Exit routes are excluded.
     pub routes: Vec<IpNet>,
-    /// Whether it is an approved exit node.
+    /// Whether the node is an approved exit node.
     pub exit: bool,
-    /// Whether it is an app connector. Rules for the internet apply to it as to an exit node.
+    /// Whether the node is an app connector. Rules for the internet treat it like an exit node.
     pub connector: bool,
-    /// What its client reported, where the policy asks for it.
+    /// The posture attributes that the client reported. Empty unless the policy uses postures.
     pub facts: MachineAttributes,
 }
 
 impl Tailnet {
-    /// Those of a state, with what the policy asks for.
+    /// Extracts the users and authorized nodes from a state.
     pub fn of(state: &State, policy: &Policy) -> Self {
         Self {
             people: state.users().map(|user| Person::of(user)).collect(),
@@ -60,9 +60,8 @@ impl Tailnet {
 }
 
 impl Tailnet {
-    /// With one more device for each user and each of `tags`, so that what a policy
-    /// says of them can be asked when they have no device at the moment. Their
-    /// addresses are the highest that nobody has.
+    /// Returns a copy with a placeholder node for each user and each of `tags`, so that the policy can be evaluated for
+    /// owners that have no nodes yet. Placeholders get the highest unused addresses.
     pub fn with_placeholders<'t>(&self, tags: impl Iterator<Item = &'t Tag>) -> Self {
         let used: BTreeSet<IpAddr> = self.devices.iter().flat_map(|device| device.ips.clone()).collect();
         let last = [Ipv4Addr::new(100, 127, 255, 254).to_bits(), Ipv4Addr::new(100, 115, 94, 0).to_bits()];
@@ -74,7 +73,7 @@ impl Tailnet {
         let owners = self.people.iter().map(|person| Owner::User(person.id));
         let owners: Vec<Owner> = owners.chain(tags.map(|tag| Owner::Tags([tag.clone()].into()))).collect();
         let mut all = self.clone();
-        // No node has these ids: they count from 1.
+        // Real node IDs count up from 1, so these cannot collide with them.
         for (number, owner) in (0..).zip(owners) {
             let ips = free_v4.next().into_iter().chain(free_v6.next()).collect();
             let (routes, facts) = (Vec::new(), MachineAttributes::default());
@@ -93,7 +92,7 @@ impl Tailnet {
 }
 
 impl Tailnet {
-    /// The same, with these machines.
+    /// Returns a copy in which every node has the given posture attributes.
     pub fn with_facts(&self, facts: &MachineAttributes) -> Self {
         let mut all = self.clone();
         all.devices.iter_mut().for_each(|device| device.facts = facts.clone());
@@ -115,7 +114,7 @@ impl Person {
 }
 
 impl Device {
-    /// A node, with what the policy asks for.
+    /// Extracts the properties of a node that the policy needs.
     pub fn of(state: &State, node: &Node, policy: &Policy) -> Self {
         let (exits, routes): (Vec<_>, Vec<_>) =
             state.effective_routes(node).into_iter().partition(|route| route.prefix_len() == 0);
@@ -124,12 +123,12 @@ impl Device {
         Self { id: node.id, owner: node.owner.clone(), ips, routes, exit: !exits.is_empty(), connector, facts }
     }
 
-    /// Whether its machine has one of these postures.
+    /// Returns whether the node meets one of the postures.
     pub fn has_posture(&self, postures: &[Arc<Posture>]) -> bool {
         postures.iter().any(|posture| self.facts.meet(posture))
     }
 
-    /// Its user, if it is a personal one.
+    /// Returns the node's user, or `None` if it is tagged.
     pub fn user(&self) -> Option<UserId> {
         match &self.owner {
             Owner::User(user) => Some(*user),
@@ -141,17 +140,17 @@ impl Device {
         matches!(&self.owner, Owner::Tags(tags) if tags.contains(tag))
     }
 
-    /// Its own addresses.
+    /// Returns the node's own addresses as ranges.
     pub fn ranges(&self) -> impl Iterator<Item = Range> {
         self.ips.iter().map(|ip| Range::from(*ip))
     }
 
-    /// Whether one of its own addresses is in the range.
+    /// Returns whether one of the node's own addresses is in the range.
     pub fn is_in(&self, range: &Range) -> bool {
         self.ips.iter().any(|ip| range.contains(*ip))
     }
 
-    /// Whether it routes to a part of the range.
+    /// Returns whether the node routes to part of the range.
     pub fn routes_to(&self, range: &Range) -> bool {
         self.routes.iter().any(|route| Range::from(*route).overlaps(range))
     }

@@ -1,4 +1,4 @@
-//! Users, found by what names them.
+//! An index of users by name, email address and identity.
 
 use super::bit_set::BitSet;
 use super::selector::Selectors;
@@ -13,13 +13,13 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub(super) struct UserIndex {
     by_id: OrdMap<UserId, Arc<Person>>,
-    /// Who has a text, in small letters, as name, e-mail address or identity.
+    /// Maps each lowercase name, email address and identity to the users that have it.
     named: OrdMap<String, Vec<UserId>>,
 }
 
 impl UserIndex {
-    /// Puts a user there, or takes one away. Returns all users who are now named
-    /// otherwise: a text that names several names nobody.
+    /// Inserts, updates or removes a user. Returns all users whose names may now resolve differently, because an
+    /// ambiguous name matches no user.
     pub fn set(&mut self, id: UserId, person: Option<Person>) -> BTreeSet<UserId> {
         let mut affected = BTreeSet::from([id]);
         if let Some(old) = self.by_id.remove(&id) {
@@ -44,7 +44,7 @@ impl UserIndex {
         affected
     }
 
-    /// What holds for the devices of a user; `None`: there is no such user.
+    /// Returns the selectors that match a user's nodes, or `None` if the user does not exist.
     pub fn bits(&self, id: UserId, selectors: &Selectors) -> Option<BitSet> {
         let person = self.by_id.get(&id)?;
         let texts = texts(person);
@@ -52,25 +52,25 @@ impl UserIndex {
         Some(selectors.of_person(person, names.filter(|name| self.meant_by(name) == Some(id))))
     }
 
-    /// Returns whether several users have this text as their name, address or identity, in any case.
+    /// Returns whether several users have this name, email address or identity, ignoring case.
     pub fn is_shared(&self, text: &str) -> bool {
         self.named.get(&text.to_ascii_lowercase()).is_some_and(|users| users.len() > 1)
     }
 
-    /// The one user whom this text in a policy means.
+    /// Resolves a name in a policy to a single user.
     fn meant_by(&self, name: &str) -> Option<UserId> {
         let holders = self.named.get(&name.to_ascii_lowercase())?;
         let people: Vec<&Person> = holders.iter().filter_map(|id| self.by_id.get(id).map(AsRef::as_ref)).collect();
         users::find(name, &people).map(|person| person.id)
     }
 
-    /// By id, ascending.
+    /// Iterates over the users in ascending ID order.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Person>> {
         self.by_id.values()
     }
 }
 
-/// How a user may be named; each text once.
+/// Returns the distinct lowercase names that can refer to a user.
 fn texts(person: &Person) -> BTreeSet<String> {
     let all = [&person.name, &person.email, &person.provider_id];
     all.into_iter().filter(|text| !text.is_empty()).map(|text| text.to_ascii_lowercase()).collect()

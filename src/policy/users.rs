@@ -1,4 +1,4 @@
-//! How a policy names users.
+//! Resolves the user names in a policy.
 
 use super::tailnet::Person;
 use quorumscale_state::{State, User};
@@ -27,20 +27,20 @@ impl UserToken {
         best_matches(users, |user: &User| Match::of(text, &user.name, &user.email, &user.provider_id)).into_iter()
     }
 
-    /// The user that it means; `None`: there is none, or more than one, and then a
-    /// guess could give somebody another's rights.
+    /// Returns the matching user, or `None` if there is no unique match. Guessing could give one user's access to
+    /// another.
     pub fn resolve<'s>(&'s self, state: &'s State) -> Option<&'s User> {
         let mut candidates = self.candidates(state);
         let first = candidates.next();
         first.filter(|_| candidates.next().is_none())
     }
 
-    /// As [`UserToken::resolve`].
+    /// Like [`UserToken::resolve`], but searches `people`.
     pub fn find<'p>(&self, people: &'p [Person]) -> Option<&'p Person> {
         find(self.0.strip_suffix('@').unwrap_or(&self.0), people)
     }
 
-    /// The text, as the policy has it.
+    /// Returns the token as written in the policy.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -1,4 +1,4 @@
-//! A policy, applied to the users and nodes of one state: what streams are told.
+//! A policy applied to the users and nodes of one state. Map streams build their responses from it.
 
 use super::Policy;
 use super::alias::Alias;
@@ -16,7 +16,7 @@ use quorumscale_state::{Node, NodeId, Owner, State, Tag, UserId};
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 
-/// Stands for the rules that something was made by.
+/// Identifies the compiled rules that a value was derived from.
 #[derive(Clone, Debug)]
 pub struct RulesId(Arc<Program>);
 
@@ -26,20 +26,20 @@ impl PartialEq for RulesId {
     }
 }
 
-/// Viewers who see the same nodes, by one policy's rules.
+/// Identifies a group of viewers that see the same nodes under one policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ViewerClass(Option<ClassId>);
 
-/// Answers for one version of the policy and of what it is about.
+/// Evaluates one version of the policy against one version of the users and nodes.
 #[derive(Debug)]
 pub struct PolicyView {
     pub(super) policy: Arc<Policy>,
     pub(super) classes: Classes,
-    /// Users only, as a list. Views share it until a user changes.
+    /// A list of the users, without nodes. Views share it until a user changes.
     people: Arc<OnceLock<Tailnet>>,
-    /// Which of a router's routes the viewers of a class reach.
+    /// Caches which routes of each router are reachable from each class.
     pub(super) reached: Mutex<RouteAccessByClass>,
-    /// Devices of which not everybody may be told the same.
+    /// The nodes whose appearance may depend on the viewer.
     pub(super) special: OnceLock<Vec<NodeId>>,
 }
 
@@ -49,7 +49,8 @@ impl PolicyView {
         Self::of(policy, classes)
     }
 
-    /// The same users and devices by another policy, which has to ask the same of a device as this one.
+    /// Applies a different policy to the same users and nodes. It must need the same node properties as the current
+    /// one.
     pub(super) fn with_policy(&self, policy: Arc<Policy>) -> Self {
         let classes = self.classes.reclassified(&policy);
         Self::of(policy, classes)
@@ -59,8 +60,7 @@ impl PolicyView {
         Self { policy, classes, people: Arc::default(), reached: Mutex::default(), special: OnceLock::new() }
     }
 
-    /// The same policy, where some users and devices became others. `None`: it says
-    /// the same of all.
+    /// Returns a view with the given changes to users and nodes, or `None` if they do not affect the policy.
     pub(super) fn updated(
         &self,
         people: impl Iterator<Item = (UserId, Option<Person>)>,
@@ -79,27 +79,27 @@ impl PolicyView {
         })
     }
 
-    /// Whether `tagOwners` has the tag at all.
+    /// Returns whether `tagOwners` defines the tag.
     pub fn defines_tag(&self, tag: &Tag) -> bool {
         self.policy.defines_tag(tag)
     }
 
-    /// Whether `tagOwners` lets this user give the tag to a node.
+    /// Returns whether `tagOwners` allows the user to assign the tag to a node.
     pub fn may_own(&self, state: &State, user: UserId, tag: &Tag) -> bool {
         self.policy.may_own(state, user, tag)
     }
 
-    /// Whether somebody who has the tags in `held` may give this one to a node.
+    /// Returns whether a holder of the tags in `held` may assign `tag` to a node.
     pub fn may_tags_own(&self, held: &BTreeSet<Tag>, tag: &Tag) -> bool {
         self.policy.may_tags_own(held, tag)
     }
 
-    /// How many classes of nodes the policy tells apart.
+    /// Returns the number of non-empty classes.
     pub fn class_count(&self) -> usize {
         self.classes.classes().filter(|(_, class)| !class.nodes.is_empty()).count()
     }
 
-    /// One node of each class whose rules may read differently than they did in `before`.
+    /// Returns one node from each class whose rules may have changed since `before`.
     pub fn examples(&self, before: Option<&Self>) -> Vec<NodeId> {
         let alike = before.filter(|before| before.classes.is_like(&self.classes));
         let classes: Vec<ClassId> = match alike {
@@ -109,22 +109,23 @@ impl PolicyView {
         classes.into_iter().filter_map(|class| self.classes.class(class).nodes.get_min().copied()).collect()
     }
 
-    /// What tells this policy's rules from those of another one, or of another version.
+    /// Returns an ID that distinguishes these rules from those of any other policy or version.
     pub fn rules(&self) -> RulesId {
         RulesId(self.classes.program.clone())
     }
 
-    /// Whether everybody may reach everything.
+    /// Returns whether the policy has no rules and therefore allows all traffic.
     pub(super) fn is_open(&self) -> bool {
         self.policy.rules.is_none() && !self.policy.closed
     }
 
-    /// Whether `viewer` gets `peer` in its netmap: where one may reach the other, both do.
+    /// Returns whether `peer` is in the netmap of `viewer`. Two nodes see each other if either may reach the other.
     pub fn sees(&self, viewer: &Node, peer: &Node) -> bool {
         self.reach_each_other(viewer.id, peer.id)
     }
 
-    /// Returns whether all nodes of `state`, which this view is of, see each other. That is cheaper to ask than [`Self::sees`].
+    /// Returns whether all nodes of `state`, which must be this view's state, see each other. This is cheaper than
+    /// calling [`Self::sees`].
     pub fn is_full_mesh(&self, state: &State) -> bool {
         self.is_open() && self.classes.device_count() == state.node_count()
     }
@@ -135,8 +136,8 @@ impl PolicyView {
         shape.is_none_or(|shape| shape.from.len() == 0 && shape.lines.is_empty() && shape.own_lines.is_empty())
     }
 
-    /// Returns the nodes that a viewer sees in ascending order, which may include itself. The work does not depend on the
-    /// other nodes.
+    /// Returns the nodes that a viewer sees, in ascending order and possibly including the viewer. The cost does not
+    /// depend on the number of other nodes.
     pub fn visible_nodes(&self, viewer: NodeId) -> Vec<NodeId> {
         let mut nodes: Vec<NodeId> = self.classes.nodes_of(&self.visible_classes(viewer)).collect();
         nodes.sort_unstable();
@@ -153,18 +154,18 @@ impl PolicyView {
         self.class_of(viewer).map(|class| self.classes.seen_by(class)).unwrap_or_default()
     }
 
-    /// Whose view of the others this viewer shares. `None`: it sees nobody.
+    /// Returns the group of viewers that see the same nodes as this one, or `None` if it sees no nodes.
     pub fn viewer_class(&self, viewer: NodeId) -> Option<ViewerClass> {
         self.class_of(viewer).map(|class| ViewerClass((!self.is_open()).then_some(class)))
     }
 
-    /// Nodes whom others may see than in `other`, which is by the same rules. The work
-    /// follows the differences.
+    /// Returns the nodes whose visibility may differ from that in `other`, which must have the same rules. The cost is
+    /// proportional to the number of differences.
     pub fn moved_nodes<'v>(&'v self, other: &'v Self) -> impl Iterator<Item = NodeId> + 'v {
         self.classes.moved(&other.classes).map(|(id, ..)| id)
     }
 
-    /// Whether one of these devices may reach the other.
+    /// Returns whether either node may reach the other.
     pub(super) fn reach_each_other(&self, a: NodeId, b: NodeId) -> bool {
         match (self.class_of(a), self.class_of(b)) {
             (Some(a), Some(b)) => self.is_open() || self.classes.see_each_other(a, b),
@@ -172,32 +173,32 @@ impl PolicyView {
         }
     }
 
-    /// The rules of `PacketFilters["base"]` for this node, as JSON (docs/contributing/protocol.md, "Packet filter").
+    /// Returns the node's `PacketFilters["base"]` rules as JSON (docs/contributing/protocol.md, "Packet filter").
     pub fn packet_filter(&self, node: &Node) -> Arc<str> {
         self.filter_of(node.id)
     }
 
-    /// As [`PolicyView::packet_filter`].
+    /// Like [`PolicyView::packet_filter`], but takes a node ID.
     pub(super) fn filter_of(&self, node: NodeId) -> Arc<str> {
         self.filter_parts(node).to_json().into()
     }
 
-    /// As [`PolicyView::packet_filter`], without copying the lists of sources that many nodes share.
+    /// Like [`PolicyView::packet_filter`], without copying the lists of sources that many nodes share.
     pub fn filter_parts(&self, node: NodeId) -> PacketFilter {
         self.classes.placed(node).map(|placed| self.classes.filter(placed.class).of(&placed.device)).unwrap_or_default()
     }
 
-    /// A number that differs where a node's packet filter does.
+    /// Returns a hash that changes whenever the node's packet filter changes.
     pub fn filter_fingerprint(&self, node: &Node) -> u64 {
         self.classes.placed(node.id).map_or(0, |placed| self.classes.filter(placed.class).fingerprint(&placed.device))
     }
 
-    /// `SSHPolicy` for this node, as JSON (docs/contributing/protocol.md, "SSH policy").
+    /// Returns the node's `SSHPolicy` as JSON (docs/contributing/protocol.md, "SSH policy").
     pub fn ssh_policy(&self, node: &Node) -> Arc<str> {
         self.ssh_of(node.id)
     }
 
-    /// As [`PolicyView::ssh_policy`].
+    /// Like [`PolicyView::ssh_policy`], but takes a node ID.
     pub(super) fn ssh_of(&self, node: NodeId) -> Arc<str> {
         static NOTHING: LazyLock<Arc<str>> = LazyLock::new(|| r#"{"rules":[]}"#.into());
         match self.classes.placed(node) {
@@ -212,12 +213,12 @@ impl PolicyView {
         }
     }
 
-    /// The node attributes that the policy gives to this node.
+    /// Returns the attributes that the policy assigns to the node.
     pub fn attributes(&self, node: &Node) -> Attributes {
         self.attributes_of(node.id)
     }
 
-    /// As [`PolicyView::attributes`].
+    /// Like [`PolicyView::attributes`], but takes a node ID.
     pub(super) fn attributes_of(&self, node: NodeId) -> Attributes {
         match self.classes.placed(node) {
             Some(placed) if self.policy.gives_attributes() => {
@@ -229,8 +230,8 @@ impl PolicyView {
         }
     }
 
-    /// Where a new node with this owner gets its IPv4 address (`ipPool`), in order of
-    /// preference; empty: anywhere in the tailnet's prefix.
+    /// Returns the `ipPool` prefixes for a new node with this owner, in order of preference. An empty list allows any
+    /// address in the tailnet's prefix.
     pub fn ip_pools(&self, owner: &Owner) -> Vec<ipnet::Ipv4Net> {
         if !self.policy.has_ip_pools() {
             return Vec::new();
@@ -244,13 +245,13 @@ impl PolicyView {
         self.classes.program.selectors.includes(alias, &self.policy.names)(bits)
     }
 
-    /// Whether `autoApprovers` approves this route of a node.
+    /// Returns whether `autoApprovers` approves this route of a node.
     pub fn approves(&self, node: &Node, route: IpNet) -> bool {
         self.policy.approvers.is_some()
             && self.policy.approves(self.people(), &node.owner, route, self.policy.is_connector(node))
     }
 
-    /// What it says about an SSH session from one node to another that becomes `local_user` there.
+    /// Evaluates an SSH session from `source` to `destination` that runs as `local_user`.
     pub fn ssh_answer(&self, source: NodeId, destination: NodeId, local_user: &str) -> SshAnswer {
         match (self.classes.placed(source), self.classes.placed(destination)) {
             (Some(from), Some(to)) => ssh::answer(&wire_ssh::entries(&self.classes, to), &from.device, local_user),

@@ -1,7 +1,7 @@
-//! Packet filters, as clients read them (docs/contributing/protocol.md, "Packet filter"), made by class.
+//! Renders each class's packet filter in the clients' wire format (docs/contributing/protocol.md, "Packet filter").
 //!
-//! Only a device's own addresses tell its filter from those of its class. The lists
-//! of sources, which are most of it, are shared by all filters that have them.
+//! The filters of nodes in the same class differ only in each node's own addresses. Source lists make up most of a
+//! filter, and are shared by all filters that contain them.
 
 use super::classes::{ClassId, Classes};
 use super::document_rules::Ports;
@@ -16,25 +16,25 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
-/// The filter of one class, but for the addresses of a device.
+/// A class's packet filter, without the addresses of any particular node.
 #[derive(Debug)]
 pub(super) struct ClassFilter {
     rules: Vec<WireRule>,
-    /// Equal for filters that read the same for one device.
+    /// Equal for filters that render identically for a given node.
     hash: u64,
-    /// Where no rule has a device's own addresses: the filter.
+    /// The rendered filter, if no rule depends on a node's own addresses.
     shared: OnceLock<PacketFilter>,
 }
 
-/// Lists of sources with so many bytes are not copied into the filter of each device.
+/// Source lists of at least this many bytes are shared instead of being copied into each node's filter.
 const LONG_LIST: usize = 2048;
 
-/// The filter of one device. Cloning is cheap.
+/// A node's packet filter. Cloning is cheap.
 #[derive(Clone, Debug)]
 pub struct PacketFilter {
-    /// The rules as JSON, in which long lists of sources are empty.
+    /// The rules as JSON, with long source lists left empty.
     pub json: Arc<str>,
-    /// Each long list with the offset in `json` where it belongs, ascending.
+    /// Each long list and its offset in `json`, in ascending order.
     pub lists: Arc<[(usize, Arc<SourceList>)]>,
 }
 
@@ -51,7 +51,7 @@ impl PacketFilter {
 }
 
 impl Default for PacketFilter {
-    /// Lets nothing in.
+    /// Returns a filter that blocks all traffic.
     fn default() -> Self {
         Self { json: "[]".into(), lists: Arc::default() }
     }
@@ -76,11 +76,11 @@ enum RuleTail {
     },
 }
 
-/// What capabilities are about.
+/// A destination of a capability grant.
 #[derive(Debug, Hash)]
 struct GrantedCapabilities {
     to: DestinationMatch,
-    /// A router is told of its subnets by name, unless the grant says through whom they are reached.
+    /// Whether a router's filter also lists the matching subnets. False for grants with `via`.
     subnets: bool,
 }
 
@@ -88,14 +88,14 @@ struct GrantedCapabilities {
 #[derive(Debug, Hash)]
 enum RuleDestinations {
     Own(Arc<[Ports]>),
-    /// As JSON.
+    /// Destinations that are the same for every node, as JSON.
     Named(String),
 }
 
 impl ClassFilter {
     pub fn new(classes: &Classes, class: ClassId) -> Self {
         let mut rules = Vec::new();
-        // Rules with equal sources and protocol are one.
+        // Merge rules that have the same sources and protocol.
         let mut known = HashMap::new();
         let shape = &classes.class(class).shape;
         for (lines, own) in [(&shape.lines, false), (&shape.own_lines, true)] {
@@ -122,7 +122,7 @@ impl ClassFilter {
                     RuleEffect::Capabilities(map) => {
                         let all =
                             here.map(|aim| GrantedCapabilities { to: aim.to.clone(), subnets: aim.via.is_empty() });
-                        // What a companion gives back is one grant for all.
+                        // A companion capability uses a single grant for all destinations.
                         let to = if line.kept_empty { all.map(|to| vec![to]).collect() } else { vec![all.collect()] };
                         rules.push(WireRule { sources, rest: RuleTail::Capabilities { map: map.clone(), to } });
                     }
@@ -133,7 +133,7 @@ impl ClassFilter {
         Self { rules, hash, shared: OnceLock::new() }
     }
 
-    /// The filter of one device of the class.
+    /// Renders the filter for one node of the class.
     pub fn of(&self, device: &Device) -> PacketFilter {
         if self.is_shared() {
             return self.shared.get_or_init(|| self.render(device)).clone();
@@ -141,7 +141,7 @@ impl ClassFilter {
         self.render(device)
     }
 
-    /// A number that differs where the filter of a device does.
+    /// Returns a hash that changes whenever the node's filter changes.
     pub fn fingerprint(&self, device: &Device) -> u64 {
         let mut hasher = DefaultHasher::new();
         self.hash.hash(&mut hasher);
@@ -179,7 +179,7 @@ impl ClassFilter {
 }
 
 impl RuleTail {
-    /// `None`: it is not about this device.
+    /// Renders the rule's destinations, or returns `None` if none of them apply to the node.
     fn render(&self, device: &Device) -> Option<String> {
         match self {
             Self::Packets { protocol, to } => {
@@ -204,7 +204,7 @@ impl RuleTail {
     }
 }
 
-/// One grant; `None`: it is not about this device.
+/// Renders one grant, or returns `None` if it does not apply to the node.
 fn capability(device: &Device, to: &[GrantedCapabilities], map: &str) -> Option<String> {
     let (mut own, mut seen) = (Vec::new(), HashSet::new());
     for GrantedCapabilities { to, subnets } in to {
@@ -224,12 +224,12 @@ fn capability(device: &Device, to: &[GrantedCapabilities], map: &str) -> Option<
     (!own.is_empty()).then(|| format!(r#"{{"Dsts":[{}],"CapMap":{map}}}"#, own.join(",")))
 }
 
-/// A range as capabilities name it: an address, too, as a prefix.
+/// Formats a range for a capability grant, where even a single address is written as a prefix.
 pub(super) fn prefix(range: Range) -> String {
     if range.first == range.last { ipnet::IpNet::from(range.first).to_string() } else { range.to_string() }
 }
 
-/// The addresses of the devices of a class's user that have one of the postures, where there are any.
+/// Returns the addresses of the nodes owned by a class's user. If there are postures, a node must meet one of them.
 fn own_list(classes: &Classes, class: ClassId, postures: &[Arc<Posture>]) -> Arc<SourceList> {
     let own = classes.class(class).shape.own.into_iter().flat_map(|user| classes.devices_of(user));
     let own = own.filter(|device| postures.is_empty() || device.has_posture(postures));
@@ -243,7 +243,7 @@ fn add_destination(to: &mut Vec<RuleDestinations>, aim: &Destination) {
         DestinationMatch::Devices => return to.push(RuleDestinations::Own(aim.ports.clone())),
         DestinationMatch::Everything => add_name(&mut named, &"*", &aim.ports),
         DestinationMatch::Range(range) => add_name(&mut named, range, &aim.ports),
-        // Never as prefixes: the service's form.
+        // Tailscale's service always writes these as ranges, never as prefixes.
         DestinationMatch::Internet => {
             for Range { first, last } in INTERNET {
                 add_name(&mut named, &format_args!("{first}-{last}"), &aim.ports);
@@ -256,7 +256,7 @@ fn add_destination(to: &mut Vec<RuleDestinations>, aim: &Destination) {
 fn add_name(list: &mut String, name: &dyn std::fmt::Display, ports: &[Ports]) {
     for Ports { first, last } in ports {
         let comma = if list.is_empty() { "" } else { "," };
-        // Writing to a text cannot fail.
+        // Writing to a `String` cannot fail.
         let _ = write!(list, r#"{comma}{{"IP":"{name}","Ports":{{"First":{first},"Last":{last}}}}}"#);
     }
 }

@@ -1,4 +1,4 @@
-//! SSH rules, as clients read them (docs/contributing/protocol.md, "SSH policy"), made by class.
+//! Renders each class's SSH rules in the clients' wire format (docs/contributing/protocol.md, "SSH policy").
 
 use super::alias::Alias;
 use super::classes::{ClassId, Classes, ClassifiedDevice};
@@ -10,14 +10,14 @@ use quorumscale_state::Owner;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// `SSHPolicy` of a device: the same for its class, but where the class is told each device's own addresses.
+/// Renders a node's `SSHPolicy`. It is the same for the whole class, unless a rule lists each node's own addresses.
 pub(super) fn policy(classes: &Classes, placed: &ClassifiedDevice) -> String {
     let entries = entries(classes, placed);
     serde_json::json!({ "rules": entries.iter().map(SshEntry::wire).collect::<Vec<_>>() }).to_string()
 }
 
-/// Whether a rule tells the devices of a class, which have tags, of themselves alone: with
-/// `localpart:`, whoever is a source may log in at home.
+/// Returns whether a rule gives each tagged node in the class an entry for only its own addresses. With `localpart:`,
+/// every source may also log in to itself.
 pub(super) fn applies_to_itself(classes: &Classes, class: ClassId) -> bool {
     classes.program.ssh.iter().any(|line| is_alone(classes, class, line))
 }
@@ -28,7 +28,7 @@ fn is_alone(classes: &Classes, class: ClassId, line: &CompiledSshRule) -> bool {
     is_source && shape.own.is_none() && !line.destinations.meets(&shape.bits)
 }
 
-/// The entries that a device is told, in order.
+/// Returns a node's SSH entries in evaluation order.
 pub(super) fn entries(classes: &Classes, placed: &ClassifiedDevice) -> Vec<SshEntry> {
     let mut entries = Vec::new();
     classes.program.ssh.iter().for_each(|line| add(classes, placed, line, &mut entries));
@@ -68,7 +68,7 @@ fn add(classes: &Classes, placed: &ClassifiedDevice, line: &CompiledSshRule, ent
         }
         return;
     }
-    // Each user may log in as somebody else, and on their own devices too.
+    // With `localpart:`, each user has a different login name and may also log in to their own nodes.
     let owners = &classes.program.sources[line.source].owners;
     for person in classes.people.iter().filter(|person| here || own == Some(person.id)) {
         let is_source = |device: &&Device| {
@@ -88,8 +88,7 @@ fn add(classes: &Classes, placed: &ClassifiedDevice, line: &CompiledSshRule, ent
     }
 }
 
-/// The sources' addresses. With `autogroup:tagged`, a node is named once for each of its
-/// tags, as the service does.
+/// Returns the source addresses. With `autogroup:tagged`, a node is listed once per tag, to match Tailscale's service.
 fn principals(classes: &Classes, line: &CompiledSshRule, which: impl Fn(&Device) -> bool) -> Vec<IpAddr> {
     let by_tag = line.rule.sources.contains(&Alias::Tagged);
     let times = |device: &Device| match &device.owner {

@@ -1,6 +1,6 @@
 //! Classifies devices for a single request, and estimates the cost of rendering their rules.
 //!
-//! Classes times rules is a product that the size of a policy doesn't limit. One class costs at most as much as the
+//! The policy size limit does not bound the product of classes and rules. A single class costs at most as much as the
 //! program, so the budget is checked after each device.
 
 use super::super::Policy;
@@ -33,7 +33,7 @@ impl Classes {
         Self::measured(budget, policy, extra, people, devices).map(|(classes, _)| classes)
     }
 
-    /// As [`Classes::within`], and counts the memory as used until the end of the request.
+    /// Like [`Classes::within`], but charges the memory to the budget for the rest of the request.
     pub fn kept(
         budget: &Budget,
         policy: &Policy,
@@ -141,7 +141,7 @@ impl Classes {
         bytes.sum::<usize>() + self.program.ssh.len()
     }
 
-    /// Returns about how many addresses and ranges a list of sources has.
+    /// Estimates the number of addresses and ranges in a source list.
     fn address_count(&self, source: usize) -> usize {
         let spec = &self.program.sources[source];
         let nodes: usize = self.source(source).fed_by.iter().map(|class| self.class(class).nodes.len()).sum();
@@ -159,7 +159,7 @@ fn compile_steps(program: &Program) -> usize {
     1000 + program.selectors.steps + lines.chain(sources).chain(ssh).sum::<usize>()
 }
 
-/// Returns the steps that decide which rules about a user's own devices apply to one device.
+/// Returns the number of steps needed to find the `autogroup:self` rules that apply to one node.
 fn own_steps(program: &Program) -> usize {
     let lines = program.lines.iter().map(|line| match &line.from {
         SourceMatch::Own(users, _) => 1 + users.as_ref().map_or(0, |users| users.len()),

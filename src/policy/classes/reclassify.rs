@@ -1,7 +1,7 @@
-//! Classifies the same devices by another policy.
+//! Reclassifies the same nodes under a different policy.
 //!
-//! Most edits of a policy leave most classes as they are. Those keep their numbers, so the entries of their devices and
-//! the lists of their addresses are shared with the old classes, and comparing old and new follows the differences.
+//! Most policy edits leave most classes unchanged. Those classes keep their numbers, so their node entries and address
+//! lists are shared with the old classes, and the cost of a diff is proportional to the change.
 
 use super::super::Policy;
 use super::super::bit_set::BitSet;
@@ -11,7 +11,7 @@ use quorumscale_state::NodeId;
 use std::sync::Arc;
 
 impl Classes {
-    /// The same users and devices, by `policy`.
+    /// Classifies the same users and nodes under `policy`.
     pub fn reclassified(&self, policy: &Policy) -> Self {
         let mut new = Self {
             people: self.people.clone(),
@@ -47,7 +47,7 @@ impl Classes {
         new
     }
 
-    /// Puts the devices of `old` in their classes, and returns the members of each, ascending.
+    /// Classifies the nodes of `old` and returns the members of each class in ascending order.
     fn place_all(&mut self, old: &Self) -> HashMap<ClassId, Vec<NodeId>> {
         let (mut members, mut known) = (HashMap::<_, Vec<_>>::default(), HashMap::default());
         for (id, placed) in old.nodes.iter() {
@@ -62,7 +62,8 @@ impl Classes {
         members
     }
 
-    /// Takes over the lists of addresses that are the same. `unchanged` are the classes with the same devices.
+    /// Reuses the address lists that have not changed. `unchanged` holds the classes that have the same nodes as
+    /// before.
     fn take_lists(&mut self, old: &Self, unchanged: &BitSet) {
         let key = |classes: &Self, source: usize| {
             let spec = &classes.program.sources[source];

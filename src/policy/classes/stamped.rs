@@ -1,20 +1,20 @@
-//! A cache for one value, which the versions of a class share.
+//! A single-value cache that is shared between versions of a class.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The value that was last asked for, with the stamp of the rules that it was made of.
+/// The most recently requested value, with the stamp of the rules that it was computed from.
 #[derive(Debug)]
 pub struct Stamped<T>(Mutex<Option<(u64, T)>>);
 
 impl<T: Clone> Stamped<T> {
-    /// Returns the value for `stamp`. Others who ask while it is made wait for it.
+    /// Returns the value for `stamp`, computing it if necessary. Concurrent callers wait for the result.
     pub fn get_or_make(&self, stamp: u64, make: impl FnOnce() -> T) -> T {
         let mut kept = self.lock();
         kept.take_if(|(known, _)| *known != stamp);
         kept.get_or_insert_with(|| (stamp, make())).1.clone()
     }
 
-    /// Frees an outdated value, which may be the last user of a long list of addresses.
+    /// Drops a stale value, which may hold the last reference to a long address list.
     pub fn clear(&self) {
         *self.lock() = None;
     }

@@ -1,4 +1,4 @@
-//! What connections come from and go to: devices that neither policy tells apart, subnets, and the internet.
+//! The endpoints of connections: groups of nodes that both policies treat identically, subnets, and the internet.
 
 use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
@@ -8,46 +8,46 @@ use super::super::ranges::{Range, TAILNET};
 use quorumscale_state::{NodeId, Owner, UserId};
 use std::collections::{BTreeSet, HashMap};
 
-/// All ends, by number.
+/// All endpoints, indexed by number.
 pub(super) struct Ends {
     pub all: Vec<End>,
-    /// The devices, which ends have by their place here.
+    /// All nodes. Endpoints refer to them by index.
     pub devices: Vec<NodeId>,
-    /// Whose each of them is.
+    /// The owner of each node in `devices`.
     pub owners: Vec<Owner>,
 }
 
 pub(super) struct End {
     pub place: Place,
     pub devices: BitSet,
-    /// Whose devices they are, where all are one user's.
+    /// The user who owns all of the nodes, if there is one.
     pub user: Option<UserId>,
-    /// Whether they are devices of several users.
+    /// Whether the nodes belong to more than one user.
     pub is_shared: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
-    /// Devices like this one.
+    /// The nodes that are equivalent to this node.
     Like(NodeId),
-    /// A subnet, or other addresses outside of the tailnet.
+    /// A subnet or another range outside the tailnet.
     Range(Range),
-    /// What is behind exit nodes.
+    /// The addresses reached through exit nodes.
     Internet,
 }
 
 impl End {
-    /// Whether its devices belong to users.
+    /// Returns whether the endpoint's nodes are owned by users.
     pub fn is_personal(&self) -> bool {
         self.is_shared || self.user.is_some()
     }
 }
 
 impl Ends {
-    /// What these two policies tell apart. Both have the same devices.
+    /// Returns the endpoints that either policy distinguishes. Both classifications must have the same nodes.
     pub fn of(before: &Classes, after: &Classes, budget: &Budget) -> Result<Self, OverBudget> {
         let mut found = Self { all: Vec::new(), devices: Vec::new(), owners: Vec::new() };
-        // Classes of one user's devices are put together with those of others that only differ in whose they are.
+        // Merge per-user classes that differ only in their owner.
         let mut by_class: HashMap<(ClassId, ClassId), usize> = HashMap::new();
         let mut by_traits: HashMap<(BitSet, BitSet, bool), usize> = HashMap::new();
         for (node, class) in before.nodes() {
@@ -90,17 +90,17 @@ impl Ends {
         Ok(found)
     }
 
-    /// Returns the memory of a set that has all ends.
+    /// Returns the size in bytes of a set that contains every endpoint.
     pub fn set_bytes(&self) -> usize {
         self.all.len() / 8 + 8
     }
 
-    /// The number that stands for the other machines of each user.
+    /// Returns the pseudo-endpoint that represents each user's other nodes.
     pub fn own_machines(&self) -> usize {
         self.all.len()
     }
 
-    /// The devices of some ends, by their places.
+    /// Returns the indexes of the nodes in the given endpoints.
     pub fn devices_of(&self, ends: &BitSet) -> BitSet {
         let mut devices = BitSet::default();
         ends.iter().filter_map(|end| self.all.get(end)).for_each(|end| devices.add(&end.devices));
@@ -108,7 +108,7 @@ impl Ends {
     }
 }
 
-/// Subnets that have a router, and addresses outside of the tailnet that the rules name.
+/// Returns the routed subnets and the ranges named in rules, except those that overlap the tailnet.
 fn ranges(classes: &Classes) -> BTreeSet<Range> {
     let program = &classes.program;
     let targets = program.lines.iter().flat_map(|line| &line.targets).filter_map(|aim| match &aim.to {

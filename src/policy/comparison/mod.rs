@@ -1,8 +1,8 @@
-//! Who gains and who loses access when one policy takes the place of another.
+//! Reports who gains and who loses access when one policy replaces another.
 //!
-//! Devices that neither policy tells apart are one `end` of connections, and so is each subnet. For every end it is
-//! compared who may send what to it, so the work grows with what the policies tell apart and not with the pairs of
-//! machines. What changes alike is one change, which names groups, tags and users where they fit.
+//! Nodes that both policies treat identically form one endpoint (`end`), as does each subnet. The comparison looks at
+//! the traffic allowed into each endpoint, so its cost grows with the number of endpoints, not with the number of node
+//! pairs. Identical changes are merged, and described in terms of groups, tags and users where possible.
 
 mod ends;
 mod names;
@@ -22,55 +22,55 @@ use quorumscale_state::State;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// How many changes an answer lists.
+/// The maximum number of changes that a comparison lists.
 const MAX_CHANGES: usize = 50;
 
-/// The answer.
+/// The differences in access between two policies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// Losses first, and of those the ones that concern most machines.
+    /// The changes, with losses first, and then ordered by the number of affected nodes.
     pub changes: Vec<AccessChange>,
-    /// How many more there are.
+    /// The number of changes omitted from `changes`.
     pub more: usize,
-    /// How many machines lose something, and how many gain something.
+    /// The number of nodes that lose access. The next field counts those that gain access.
     pub losing_machines: usize,
     pub gaining_machines: usize,
     /// False if the comparison ran out of its budget, so that changes may be missing.
     pub is_complete: bool,
 }
 
-/// Somebody gains or loses something.
+/// A gain or loss of access.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessChange {
     pub is_loss: bool,
-    /// As a policy names them; machines by their names.
+    /// Policy aliases, or the names of individual nodes.
     pub sources: Vec<String>,
     pub destinations: Vec<String>,
-    /// Ports as in a policy (`443`, `udp:53`), `ssh as root`, or an application's capability.
+    /// Ports in policy syntax (`443`, `udp:53`), `ssh as root`, or an application capability.
     pub access: String,
-    /// How many machines there are of each at the moment.
+    /// The number of existing nodes among the sources. The next field counts the destinations.
     pub source_machines: usize,
     pub destination_machines: usize,
-    /// All of it as a sentence.
+    /// A sentence that describes the change.
     pub text: String,
 }
 
-/// What changes for some ends at some others.
+/// A change in access, without its sources and destinations.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 struct Kind {
     is_gain: bool,
     service: Service,
     ports: String,
-    /// Whether it changes nothing between the machines of one user.
+    /// Whether access between nodes of the same user is unaffected.
     spares_own: bool,
 }
 
-/// From `before`, a text that is or was in force, to `after`.
+/// Compares `before`, a current or earlier policy, with `after`.
 pub fn compare(before: &str, after: &str, state: &State) -> Result<Comparison, PolicyError> {
     compare_within(before, after, state, &Budget::of(state))
 }
 
-/// As [`compare`], with the caller's budget.
+/// Like [`compare`], with the caller's budget.
 pub fn compare_within(before: &str, after: &str, state: &State, budget: &Budget) -> Result<Comparison, PolicyError> {
     let policies = [&Policy::parse_submitted(before, state)?, &Policy::parse_submitted(after, state)?];
     Ok(compare_policies(policies, state, budget).unwrap_or_default())
@@ -92,7 +92,7 @@ fn compare_policies(policies: [&Policy; 2], state: &State, budget: &Budget) -> R
     Ok(Comparison { is_complete, ..describe(found.merged(), &names, budget)? })
 }
 
-/// Names the largest changes.
+/// Describes the largest changes.
 fn describe(blocks: Vec<(Kind, BitSet, BitSet)>, names: &Names, budget: &Budget) -> Result<Comparison, OverBudget> {
     budget.spend(blocks.iter().map(|(_, from, to)| from.len() + to.len()).sum())?;
     let [losing_machines, gaining_machines] = [false, true].map(|is_gain| {
@@ -101,7 +101,7 @@ fn describe(blocks: Vec<(Kind, BitSet, BitSet)>, names: &Names, budget: &Budget)
         concerned.for_each(|(_, from, _)| all.add(from));
         names.machines(&all)
     });
-    // Only what is shown gets names: there may be many.
+    // There may be many changes, so only name those that are listed.
     let mut blocks: Vec<_> = blocks
         .into_iter()
         .map(|(kind, from, to)| ((kind.is_gain, Reverse(names.machines(&from) * names.machines(&to)), kind, from), to))
@@ -113,7 +113,7 @@ fn describe(blocks: Vec<(Kind, BitSet, BitSet)>, names: &Names, budget: &Budget)
         && let Some(((.., kind, from), to)) = blocks.next()
     {
         let (from, to) = (names.of(&from, budget)?, names.of(&to, budget)?);
-        // Nothing has a name that concerns only some of a user's machines to come.
+        // A change that affects only some of a user's future nodes has no name.
         if !from.is_empty() && !to.is_empty() {
             changes.push(names::change(&kind, &from, &to));
         }
@@ -121,7 +121,7 @@ fn describe(blocks: Vec<(Kind, BitSet, BitSet)>, names: &Names, budget: &Budget)
     Ok(Comparison { changes, more: blocks.len(), losing_machines, gaining_machines, is_complete: true })
 }
 
-/// What changes, for which sources, and at which destinations.
+/// The changes found so far, with their sources and destinations.
 #[derive(Default)]
 struct Blocks {
     by_source: BTreeMap<(Kind, BitSet), BitSet>,
@@ -215,7 +215,7 @@ fn entry<'m>(
     Ok(map.entry(key).or_default())
 }
 
-/// What is lost and gained, service by service, each with the access that it is.
+/// Returns the lost and gained access for each service.
 fn differences([before, after]: &[Access; 2]) -> Vec<(Kind, Access)> {
     let lost = before.without(after).parts().into_iter().map(|part| (false, part));
     let gained = after.without(before).parts().into_iter().map(|part| (true, part));

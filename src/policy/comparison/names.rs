@@ -1,4 +1,4 @@
-//! What changes are called: by groups, tags and users where these fit, else by machines.
+//! Names the sources and destinations of a change: by group, tag or user where possible, and otherwise by node.
 
 use super::super::Policy;
 use super::super::alias::Alias;
@@ -14,41 +14,41 @@ use super::{AccessChange, Kind};
 use quorumscale_state::{Owner, State};
 use std::collections::BTreeMap;
 
-/// How many names one side of a change has.
+/// The maximum number of names on each side of a change.
 const MAX_NAMES: usize = 4;
 
-/// Names for sets of ends.
+/// Finds names for sets of endpoints.
 pub(super) struct Names<'e> {
     ends: &'e Ends,
     state: &'e State,
-    /// Devices that have a name together, the most first.
+    /// The named sets of nodes, largest first.
     labels: Vec<Label>,
     hosts: BTreeMap<Range, String>,
-    /// The devices that are there at the moment.
+    /// The nodes that exist, as opposed to placeholders.
     real: BitSet,
-    /// How many of them each end has.
+    /// The number of existing nodes in each endpoint.
     machines: Vec<usize>,
 }
 
 struct Label {
-    /// As a policy has it.
+    /// The name in policy syntax.
     name: String,
-    /// As the first words of a sentence.
+    /// The name as the subject of a sentence.
     phrase: String,
     /// Positions in [`Ends::devices`]. A list, because most labels have few devices.
     devices: Vec<usize>,
 }
 
-/// One side of a change.
+/// The sources or the destinations of a change.
 #[derive(Default)]
 pub(super) struct Side {
-    /// As a policy has them; machines by their names.
+    /// Policy aliases, or the names of individual nodes.
     pub names: Vec<String>,
     phrases: Vec<String>,
     is_one: bool,
-    /// Machines without a name here.
+    /// The number of nodes and ranges that `names` omits.
     more: usize,
-    /// How many machines there are.
+    /// The total number of nodes.
     pub machines: usize,
 }
 
@@ -59,7 +59,7 @@ impl Side {
 }
 
 impl<'e> Names<'e> {
-    /// Groups as the first of the policies has them that knows them.
+    /// Builds the labels. If both policies define a group, the new policy's definition is used.
     pub fn new(
         state: &'e State,
         ends: &'e Ends,
@@ -86,7 +86,7 @@ impl<'e> Names<'e> {
         }
         let label = |name: &str, phrase: String, devices: Vec<usize>| Label { name: name.into(), phrase, devices };
         let all = (0..ends.devices.len()).collect();
-        // Where two fit as well, the first one is taken.
+        // If two labels match equally well, the earlier one wins.
         let mut labels = vec![label("*", "all machines".into(), all)];
         for (user, devices) in &users {
             let Some(user) = state.user(*user) else { continue };
@@ -123,12 +123,12 @@ impl<'e> Names<'e> {
         Ok(Self { ends, state, labels, hosts: hosts.collect(), real, machines })
     }
 
-    /// How many machines some ends have at the moment.
+    /// Returns the number of existing nodes in the given endpoints.
     pub fn machines(&self, ends: &BitSet) -> usize {
         ends.iter().filter_map(|end| self.machines.get(end)).sum()
     }
 
-    /// Names for some ends.
+    /// Returns the names that describe the given endpoints.
     pub fn of(&self, ends: &BitSet, budget: &Budget) -> Result<Side, OverBudget> {
         let merged: usize =
             ends.iter().filter_map(|end| self.ends.all.get(end)).map(|end| 10 + end.devices.bytes() / 16).sum();
@@ -166,7 +166,7 @@ impl<'e> Names<'e> {
                 None => side.more += 1,
             }
         }
-        // Subnets and the internet are a part of everything.
+        // `*` already includes subnets and the internet.
         for end in ends.iter().filter_map(|end| self.ends.all.get(end)).filter(|_| !is_all) {
             let name = match end.place {
                 Place::Like(_) => continue,
@@ -183,7 +183,7 @@ impl<'e> Names<'e> {
     }
 }
 
-/// The change as an answer has it.
+/// Formats a change for the result.
 pub(super) fn change(kind: &Kind, from: &Side, to: &Side) -> AccessChange {
     let access = match &kind.service {
         Service::Packets(_) => kind.ports.clone(),
@@ -206,7 +206,7 @@ pub(super) fn change(kind: &Kind, from: &Side, to: &Side) -> AccessChange {
     let but = if kind.spares_own { ", but for those of the same user" } else { "" };
     AccessChange {
         is_loss: !kind.is_gain,
-        // One long name can be part of every change.
+        // Truncate names, because one long name can appear in every change.
         sources: from.names.iter().cloned().map(shortened).collect(),
         destinations: to.names.iter().cloned().map(shortened).collect(),
         text: shortened(format!("{} {verb} {what}{but}", listed(&from.phrases, from.more))),

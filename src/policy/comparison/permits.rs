@@ -1,4 +1,4 @@
-//! Who may send what to an end, by each of the two policies.
+//! Computes the traffic that each of the two policies allows into an endpoint.
 
 use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
@@ -12,32 +12,32 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// What is allowed beside an end: these ports of a service, from a set of ends.
+/// A permission at an endpoint: a port range of one service, from a set of source endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Permit {
-    /// By number in [`Permits::sets`].
+    /// An index into [`Permits::sets`].
     from: usize,
-    /// By number in [`Permits::services`].
+    /// An index into [`Permits::services`].
     service: usize,
     first: u16,
     last: u16,
 }
 
-/// Something that rules allow.
+/// A kind of access that a rule can allow.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Service {
-    /// IP packets; which protocol matters only until the ports are written.
+    /// IP packets of one protocol. Protocols are merged when the ports are formatted.
     Packets(u8),
-    /// Logging in as this user, and whether somebody has to approve it.
+    /// An SSH login as this user, and whether it requires approval.
     Ssh(Arc<str>, bool),
     App(Arc<str>),
 }
 
-/// What one end may do at another one: ports that are in order and do not touch, by service.
+/// The access from one endpoint to another: sorted, non-adjacent port ranges for each service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Access(BTreeMap<Service, Vec<(u16, u16)>>);
 
-/// Reads both policies, the old one first.
+/// Evaluates both policies. Each pair of results has the old policy first.
 pub(super) struct Permits<'p> {
     ends: &'p Ends,
     sides: [Side<'p>; 2],
@@ -53,11 +53,11 @@ const PERMIT_STEPS: usize = 20;
 
 struct Side<'p> {
     classes: &'p Classes,
-    /// The ends that each of the program's sources means.
+    /// The set of endpoints that each of the program's sources matches.
     sources: Vec<usize>,
 }
 
-/// Things with numbers, each once.
+/// Assigns a number to each distinct value.
 struct Numbered<T> {
     all: Vec<T>,
     numbers: HashMap<T, usize>,
@@ -96,13 +96,13 @@ impl<'p> Permits<'p> {
         Ok(Self { ends, sides, sets, services, own_sets, own, budget })
     }
 
-    /// What is allowed beside an end, before and after, in order.
+    /// Returns the sorted permits at an endpoint under the old and the new policy.
     pub fn to(&mut self, end: usize) -> Result<[Vec<Permit>; 2], OverBudget> {
         let mut of_side = |side| {
             let mut found = self.of_rules(side, end)?;
             let own = self.own_lines(side, end)?;
             if let Some(user) = self.ends.all[end].user.filter(|_| !own.is_empty()) {
-                // The others of one user's devices are ends of that user.
+                // The sources of an `autogroup:self` rule are the same user's endpoints.
                 let from = self.devices_of(user)?;
                 found.extend(own.into_iter().map(|permit| Permit { from, ..permit }));
             }
@@ -114,8 +114,8 @@ impl<'p> Permits<'p> {
         Ok([of_side(0)?, of_side(1)?])
     }
 
-    /// What the devices of each user at this end lose and gain at the user's own devices, and not at those of others:
-    /// `to` is what all may do there.
+    /// Returns the access that this endpoint's nodes lose and gain only to nodes of the same user. `to` holds the
+    /// permits that apply regardless of the owner.
     pub fn own(&mut self, end: usize, to: &[Vec<Permit>; 2]) -> Result<[Access; 2], OverBudget> {
         let mut of_side = |side: usize| {
             let at_all = to[side].iter().filter(|permit| self.sets.all[permit.from].has(end)).copied();
@@ -131,7 +131,8 @@ impl<'p> Permits<'p> {
         ])
     }
 
-    /// Whether devices of this end have `access` to those of the same user all the same: after a loss, or before a gain.
+    /// Returns whether this endpoint's nodes have `access` to the same user's nodes anyway, either after a loss or
+    /// before a gain.
     pub fn has_own(&mut self, end: usize, is_gain: bool, access: &Access) -> Result<bool, OverBudget> {
         if !self.own.contains_key(&end) {
             let lines = [self.own_lines(0, end)?, self.own_lines(1, end)?];
@@ -156,7 +157,7 @@ impl<'p> Permits<'p> {
         let mut touched = BitSet::default();
         sets_of(&mut removed.chain(added)).into_iter().for_each(|set| touched.add(&self.sets.all[set]));
         self.budget.spend(PERMIT_STEPS * (before.len() + after.len() + touched.len()))?;
-        // Ends that are in the same of the sets have the same access.
+        // Endpoints that belong to the same source sets have the same access.
         let mut member_of: BTreeMap<usize, Vec<usize>> = touched.iter().map(|end| (end, Vec::new())).collect();
         let mut memberships = 0;
         for number in sets_of(&mut before.iter().chain(after)) {
@@ -173,7 +174,7 @@ impl<'p> Permits<'p> {
         Ok(groups)
     }
 
-    /// Returns what the two lists allow to an end that is in these source sets.
+    /// Returns the access that each of the two lists gives to an endpoint in these source sets.
     pub fn access_from(&self, both: &[Vec<Permit>; 2], sets: &[usize]) -> Result<[Access; 2], OverBudget> {
         let [before, after] = both.each_ref().map(|permits| {
             permits.iter().filter(|permit| sets.binary_search(&permit.from).is_ok()).copied().collect::<Vec<_>>()
@@ -192,7 +193,7 @@ impl<'p> Permits<'p> {
         Access(found)
     }
 
-    /// The ends that have only devices of this user.
+    /// Returns the set of endpoints that contain only this user's nodes.
     fn devices_of(&mut self, user: UserId) -> Result<usize, OverBudget> {
         if let Some(known) = self.own_sets.get(&user) {
             return Ok(*known);
@@ -246,7 +247,7 @@ impl<'p> Permits<'p> {
         Ok(found)
     }
 
-    /// What the devices of one user may do at each other because they are, `from` being none.
+    /// Returns the permits between nodes of the same user. Their `from` field is not meaningful.
     fn own_lines(&mut self, side: usize, end: usize) -> Result<Vec<Permit>, OverBudget> {
         let classes = self.sides[side].classes;
         let Place::Like(node) = self.ends.all[end].place else { return Ok(Vec::new()) };
@@ -278,7 +279,7 @@ fn append(found: &mut Vec<Permit>, new: Vec<Permit>, budget: &Budget) -> Result<
     Ok(())
 }
 
-/// What a rule gives, for each of its ports.
+/// Returns the permits for a rule's effect and ports.
 fn permits(
     services: &mut Numbered<Service>,
     gives: &RuleEffect,
@@ -332,10 +333,10 @@ fn ssh(
     users.iter().map(login).collect()
 }
 
-/// Whether packets for this destination get to the end.
+/// Returns whether a destination includes the endpoint.
 fn is_at(classes: &Classes, end: &End, aim: &Destination) -> bool {
     match (end.place, &aim.to) {
-        // By way of other routers than usual, and to no device itself.
+        // A `via` rule selects routers and does not grant access to any node itself.
         (Place::Like(_), _) if !aim.via.is_empty() => false,
         (_, DestinationMatch::Everything) => true,
         (Place::Like(node), to) => classes.placed(node).is_some_and(|placed| match to {
@@ -350,7 +351,7 @@ fn is_at(classes: &Classes, end: &End, aim: &Destination) -> bool {
     }
 }
 
-/// Finds the ends that sources mean without trying each.
+/// An index for finding the endpoints that a source matches.
 struct SourceIndex<'p> {
     ends: &'p Ends,
     /// The subnets behind routers.
@@ -416,12 +417,12 @@ impl<'p> SourceIndex<'p> {
 }
 
 impl Access {
-    /// Estimates the memory that it uses.
+    /// Estimates the memory usage in bytes.
     fn bytes(&self) -> usize {
         self.0.values().map(|ports| 100 + size_of_val(ports.as_slice())).sum()
     }
 
-    /// What this has and the other one has not.
+    /// Returns the access that `self` has and `other` lacks.
     pub fn without(&self, other: &Self) -> Self {
         let left = self.0.iter().filter_map(|(service, ports)| {
             let taken = other.0.get(service).map_or(&[][..], Vec::as_slice);
@@ -431,7 +432,8 @@ impl Access {
         Self(left.collect())
     }
 
-    /// The packets as one part with its ports, and each login and capability by itself.
+    /// Splits the access into one part for all packets, with its ports formatted, and one part for each login and
+    /// capability.
     pub fn parts(self) -> Vec<(Service, String, Self)> {
         let (packets, rest): (BTreeMap<_, _>, BTreeMap<_, _>) =
             self.0.into_iter().partition(|(service, _)| matches!(service, Service::Packets(_)));
@@ -446,8 +448,8 @@ impl Access {
     }
 }
 
-/// Ports as policies have them; with a protocol where it is not for TCP and UDP alike. Most of all ports are said by
-/// those that are missing.
+/// Formats ports in policy syntax, omitting the protocol if TCP and UDP are the same. If most ports are included, lists
+/// the exceptions instead.
 fn written(packets: &BTreeMap<Service, Vec<(u16, u16)>>) -> String {
     let all = [(Ports::ALL.first, Ports::ALL.last)];
     let rest: BTreeMap<Service, Vec<(u16, u16)>> = [6, 17]
@@ -473,7 +475,7 @@ fn listed(packets: &BTreeMap<Service, Vec<(u16, u16)>>) -> String {
     texts.extend(minus(udp, &both).iter().map(|ports| format!("udp:{}", port_text(ports))));
     for (service, ports) in packets {
         let name = match service {
-            // What lets TCP through answers pings, too.
+            // Allowing TCP also allows pings, so ICMP is not listed separately.
             Service::Packets(1 | 58) if !texts.is_empty() => continue,
             Service::Packets(1) => "icmp".into(),
             Service::Packets(58) => "ipv6-icmp".into(),
@@ -499,7 +501,7 @@ fn port_text(&(first, last): &(u16, u16)) -> String {
     }
 }
 
-/// In order, and put together where they touch.
+/// Sorts port ranges and merges those that overlap or are adjacent.
 fn merged(mut ports: Vec<(u16, u16)>) -> Vec<(u16, u16)> {
     ports.sort_unstable();
     let mut all: Vec<(u16, u16)> = Vec::new();
@@ -512,7 +514,7 @@ fn merged(mut ports: Vec<(u16, u16)>) -> Vec<(u16, u16)> {
     all
 }
 
-/// Both in order.
+/// Subtracts `taken` from `ports`. Both must be sorted.
 fn minus(ports: &[(u16, u16)], taken: &[(u16, u16)]) -> Vec<(u16, u16)> {
     let mut left = Vec::new();
     for &(first, last) in ports {
