@@ -1,8 +1,7 @@
-//! What Tailscale's own service answered, capture by capture: the topology and the
-//! policy go in, and each node's packet filter, SSH rules, peers and attributes, or
-//! the refusal, must come out.
+//! Compares our results with captures of Tailscale's service. Given a capture's topology and policy, we must produce
+//! the same packet filter, SSH rules, peers and attributes for each node, or the same error.
 //!
-//! `POLICY_CORPUS` names folders with the captures' folders, or archives of them, separated as in `PATH`.
+//! `POLICY_CORPUS` lists directories or archives that contain capture directories, separated as in `PATH`.
 
 use super::posture::MachineAttributes;
 use super::tailnet::{Device, Person, Tailnet};
@@ -14,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-/// What the service tells its nodes whatever the policy says.
+/// The attributes that the service sends regardless of the policy.
 const USUAL_ATTRIBUTES: [&str; 15] = [
     "default-auto-update",
     "https://tailscale.com/cap/file-sharing",
@@ -105,7 +104,7 @@ fn compare(text: &str) -> Result<(), Mismatch> {
         let message = input["api_response_body"]["message"].as_str().unwrap_or_default();
         return match answer {
             Ok(_) => Err(Mismatch::Accepted(message.into())),
-            // The service broke, and says nothing about the policy.
+            // An internal error of the service gives no information about the policy.
             Err(_) if code >= 500 => Ok(()),
             Err(error) if error.to_string().contains(message) => Ok(()),
             Err(error) => Err(Mismatch::Message { ours: error, theirs: message.into() }),
@@ -127,14 +126,14 @@ fn answer(policy: &str, tailnet: &Tailnet, domains: &BTreeSet<String>) -> Result
     Ok(PolicyView::new(Arc::new(policy), tailnet.clone()))
 }
 
-/// The domains that the service counted as the tailnet's: it is called like its domain, or like its only owner. Users
-/// from elsewhere were invited.
+/// Returns the domains that the service treated as the tailnet's own. A tailnet is named after its domain or its only
+/// owner, and users from other domains were invited.
 fn domains(capture: &Value) -> BTreeSet<String> {
     let tailnet = capture["tailnet"].as_str().unwrap_or_default();
     [tailnet.rsplit('@').next().unwrap_or_default().to_owned()].into()
 }
 
-/// Of the device at a place.
+/// Returns the ID of the node at an index.
 fn id(place: usize) -> NodeId {
     NodeId(place as u64 + 1)
 }
@@ -185,8 +184,7 @@ fn node(view: &PolicyView, place: usize, topology: &Topology, there: &Value) -> 
     missing.map_or(Ok(()), |name| Err(Mismatch::MissingAttribute(name.clone())))
 }
 
-/// The routes that the device at `viewer` is told of the one at `other`, and whether it may
-/// be offered as an exit node.
+/// Compares the routes that `viewer` receives for `other`, and whether `other` is suggested as an exit node.
 fn routes(view: &PolicyView, viewer: usize, other: usize, topology: &Topology, peer: &Value) -> Result<(), Mismatch> {
     let set = |value: &Value| -> BTreeSet<String> {
         value.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
@@ -217,7 +215,7 @@ fn routes(view: &PolicyView, viewer: usize, other: usize, topology: &Topology, p
     Ok(())
 }
 
-/// Rules and their lists are compared without their order.
+/// Compares two sets of rules, ignoring the order of all lists.
 fn same(what: &str, ours: &Value, theirs: &Value) -> Result<(), Mismatch> {
     let (ours, theirs) = (sorted(ours), sorted(theirs));
     let nothing = |value: &Value| value.is_null() || value.as_array().is_some_and(Vec::is_empty);
@@ -239,14 +237,14 @@ fn sorted(value: &Value) -> Value {
     }
 }
 
-/// Users and nodes of a capture.
+/// The users and nodes of a capture.
 struct Topology {
     tailnet: Tailnet,
-    /// Of the devices, by place; so are `routes`.
+    /// The node names. Like `routes`, this is indexed by node.
     names: Vec<String>,
-    /// All approved routes, exit routes too.
+    /// Each node's approved routes, including exit routes.
     routes: Vec<Vec<IpNet>>,
-    /// The place of the router that the service had chosen for a route.
+    /// The index of the primary router that the service chose for each route.
     primary: BTreeMap<IpNet, usize>,
 }
 
@@ -307,8 +305,8 @@ fn tailnet(capture: &Value) -> (Tailnet, Vec<String>, Vec<Vec<IpNet>>) {
     (Tailnet { people, devices }, names, all_routes)
 }
 
-/// The routes of a node that were approved. The node's own answer has them, beside its addresses. The topology, which
-/// was written down before the policy was set, lacks those that `autoApprovers` approved.
+/// Returns a node's approved routes, preferably from its own netmap. The topology was recorded before the policy was
+/// set, so it lacks the routes that `autoApprovers` approved.
 fn approved_routes(node: &Value, told: &Value) -> Vec<Value> {
     let without = |list: &Value, others: &Value| -> Vec<Value> {
         let others = others.as_array().cloned().unwrap_or_default();
@@ -320,18 +318,17 @@ fn approved_routes(node: &Value, told: &Value) -> Vec<Value> {
     }
 }
 
-/// Whether the IPv6 addresses of a capture are not those that the service worked with.
+/// Whether a capture's IPv6 addresses differ from those that the service actually used.
 ///
-/// The captures' nodes were given IPv4 addresses through the service's API, 100.64.0.1
-/// and on, which it used as they are. IPv6 addresses cannot be given to a node there:
-/// those of the topology and of the answers were renamed afterwards, to `::1` and on.
-/// The policy's text was not, so an IPv6 address in it is that of no node.
+/// The captured nodes were assigned IPv4 addresses starting at 100.64.0.1 through the service's API. The API cannot
+/// assign IPv6 addresses, so those in the topology and the responses were rewritten afterward, starting at `::1`. The
+/// policy was not rewritten, so its IPv6 addresses match no node.
 struct Renaming(bool);
 
 impl Renaming {
     const PREFIX: &str = "fd7a:115c:a1e0::";
-    /// Where in the prefix the nodes are put, out of reach of a policy's text: the service's own
-    /// end in 37 there.
+    /// The subprefix that nodes are moved to, so that no address in a policy matches them. The service's own addresses
+    /// end in 37 at this position.
     const AWAY: &str = "fd7a:115c:a1e0::ab38:";
 
     fn of(topology: &Value) -> Self {
@@ -344,18 +341,18 @@ impl Renaming {
         Self(nodes.all(|(_, node)| renamed(node)))
     }
 
-    /// The service's address of a node.
+    /// Maps a captured address to one like those that the service used.
     fn theirs(&self, ipv6: &str) -> String {
         if self.0 { ipv6.replace(Self::PREFIX, Self::AWAY) } else { ipv6.to_owned() }
     }
 
-    /// An answer of ours with the capture's names.
+    /// Maps the addresses in our output back to those of the capture.
     fn shown(text: &str) -> String {
         text.replace(Self::AWAY, Self::PREFIX)
     }
 }
 
-/// The roles of a user, which the service tells the user's own nodes.
+/// Infers a user's roles from the attributes that the service sent to the user's nodes.
 fn roles(capture: &Value, user: &str) -> Vec<String> {
     let nodes = capture["topology"]["nodes"].as_object().into_iter().flatten();
     let own = nodes.filter(|(_, node)| node["user"] == user && node["tags"].as_array().is_none_or(Vec::is_empty));
@@ -374,7 +371,7 @@ fn roles(capture: &Value, user: &str) -> Vec<String> {
     roles.into_iter().collect()
 }
 
-/// Each capture's path and text.
+/// Reads all captures, keyed by path.
 fn read(corpus: &Path) -> BTreeMap<String, String> {
     let mut cases = BTreeMap::new();
     if corpus.is_dir() {
@@ -388,7 +385,7 @@ fn read(corpus: &Path) -> BTreeMap<String, String> {
     }
     let file = std::fs::File::open(corpus).unwrap_or_else(|e| panic!("{}: {e}", corpus.display()));
     let archive = zstd::decode_all(file).expect("a zstd archive");
-    // A tar archive: a header of 512 bytes, then the file, filled up to 512 bytes.
+    // Each tar entry is a 512-byte header followed by the file, padded to a multiple of 512 bytes.
     let mut rest = archive.as_slice();
     while let Some((header, after)) = rest.split_at_checked(512).filter(|(header, _)| header[0] != 0) {
         let field = |from: usize, to: usize| {

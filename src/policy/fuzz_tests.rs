@@ -1,4 +1,4 @@
-//! Whatever is set as a policy.
+//! Fuzz tests for the policy parser.
 
 use super::Policy;
 use quorumscale_testing::fuzzing::{Bent, bent};

@@ -1,5 +1,4 @@
-//! The language beyond names and rules: sets of addresses, postures, limits, and what
-//! a fault is called.
+//! Tests for ipsets, postures, size limits and error messages.
 
 use super::Policy;
 use super::alias::Alias;
@@ -26,7 +25,7 @@ fn person(id: u64, name: &str) -> Person {
     }
 }
 
-/// A device with this number as its id and in its addresses.
+/// Returns a node that has `number` as its ID and in its addresses.
 fn device(number: u64, owner: Owner, routes: &[&str]) -> Device {
     let routes = routes.iter().map(|route| route.parse::<IpNet>().expect("a prefix"));
     let (exits, routes): (Vec<_>, Vec<_>) = routes.partition(|route| route.prefix_len() == 0);
@@ -276,7 +275,7 @@ fn an_exit_node_lets_through_what_rules_name_of_the_internet() {
     let view = view(text, users.into_iter().chain([exit]).collect());
     let filter = view.filter_of(NodeId(3));
     assert!(filter.contains(r#""DstPorts":[{"IP":"8.8.8.8","Ports":{"First":53,"Last":53}}]"#), "{filter}");
-    // Only who may use it as an exit node sees it.
+    // Only nodes that may use the exit node can see it.
     assert!(!view.reach_each_other(NodeId(1), NodeId(3)) && view.reach_each_other(NodeId(2), NodeId(3)));
 }
 

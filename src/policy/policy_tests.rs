@@ -1,7 +1,7 @@
 //! Runs a policy's own `tests` and `sshTests`.
 //!
-//! The policy treats all devices of a class alike, so one device stands for each class and the work doesn't grow with
-//! the number of pairs of nodes.
+//! The policy treats all nodes of a class alike, so one node represents each class and the cost doesn't grow with the
+//! number of node pairs.
 
 mod packets;
 mod sessions;
@@ -18,11 +18,11 @@ use super::{Policy, PolicyError, membership};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// The service's words, above what went wrong.
+/// The heading that Tailscale's service puts above a list of failures.
 const FAILED: &str = "test(s) failed";
 
 impl PolicyError {
-    /// Whether the text is a policy that does not do what its own tests say.
+    /// Returns whether the policy was rejected because its own tests failed.
     pub fn is_failed_test(&self) -> bool {
         self.0.starts_with(FAILED)
     }
@@ -45,7 +45,7 @@ impl TestId {
     }
 }
 
-/// One element of a test's `accept`, `deny` or `check`. A test without any has one with empty texts.
+/// One element of a test's `accept`, `deny` or `check`. A test with no elements gets one assertion with empty strings.
 pub(super) struct Assertion<'p> {
     pub test: TestId,
     pub source: &'p str,
@@ -62,7 +62,7 @@ impl Policy {
         let mut faults = Faults::default();
         let assertions = self.assertions(tailnet, budget)?;
         let mut all: Vec<&Assertion> = assertions.iter().filter(|assertion| !assertion.faults.is_empty()).collect();
-        // A fault of a whole test, such as an unknown source, is reported once.
+        // Report an error that affects a whole test, such as an unknown source, only once.
         all.dedup_by(|a, b| a.test == b.test && a.faults == b.faults);
         all.into_iter().for_each(|assertion| faults.extend(&assertion.faults));
         if faults.is_empty() { Ok(()) } else { Err(PolicyError(format!("{FAILED}:\n{}", faults.join("\n")))) }
@@ -84,7 +84,7 @@ impl Policy {
                 over.during(&format!("running {section}[{number}]"), fix)
             };
             let names: Vec<Alias> = tests.iter().flat_map(|test| self.names_in(*test)).collect();
-            // A test is about the attributes that it states, not those that nodes currently report.
+            // A test uses the attributes that it specifies, not those that nodes currently report.
             let facts = facts.cloned().unwrap_or_default();
             let devices = || tailnet.with_facts(&facts).devices.into_iter();
             // Each device gets a copy of the attributes.
@@ -168,7 +168,7 @@ impl<'p, 'c> Runner<'p, 'c> {
         Ok(self.class_ids.iter().copied().filter(|class| includes(&self.classes.class(*class).shape.bits)).collect())
     }
 
-    /// Adds a fault to an assertion.
+    /// Records a failure for an assertion.
     fn fail(&self, assertion: &mut Assertion, describe: impl FnOnce() -> String) -> Result<(), OverBudget> {
         let mut bytes = 0;
         assertion.faults.add(|| {

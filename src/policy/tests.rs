@@ -1,4 +1,4 @@
-//! What a policy may say, and what is refused.
+//! Tests for parsing, validating and applying policies.
 
 use super::{CompiledPolicies, Policy, ViewDiff};
 use quorumscale_state::*;
@@ -15,7 +15,7 @@ fn error(text: &str) -> String {
     Policy::parse(text).expect_err(text).to_string()
 }
 
-/// A state with users; each is a name and an e-mail address.
+/// Returns a state with the given users, each a name and an email address.
 fn state(users: &[(&str, &str)]) -> State {
     let mut state = State::default();
     run(
@@ -209,7 +209,7 @@ fn the_policy_in_force_follows_its_version_and_a_bad_text_leaves_the_last_good_o
     assert!(!policies.in_force(&state).defines_tag(&tag("tag:web")));
 }
 
-/// A state with one user for each name, each with one node.
+/// Returns a state with one user for each name, each with one node.
 pub(super) fn tailnet(users: &[&str]) -> State {
     let users: Vec<_> = users.iter().map(|name| (*name, "")).collect();
     let mut state = state(&users);
@@ -270,7 +270,7 @@ fn who_may_reach_whom_is_seen_by_both_and_by_nobody_else() {
     assert!(!sees(&state, 1, 3) && !sees(&state, 3, 2));
     let filter = policies.in_force(&state).packet_filter(state.node(NodeId(1)).expect("a node"));
     assert_eq!(&*filter, "[]");
-    // A node that comes later, and a user who gets the name that a rule has.
+    // Rules follow a user's name when the user is renamed.
     let update = Command::RenameUser { id: UserId(3), name: "alice2".into() };
     run(&mut state, update);
     set(&mut state, r#"{"acls": [{"action": "accept", "src": ["alice2@"], "dst": ["bob@:22"]}]}"#);
@@ -311,7 +311,7 @@ fn a_policy_that_fails_its_own_tests_is_refused() {
     ] {
         Policy::check(&policy(good), &state).unwrap_or_else(|e| panic!("{good}: {e}"));
     }
-    // Who has no node at the moment is tested all the same.
+    // Tests also work for users who have no nodes yet.
     let nodeless = self::state(&[("alice", ""), ("bob", "")]);
     Policy::check(&policy(r#"{"src": "alice@", "accept": ["bob@:22"], "deny": ["bob@:80"]}"#), &nodeless)
         .expect("it does what it says");

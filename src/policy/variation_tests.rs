@@ -1,5 +1,5 @@
-//! What people write otherwise than the documentation has it: taken where it means one thing only, and otherwise refused
-//! with what to write instead.
+//! Tests for input that deviates from the documented syntax. It is accepted if it is unambiguous, and otherwise
+//! rejected with a suggested fix.
 
 use super::Policy;
 use super::posture::MachineAttributes;
@@ -18,7 +18,7 @@ fn good(text: &str) -> Policy {
     Policy::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-/// A policy with one rule in `acls`.
+/// Returns a policy with one rule in `acls`.
 fn acl(fields: &str) -> String {
     format!(r#"{{"tagOwners": {{"tag:web": []}}, "acls": [{{"action": "accept", "src": ["*"], {fields}}}]}}"#)
 }

@@ -2,7 +2,7 @@ use super::super::tests::{run, tailnet};
 use super::*;
 use quorumscale_state::{Command, NodeId};
 
-/// The laptops of alice, bob and carol (nodes 1 to 3), and a tagged server (4).
+/// Returns a state with nodes for alice, bob and carol (1 to 3) and a tagged server (4).
 fn world() -> State {
     let mut state = tailnet(&["alice", "bob", "carol", "erin"]);
     let tags = ["tag:server".parse().expect("a tag")].into();

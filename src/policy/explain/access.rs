@@ -1,4 +1,4 @@
-//! Whether packets get from one node to another, and by which rule.
+//! Explains whether packets from one node reach another, and which rules allow them.
 
 use super::super::alias::Alias;
 use super::super::budget::OverBudget;
@@ -20,12 +20,12 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Names that mean more pairs of nodes than this are too wide a question.
+/// The maximum number of node pairs that one query may cover.
 const MAX_PAIRS: usize = 10_000;
-/// How many pairs an answer lists; it counts all of them.
+/// The maximum number of pairs listed in a result. All pairs are counted.
 const MAX_SHOWN: usize = 50;
 
-/// The answer for packets.
+/// The result of an access query.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AccessExplanation {
@@ -34,14 +34,14 @@ pub struct AccessExplanation {
     pub protocol: String,
     pub port: u16,
     pub verdict: AccessVerdict,
-    /// How many pairs of nodes the question means, and how many of them are let through.
+    /// The number of node pairs that the query covers.
     pub asked: usize,
     pub allowed: usize,
-    /// Some of the pairs, those that are refused first.
+    /// A sample of the pairs, with denied pairs first.
     pub pairs: Vec<Pair>,
-    /// The rules that let pairs through, as in the document.
+    /// The rules that allow at least one pair, in document order.
     pub rules: Vec<RuleMatch>,
-    /// For pairs that are refused: the rules that come closest.
+    /// The rules that come closest to allowing the first denied pair.
     pub near_misses: Vec<NearMiss>,
     pub notes: Vec<String>,
 }
@@ -55,7 +55,7 @@ pub struct Pair {
     pub allowed: bool,
 }
 
-/// A pair with the packets that stand for it, one for each address family.
+/// A pair of endpoints with one representative packet for each address family.
 struct PacketQuestion<'s> {
     source: &'s Subject,
     destination: &'s Subject,
@@ -186,20 +186,20 @@ fn packets(from: &[IpAddr], to: &[IpAddr], protocol: u8, port: u16) -> Vec<Filte
     let all = from.iter().flat_map(|from| to.iter().map(move |to| (*from, *to)));
     let same = all.filter(|(from, to)| from.is_ipv4() == to.is_ipv4());
     let number = |ip: &IpAddr| match protocol {
-        // Each family has its own.
+        // ICMP has a different protocol number in each family.
         1 | 58 => 1 + 57 * u8::from(ip.is_ipv6()),
         other => other,
     };
     same.map(|(from, to)| FilterPacket { from, to, protocol: number(&to), port }).collect()
 }
 
-/// Whether one of the packets gets through: a name may have addresses of both families, and
-/// a client uses the one that works.
+/// Returns whether any of the packets is allowed. A name can have addresses in both families, and a client uses
+/// whichever works.
 fn passes(filter: &[FilterRule], packets: &[FilterPacket]) -> bool {
     packets.iter().any(|packet| filter.iter().any(|rule| rule.lets_through(packet)))
 }
 
-/// Returns for each pair whether it gets through. Renders the filter of each destination once.
+/// Returns whether each pair is allowed. Renders each destination's filter only once.
 fn passing(explainer: &Explainer, classes: &Classes, pairs: &[&PacketQuestion]) -> Result<Vec<bool>, OverBudget> {
     let mut by_node = BTreeMap::<NodeId, Vec<usize>>::new();
     pairs.iter().enumerate().for_each(|(position, pair)| by_node.entry(pair.node).or_default().push(position));
@@ -217,14 +217,14 @@ fn alone(explainer: &Explainer, devices: &[Device], rule: Rule, node: NodeId) ->
     explainer.filter(&explainer.with_rule(rule, devices)?, node)
 }
 
-/// Returns the rules that let one of the pairs through.
+/// Returns the rules that allow at least one of the pairs.
 fn matching_rules(
     explainer: &Explainer,
     places: &Places,
     whole: &Classes,
     allowed: &[&PacketQuestion],
 ) -> Result<Vec<RuleMatch>, OverBudget> {
-    // Pairs with the same classes at both ends have the same rules, so one of them stands for all.
+    // Pairs with the same classes at both ends match the same rules, so one example is enough.
     let class = |subject: &Subject| {
         subject.device.as_ref().and_then(|device| whole.placed(device.id)).map(|placed| placed.class)
     };
@@ -266,7 +266,7 @@ fn has_self(rule: &Rule) -> bool {
     rule.access.iter().flat_map(|access| &access.destinations).any(|(alias, _)| *alias == Alias::SelfOwned)
 }
 
-/// Describes a rule that lets the pair through, with the names in it that match.
+/// Describes a rule that allows the pair, including the aliases that match.
 fn matched(
     explainer: &Explainer,
     places: &Places,
@@ -310,7 +310,7 @@ fn with_destination(rule: &Rule, n: usize) -> Rule {
     Rule { sources, via, postures, access: rule.access.iter().map(one).collect(), ..Rule::default() }
 }
 
-/// How close a rule comes that does not let the pair through, and what is missing.
+/// Describes why a rule does not allow the pair, with a rank that is lower for closer misses.
 fn missed(
     explainer: &Explainer,
     places: &Places,
@@ -323,7 +323,7 @@ fn missed(
     let from_here = Rule { access: vec![everything], app: Default::default(), via: Arc::default(), ..rule.clone() };
     let told = alone(explainer, devices, from_here, pair.node)?;
     let is_source = pair.packets.iter().any(|packet| told.iter().any(|rule| rule.is_from(packet.from)));
-    // Whose devices autogroup:self means depends on the source.
+    // The nodes that `autogroup:self` matches depend on the source.
     let own = has_self(rule);
     let from_all = match own {
         true => rule.clone(),

@@ -1,4 +1,5 @@
-//! What a node is told, read as its client reads it (docs/contributing/protocol.md, "Packet filter" and "SSH policy").
+//! Parses and evaluates rendered rules the way a client does
+//! (docs/contributing/protocol.md, "Packet filter" and "SSH policy").
 
 use super::super::ipset::AddressSet;
 use super::super::ranges::Range;
@@ -7,12 +8,12 @@ use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// What rules without a protocol let through: TCP, UDP and ICMP.
+/// The protocols that a rule allows by default: TCP, UDP and ICMP.
 const USUAL: [u8; 4] = [6, 17, 1, 58];
-/// ICMP has no ports, so clients do not look at them.
+/// ICMP has no ports, so clients ignore a rule's ports for it.
 const WITHOUT_PORTS: [u8; 2] = [1, 58];
 
-/// A packet, as far as filters look at it.
+/// The fields of a packet that a filter examines.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FilterPacket {
     pub from: IpAddr,
@@ -35,7 +36,7 @@ pub(super) struct FilterRule {
 
 #[derive(Debug, Deserialize)]
 struct DstPort {
-    /// `None`: `*`.
+    /// `None` represents `*`.
     #[serde(rename = "IP", deserialize_with = "read_destination")]
     ip: Option<Range>,
     #[serde(rename = "Ports")]
@@ -49,7 +50,7 @@ struct PortRange {
     last: u16,
 }
 
-/// The rules of a packet filter, from its JSON.
+/// Parses a packet filter from JSON.
 pub(super) fn filter(json: &str) -> Vec<FilterRule> {
     serde_json::from_str(json).unwrap_or_default()
 }
@@ -63,7 +64,7 @@ impl FilterRule {
         self.sources.contains(ip)
     }
 
-    /// Returns the steps that testing a packet takes.
+    /// Returns the number of steps needed to test a packet.
     pub fn steps(&self) -> usize {
         8 + self.dst_ports.len()
     }
@@ -83,20 +84,20 @@ impl FilterRule {
         self.dst_ports.iter().any(|dst| dst.contains(ip))
     }
 
-    /// The ports at an address, in words.
+    /// Formats the ports that are open at an address.
     pub fn ports_at(&self, ip: IpAddr) -> Vec<String> {
         let there = self.dst_ports.iter().filter(|dst| dst.contains(ip));
         there.map(|dst| ports(dst.ports)).collect()
     }
 
-    /// The ports in a prefix, in words; empty: none of it is a destination.
+    /// Formats the ports that are open in a prefix. The result is empty if no destination overlaps it.
     pub fn ports_in(&self, net: IpNet) -> Vec<String> {
         let range = Range::from(net);
         let is_there = |dst: &&DstPort| dst.ip.is_none_or(|there| there.overlaps(&range));
         self.dst_ports.iter().filter(is_there).map(|dst| ports(dst.ports)).collect()
     }
 
-    /// The protocols, in words.
+    /// Formats the rule's protocols.
     pub fn protocols(&self) -> String {
         if self.protocols.is_empty() {
             return "TCP, UDP and ICMP".into();
@@ -105,7 +106,7 @@ impl FilterRule {
     }
 }
 
-/// A protocol's name, or its number.
+/// Returns a protocol's name, or its number if it has no name.
 pub(super) fn protocol_name(number: u8) -> String {
     match number {
         1 => "icmp".into(),
@@ -144,7 +145,7 @@ fn read_destination<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option
     }
 }
 
-/// An address, a prefix, or `first-last`.
+/// Parses an address, a prefix or `first-last`.
 fn read(text: &str) -> Option<Range> {
     if let Some((first, last)) = text.split_once('-') {
         return Some(Range { first: first.parse().ok()?, last: last.parse().ok()? });
@@ -176,7 +177,7 @@ struct SshRules {
     rules: Vec<ClientSshRule>,
 }
 
-/// The rules of an `SSHPolicy`, from its JSON.
+/// Parses the rules of an `SSHPolicy` from JSON.
 pub(super) fn ssh(json: &str) -> Vec<ClientSshRule> {
     serde_json::from_str::<SshRules>(json).map(|told| told.rules).unwrap_or_default()
 }
@@ -186,12 +187,12 @@ impl ClientSshRule {
         self.principals.iter().any(|principal| ips.contains(&principal.node_ip))
     }
 
-    /// Returns the steps that testing a session takes.
+    /// Returns the number of steps needed to test a session.
     pub fn steps(&self) -> usize {
         8 + self.principals.len()
     }
 
-    /// Whom a session for `user` becomes; `None`: it is not let in.
+    /// Returns the local user for a session that requests `user`, or `None` if the rule does not allow it.
     pub fn becomes(&self, user: &str) -> Option<String> {
         match self.ssh_users.get(user).or_else(|| self.ssh_users.get("*")).map(String::as_str) {
             None | Some("") => None,
@@ -200,7 +201,7 @@ impl ClientSshRule {
         }
     }
 
-    /// Whether somebody has to let the session through first.
+    /// Returns whether sessions require approval.
     pub fn asks(&self) -> bool {
         self.action.get("holdAndDelegate").is_some()
     }

@@ -1,10 +1,9 @@
-//! Why the policy says what it says: which rule lets somebody through, or why none does.
+//! Explains policy decisions: which rule allows a connection, or why none does.
 //!
-//! Every answer is read from what nodes are told: the packet filter and the SSH rules of
-//! the node that would decide, made by the code that makes them for nodes. Which rule it
-//! was is found by asking the same of policies that have one rule each. So an explanation
-//! cannot differ from what happens. It looks at the nodes that are asked about and at those
-//! that route to them, so its work grows with the rules, not with the tailnet.
+//! Every result comes from the packet filter and SSH rules of the node that would enforce the decision, rendered by the
+//! same code that renders them for clients. The responsible rule is found by repeating the query against single-rule
+//! policies, so an explanation cannot differ from the actual behavior. Only the queried nodes and their routers are
+//! evaluated, so the cost grows with the number of rules, not with the size of the tailnet.
 
 mod access;
 mod client_rules;
@@ -42,20 +41,20 @@ use serde::{Deserialize, Serialize};
 #[doc(hidden)]
 pub use self::AccessVerdict as Verdict;
 
-/// What is asked.
+/// A query about a policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// Whether packets get from one to another; `destination` ends in a port.
+    /// Whether packets from the source reach the destination. `destination` ends with a port.
     Access { source: String, destination: String, protocol: String },
-    /// Whether somebody may log in; `destination` is `USER@DST`.
+    /// Whether the source may log in over SSH. `destination` is `USER@DST`.
     Ssh { source: String, destination: String },
     /// Who approves a node's route, and who may use it.
     Route { prefix: String, node: String },
-    /// Whether a user may give a tag to nodes.
+    /// Whether a user may assign a tag to nodes.
     Tag { tag: String, user: String },
 }
 
-/// The answer.
+/// The result of a policy query.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Explanation {
@@ -65,12 +64,12 @@ pub enum Explanation {
     Tag(TagExplanation),
 }
 
-/// Why there is no answer.
+/// The reason that a query failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ExplainError {
     #[error(transparent)]
     Policy(#[from] PolicyError),
-    /// A part of the question means nothing; the text says which, and what to write.
+    /// The query is invalid. The message names the invalid part and how to fix it.
     #[error("{0}")]
     Question(String),
 }
@@ -82,7 +81,7 @@ impl From<OverBudget> for ExplainError {
     }
 }
 
-/// Whether all, some or none of what was asked about is let through.
+/// Whether all, some or none of the queried pairs are allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AccessVerdict {
@@ -91,7 +90,7 @@ pub enum AccessVerdict {
     Denied,
 }
 
-/// A rule that does not let it through, and what is missing.
+/// A rule that almost allows the connection, and the reason that it does not.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NearMiss {
@@ -99,26 +98,26 @@ pub struct NearMiss {
     pub why: String,
 }
 
-/// A rule that lets it through, with the names in it that fit.
+/// A rule that allows the connection, with its matching aliases.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RuleMatch {
     pub rule: Place,
-    /// Those of its `src` that mean a source of the question.
+    /// The entries of the rule's `src` that match a queried source.
     pub sources: Vec<String>,
-    /// Those of its `dst` that mean a destination of the question.
+    /// The entries of the rule's `dst` that match a queried destination.
     pub destinations: Vec<String>,
 }
 
-/// More rules that miss by more say nothing.
+/// The maximum number of near misses to report. More distant misses are not useful.
 const MAX_NEAR: usize = 5;
 
-/// Answers by the policy of this text, applied to the users and nodes of `state`.
+/// Evaluates a query against the policy in `text` and the users and nodes of `state`.
 pub fn explain(text: &str, state: &State, question: &Question) -> Result<Explanation, ExplainError> {
     explain_within(text, state, question, &Budget::of(state))
 }
 
-/// As [`explain`], with the caller's budget.
+/// Like [`explain`], with the caller's budget.
 pub fn explain_within(
     text: &str,
     state: &State,
@@ -142,7 +141,7 @@ pub fn explain_within(
     })
 }
 
-/// The policy and the tailnet that a question is about.
+/// The policy and tailnet that a query is evaluated against.
 struct Explainer<'e> {
     text: &'e str,
     policy: Policy,
@@ -188,7 +187,7 @@ impl Explainer<'_> {
         Ok(client_rules::filter(&ClassFilter::new(classes, placed.class).of(&placed.device).to_json()))
     }
 
-    /// As [`Explainer::filter`], for SSH rules.
+    /// Like [`Explainer::filter`], for SSH rules.
     fn ssh_rules(&self, classes: &Classes, node: NodeId) -> Result<Vec<ClientSshRule>, OverBudget> {
         let Some(placed) = classes.placed(node) else { return Ok(Vec::new()) };
         let bytes = classes.ssh_bytes(node);
@@ -198,7 +197,7 @@ impl Explainer<'_> {
     }
 }
 
-/// By how many of all are let through.
+/// Returns the verdict for `allowed` out of `all` pairs.
 fn verdict(allowed: usize, all: usize) -> AccessVerdict {
     match allowed {
         0 => AccessVerdict::Denied,
@@ -207,7 +206,7 @@ fn verdict(allowed: usize, all: usize) -> AccessVerdict {
     }
 }
 
-/// A few texts of a list, for a sentence.
+/// Formats the first few items of a list for use in a sentence.
 fn few(texts: &[String]) -> String {
     const SHOWN: usize = 4;
     let shown: Vec<String> = texts.iter().take(SHOWN).map(|text| format!("{text:?}")).collect();

@@ -1,4 +1,4 @@
-//! Who approves a route of a node, and who may use it.
+//! Explains who approves a node's route and who may use it.
 
 use super::super::budget::OverBudget;
 use super::super::classes::Classes;
@@ -14,52 +14,52 @@ use quorumscale_state::NodeId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// How many nodes that may use a route are named.
+/// The maximum number of source nodes listed for each rule.
 const MAX_NAMED: usize = 20;
 
-/// The answer for a route.
+/// The result of a route query.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RouteExplanation {
     pub prefix: String,
     pub node: String,
-    /// Its user or tags.
+    /// The node's user or tags.
     pub owner: String,
-    /// Whether the node offers the route.
+    /// Whether the node advertises the route.
     pub announced: bool,
-    /// Whether it may.
+    /// Whether the route is approved.
     pub approved: bool,
-    /// Whether packets go through this node now; exit routes have no such node.
+    /// Whether the node is currently the primary router. Exit routes have no primary router.
     pub primary: bool,
-    /// Whether the policy approves it without an administrator.
+    /// Whether the policy approves the route automatically.
     pub auto_approved: bool,
-    /// What `autoApprovers` has for this route.
+    /// The entries of `autoApprovers` that cover the route.
     pub approvers: Vec<RouteApprover>,
-    /// The rules that let somebody use it.
+    /// The rules that allow traffic to the route.
     pub uses: Vec<RouteUse>,
     pub notes: Vec<String>,
 }
 
-/// One name in `autoApprovers`.
+/// An approver in `autoApprovers`.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RouteApprover {
     pub place: Place,
     pub name: String,
-    /// Whether it means this node's owner.
+    /// Whether the approver matches the node's owner.
     pub matches: bool,
 }
 
-/// A rule that lets packets into the route.
+/// A rule that allows traffic to the route.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RouteUse {
     pub rule: Place,
-    /// Its `src`.
+    /// The rule's `src`.
     pub sources: Vec<String>,
     pub protocols: String,
     pub ports: Vec<String>,
-    /// Nodes that it means now, the first of them.
+    /// The first nodes that currently match the rule's sources.
     pub nodes: Vec<String>,
 }
 
@@ -130,7 +130,7 @@ fn approvers(
     let mut add = |path: &[&str], approvers: &[Approver]| {
         explainer.budget.spend(4 * all.routes.len())?;
         let place = places.path(path);
-        // Each approver has a copy of the whole list, and so has the response.
+        // Each approver holds a copy of the whole list, which is copied again into the response.
         explainer.budget.keep(2 * approvers.len() * (size_of::<RouteApprover>() + place.text.len()))?;
         let named = places.texts_at(path).into_iter().zip(approvers);
         found.extend(named.map(|(name, one)| RouteApprover { place: place.clone(), name, matches: is_owner(one) }));
@@ -147,7 +147,7 @@ fn approvers(
     Ok(found)
 }
 
-/// Returns the rules that would allow packets into the route if the node offered it and it were approved.
+/// Returns the rules that would allow traffic to the route if it were advertised and approved.
 fn uses(explainer: &Explainer, places: &Places, id: NodeId, net: IpNet) -> Result<Vec<RouteUse>, OverBudget> {
     let mut devices = explainer.tailnet.devices.clone();
     let Some(router) = devices.iter_mut().find(|device| device.id == id) else { return Ok(Vec::new()) };
@@ -176,7 +176,7 @@ fn first_sources(
     let mut ids = Vec::new();
     for class in whole.source(source).from.iter().map(|class| whole.class(class)) {
         explainer.budget.spend(10 + spec.ranges.len() + 4 * class.nodes.len().min(MAX_NAMED))?;
-        // A router to a source range is among the sources without its own addresses being in the range.
+        // A router for a source range counts as a source even if its own addresses are outside the range.
         let example = class.nodes.get_min().and_then(|node| whole.placed(*node));
         let is_in = example.is_some_and(|placed| spec.ranges.iter().any(|range| placed.device.is_in(range)));
         if spec.any || spec.everywhere || class.shape.feeds.has(source) || is_in {

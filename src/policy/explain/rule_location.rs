@@ -1,4 +1,4 @@
-//! Where in a document a rule is.
+//! Locates rules in a policy document.
 
 use super::super::hujson::Document;
 use jsonc_parser::ast::Value;
@@ -7,19 +7,19 @@ use quorumscale_util::text_file;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A rule's place, and the rule as its author wrote it.
+/// A rule's location and its original text.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Place {
-    /// `acls[0]`, `autoApprovers.routes["10.0.0.0/8"]`.
+    /// The rule's path, such as `acls[0]` or `autoApprovers.routes["10.0.0.0/8"]`.
     pub name: String,
-    /// From 1, as editors count.
+    /// The line number, starting at 1.
     pub line: usize,
     pub column: usize,
     pub text: String,
 }
 
-/// The entries of a document that can be pointed at.
+/// Looks up the locations of entries in a document.
 pub(super) struct Places<'t> {
     text: &'t str,
     document: Option<Document<'t>>,
@@ -39,7 +39,7 @@ impl Position {
     fn after(self, bytes: &[u8]) -> Self {
         bytes.iter().fold(self, |Self { line, column }, byte| match byte {
             b'\n' => Self { line: line + 1, column: 1 },
-            // The continuation of a UTF-8 character.
+            // A UTF-8 continuation byte.
             0x80..=0xbf => Self { line, column },
             _ => Self { line, column: column + 1 },
         })
@@ -47,7 +47,7 @@ impl Position {
 }
 
 impl<'t> Places<'t> {
-    /// Of a text that was read before.
+    /// Indexes a document that has already been validated.
     pub fn of(text: &'t str) -> Self {
         let text = text_file::without_mark(text);
         let mut marks = vec![Position { line: 1, column: 1 }];
@@ -57,7 +57,7 @@ impl<'t> Places<'t> {
         Self { text, document: Document::read(text).ok(), marks }
     }
 
-    /// The entry of a section's list, counted from 0.
+    /// Locates an entry of a section by its zero-based index.
     pub fn entry(&self, section: &str, number: usize) -> Place {
         self.at(format!("{section}[{number}]"), self.element(section, number))
     }
@@ -78,23 +78,23 @@ impl<'t> Places<'t> {
         self.marks[offset / STRIDE].after(&self.text.as_bytes()[offset - offset % STRIDE..offset])
     }
 
-    /// A member of nested objects.
+    /// Locates a member of nested objects.
     pub fn path(&self, path: &[&str]) -> Place {
         let (last, first) = path.split_last().map_or(("", path), |(last, first)| (*last, first));
         self.at(format!("{}[{last:?}]", first.join(".")), self.member(path))
     }
 
-    /// The texts of a list that a rule has, `src` or `dst`.
+    /// Returns the strings in a list field of a rule, such as `src` or `dst`.
     pub fn texts(&self, section: &str, number: usize, field: &str) -> Vec<String> {
         self.element(section, number).and_then(|rule| member(rule, field)).map(strings).unwrap_or_default()
     }
 
-    /// The texts of a list at the end of a path.
+    /// Returns the strings in the list at `path`.
     pub fn texts_at(&self, path: &[&str]) -> Vec<String> {
         self.member(path).map(strings).unwrap_or_default()
     }
 
-    /// The names of an object's members.
+    /// Returns the keys of the object at `path`.
     pub fn names_at(&self, path: &[&str]) -> Vec<String> {
         match self.member(path) {
             Some(Value::Object(object)) => {

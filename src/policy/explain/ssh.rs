@@ -1,4 +1,4 @@
-//! Whether somebody may log in by SSH, and by which rule.
+//! Explains whether an SSH login is allowed, and by which rule.
 
 use super::super::alias::Alias;
 use super::super::budget::OverBudget;
@@ -15,22 +15,22 @@ use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Names that mean more pairs of nodes than this are too wide a question.
+/// The maximum number of node pairs that one query may cover.
 const MAX_PAIRS: usize = 1_000;
-/// How many pairs an answer lists; it counts all of them.
+/// The maximum number of pairs listed in a result. All pairs are counted.
 const MAX_SHOWN: usize = 50;
-/// Where the client's own SSH server listens: packets have to get there too.
+/// The port of the client's built-in SSH server. The packet filter must allow it too.
 const PORT: u16 = 22;
 
-/// The answer for sessions.
+/// The result of an SSH query.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SshExplanation {
     pub source: String,
-    /// Whom the session asks to be.
+    /// The requested user name.
     pub user: String,
     pub destination: String,
-    /// By the SSH rules; see [`SshPair::packets`] for the others.
+    /// The verdict of the SSH rules only. [`SshPair::packets`] has that of the packet filter.
     pub verdict: AccessVerdict,
     pub asked: usize,
     pub allowed: usize,
@@ -47,13 +47,13 @@ pub struct SshPair {
     pub destination: End,
     /// `accept`, `check` or `deny`.
     pub action: String,
-    /// Whom the session becomes.
+    /// The local user that the session runs as.
     pub local_user: String,
-    /// How long an approval holds, for `check`; empty otherwise.
+    /// How long an approval remains valid. Empty unless the action is `check`.
     pub check_period: String,
-    /// The rule that decides; none for `deny`.
+    /// The deciding rule, unless the action is `deny`.
     pub rule: Option<Place>,
-    /// Whether packets get to the destination's SSH port at all.
+    /// Whether the packet filter allows traffic to the destination's SSH port.
     pub packets: bool,
 }
 
@@ -107,14 +107,14 @@ struct SshQuestion<'a> {
     user: &'a str,
 }
 
-/// A session between two devices, and what the destination decides.
+/// A session between two nodes, and the destination's decision.
 struct Session<'s> {
     from: &'s Subject,
     to: &'s Subject,
     node: NodeId,
-    /// The positions of the source and the destination in the question.
+    /// The indexes of the source and the destination in the query.
     position: (usize, usize),
-    /// The local user, and whether the session needs approval. `None`: it is denied.
+    /// The local user and whether the session requires approval, or `None` if it is denied.
     decision: Option<(String, bool)>,
     /// Whether packets reach the SSH port.
     packets: bool,
@@ -170,7 +170,7 @@ impl SshQuestion<'_> {
         })
     }
 
-    /// Returns the number of the rule that decides. Rules with `check` apply first.
+    /// Returns the index of the deciding rule. Rules with `check` apply first.
     fn deciding(&self, session: &Session) -> Result<Option<usize>, OverBudget> {
         let rules = || self.explainer.policy.ssh.iter().enumerate();
         let checked = rules().filter(|(_, rule)| rule.check.is_some());
@@ -182,14 +182,14 @@ impl SshQuestion<'_> {
         Ok(None)
     }
 
-    /// Returns true if a policy with only this rule lets the session in.
+    /// Returns true if a policy with only this rule allows the session.
     fn accepts(&self, rule: SshRule, session: &Session) -> Result<bool, OverBudget> {
         let devices: Vec<Device> = [session.from, session.to].iter().filter_map(|end| end.device.clone()).collect();
         let rules = self.explainer.ssh_rules(&self.explainer.with_ssh_rule(rule, &devices)?, session.node)?;
         Ok(decide(&rules, &session.from.ips, self.user).is_some())
     }
 
-    /// The rules that come closest.
+    /// Returns the rules that come closest to allowing the session.
     fn near(&self, session: &Session) -> Result<Vec<NearMiss>, OverBudget> {
         let mut near = Vec::new();
         for (number, rule) in self.explainer.policy.ssh.iter().enumerate() {
@@ -230,7 +230,7 @@ impl SshQuestion<'_> {
         Ok(Some((rank, NearMiss { rule: self.places.entry("ssh", number), why })))
     }
 
-    /// Approvals that hold between the nodes.
+    /// Describes the unexpired approvals between the nodes.
     fn approvals(&self, sources: &[Subject], destinations: &[Subject]) -> Vec<String> {
         let ids = |subjects: &[Subject]| -> Vec<NodeId> {
             subjects.iter().filter_map(|subject| subject.device.as_ref()).map(|device| device.id).collect()
@@ -249,7 +249,7 @@ impl SshQuestion<'_> {
     }
 }
 
-/// Whom the session becomes, and whether somebody has to let it through first.
+/// Returns the local user and whether the session requires approval, or `None` if it is denied.
 fn decide(rules: &[ClientSshRule], from: &[IpAddr], user: &str) -> Option<(String, bool)> {
     rules.iter().filter(|rule| rule.is_from(from)).find_map(|rule| Some((rule.becomes(user)?, rule.asks())))
 }

@@ -1,4 +1,4 @@
-//! What the names in a question mean.
+//! Resolves the names in a query to nodes and addresses.
 
 use super::super::alias::Alias;
 use super::super::budget::OverBudget;
@@ -11,25 +11,24 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// One end of a connection, as an answer shows it.
+/// An endpoint of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct End {
     pub ip: String,
-    /// The node that has the address, or routes to it.
+    /// The node that has the address or routes to it.
     pub node: String,
-    /// Its user or tags.
+    /// The node's user or tags.
     pub owner: String,
 }
 
-/// Addresses that are asked about together, and the node that decides about them: their
-/// own, or one that routes to them.
+/// A set of queried addresses and the node that filters their traffic, which is either their owner or a router.
 #[derive(Clone, Debug)]
 pub(super) struct Subject {
     pub ips: Vec<IpAddr>,
-    /// `None`: nobody has or routes to them.
+    /// `None` if no node has the addresses or routes to them.
     pub device: Option<Device>,
-    /// Whether the device only routes to them.
+    /// Whether the node is only a router for the addresses.
     pub routed: bool,
 }
 
@@ -50,7 +49,7 @@ impl Subject {
     }
 }
 
-/// A user's name, or tags.
+/// Formats an owner as a user name or a list of tags.
 pub(super) fn owner(state: &State, owner: &Owner) -> String {
     match owner {
         Owner::User(id) => state.user(*id).map_or_else(|| format!("user {id}"), |user| user.name.clone()),
@@ -59,9 +58,8 @@ pub(super) fn owner(state: &State, owner: &Owner) -> String {
 }
 
 impl Explainer<'_> {
-    /// What a name means: nodes by name, id or address, a user, or anything that the
-    /// policy's rules may name. Users and tags without a node get one for the question.
-    /// Nodes without access are left out, with a note.
+    /// Resolves a node's name, ID or address, a user, or a policy alias. Users and tags that have no nodes get a
+    /// placeholder. Nodes without access are omitted, with a note.
     pub fn subjects(&self, text: &str, notes: &mut Vec<String>) -> Result<Vec<Subject>, ExplainError> {
         if let Some(reason) = find_node(self.state, text).and_then(|node| self.no_access(node)) {
             return Err(ExplainError::Question(reason));
@@ -145,13 +143,13 @@ impl Explainer<'_> {
         }
         let stand_ins = self.tailnet.with_placeholders(self.policy.tag_owners.keys());
         let new = stand_ins.devices.iter().skip(self.tailnet.devices.len()).enumerate();
-        // Ids that no node has, and each another: they count from 1.
+        // Assign distinct IDs. Real node IDs count up from 1, so these cannot collide with them.
         let new = new.map(|(n, device)| Device { id: NodeId(u64::MAX - n as u64), ..device.clone() });
         new.filter(|device| is_one(device)).map(|device| Subject::own(&device)).collect()
     }
 
-    /// An address, and who decides about packets to it: its node, else the routers with the
-    /// longest prefix that has it, else the exit nodes.
+    /// Resolves an address to the nodes that filter its traffic: its own node if there is one, then the routers with
+    /// the longest matching prefix, and finally the exit nodes.
     fn address(&self, ip: IpAddr) -> Result<Vec<Subject>, ExplainError> {
         if let Some(reason) = self.state.node_by_ip(ip).and_then(|node| self.no_access(node)) {
             return Err(ExplainError::Question(reason));
@@ -177,7 +175,7 @@ impl Explainer<'_> {
         })
     }
 
-    /// The devices that matter for these ends, and what routes to them.
+    /// Returns the nodes of these endpoints and the routers for their addresses.
     pub fn devices_of(&self, ends: &[&[Subject]]) -> Result<Vec<Device>, OverBudget> {
         let subjects = || ends.iter().copied().flatten();
         let mut devices: Vec<Device> = subjects().filter_map(|subject| subject.device.clone()).collect();
@@ -195,7 +193,7 @@ impl Explainer<'_> {
     }
 }
 
-/// A node by its id, its name, or its name with the tailnet's domain.
+/// Finds a node by ID, name or fully qualified name.
 pub(super) fn find_node<'s>(state: &'s State, text: &str) -> Option<&'s Node> {
     if let Ok(id) = text.parse::<NodeId>() {
         return state.node(id).map(AsRef::as_ref);
@@ -206,7 +204,7 @@ pub(super) fn find_node<'s>(state: &'s State, text: &str) -> Option<&'s Node> {
     state.node_by_name(name).map(AsRef::as_ref)
 }
 
-/// A user by name, e-mail address or id; a name may end in `@`, as in policies.
+/// Finds a user by name, email address or ID. As in policies, a name may end with `@`.
 pub(super) fn find_user<'s>(state: &'s State, text: &str) -> Option<&'s User> {
     let name = text.strip_suffix('@').unwrap_or(text);
     let by_id = || text.parse::<UserId>().ok().and_then(|id| state.user(id));

@@ -1,4 +1,4 @@
-//! Whether a user may give a tag to nodes, and by which entry of `tagOwners`.
+//! Explains whether a user may assign a tag, and through which entry of `tagOwners`.
 
 use super::super::TagGranter;
 use super::super::alias::Alias;
@@ -12,14 +12,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The answer for a tag.
+/// The result of a tag query.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TagExplanation {
     pub tag: String,
     pub user: String,
     pub allowed: bool,
-    /// The tag's entry in `tagOwners`; none: the policy does not have it.
+    /// The tag's entry in `tagOwners`, if the policy defines the tag.
     pub place: Option<Place>,
     pub owners: Vec<TagOwner>,
     pub notes: Vec<String>,
@@ -30,9 +30,9 @@ pub struct TagExplanation {
 #[serde(rename_all = "camelCase")]
 pub struct TagOwner {
     pub name: String,
-    /// Whether it means the user, by itself or through other tags.
+    /// Whether the owner includes the user, directly or through other tags.
     pub matches: bool,
-    /// The tags in between, for an owner that is a tag.
+    /// If the owner is a tag, the chain of tags that leads to the user.
     pub through: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! A policy's own tests, one by one.
+//! Reports the result of each of a policy's tests.
 
 use super::super::tailnet::Tailnet;
 use super::super::{Budget, Policy, PolicyError};
@@ -7,7 +7,7 @@ use quorumscale_state::State;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// How the tests went.
+/// The results of a policy's tests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Trials {
@@ -16,30 +16,30 @@ pub struct Trials {
     pub tests: Vec<Trial>,
 }
 
-/// One line of one test.
+/// The result of one assertion in a test.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Trial {
-    /// `tests[0]`
+    /// The test's path, such as `tests[0]`.
     pub test: String,
     pub line: usize,
     pub source: String,
     /// `accept`, `deny` or `check`.
     pub expected: String,
-    /// The destination, or whom a session becomes.
+    /// The destination, or the login name for an SSH test.
     pub what: String,
     pub passed: bool,
-    /// What happened instead; empty where it passed.
+    /// The reason for the failure. Empty if the assertion passed.
     pub fault: String,
 }
 
-/// Runs the `tests` and `sshTests` of a text against the users and nodes of `state`. A test
-/// that fails is no error, a text that is no policy is.
+/// Runs a policy's `tests` and `sshTests` against the users and nodes of `state`. Failed tests are part of the report,
+/// whereas an invalid policy is an error.
 pub fn trials(text: &str, state: &State) -> Result<Trials, PolicyError> {
     trials_within(text, state, &Budget::of(state))
 }
 
-/// As [`trials`], with the caller's budget.
+/// Like [`trials`], with the caller's budget.
 pub fn trials_within(text: &str, state: &State, budget: &Budget) -> Result<Trials, PolicyError> {
     let policy = Policy::parse_submitted(text, state)?;
     let assertions = policy.assertions(&Tailnet::of(state, &policy), budget)?;
@@ -48,7 +48,7 @@ pub fn trials_within(text: &str, state: &State, budget: &Budget) -> Result<Trial
     for assertion in assertions {
         let (section, number) = assertion.test.entry();
         let (test, fault) = (format!("{section}[{number}]"), assertion.faults.join("; "));
-        // The report, and its copy as JSON.
+        // Count both the report and its JSON encoding.
         let bytes = 2 * (size_of::<Trial>() + assertion.source.len() + assertion.what.len() + fault.len());
         budget.keep(bytes).map_err(|over| over.during(&format!("reporting {test}"), "remove some of the tests"))?;
         tests.push(Trial {

@@ -4,8 +4,7 @@ use super::*;
 use proptest::prelude::*;
 use quorumscale_state::{Command, Expiry, NodeId, UserAccess, UserId};
 
-/// The laptops of alice, bob and carol (nodes 1 to 3), a tagged server (4), and a machine
-/// of rita's (5).
+/// Returns a state with nodes for alice, bob and carol (1 to 3), a tagged server (4), and a node for rita (5).
 fn world() -> State {
     let mut state = tailnet(&["alice", "bob", "carol", "erin", "rita"]);
     let tags = ["tag:server".parse().expect("a tag")].into();

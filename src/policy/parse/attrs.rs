@@ -1,4 +1,4 @@
-//! `nodeAttrs`.
+//! Parses `nodeAttrs`.
 
 use super::super::PolicyError;
 use super::super::alias::{Alias, AliasError, InvalidAlias, Names, UndefinedName};
@@ -13,7 +13,7 @@ use quorumscale_state::DnsProfile;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-/// The longest name of an attribute: each is in the map of every node that it is for.
+/// The maximum length of an attribute name, which is copied into the netmap of every target.
 const MAX_ATTRIBUTE: usize = 256;
 /// The range from which Tailscale assigns IPv4 addresses to nodes.
 const NODE_ADDRESSES: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(100, 64, 0, 0), 10);
@@ -38,7 +38,7 @@ enum AttrError {
     InvalidPool(String),
 }
 
-/// Reads `nodeAttrs`.
+/// Parses `nodeAttrs`.
 pub(super) fn node_attrs<'a>(
     document: &Document<'a>,
     names: &Names,
@@ -84,7 +84,7 @@ fn target(names: &Names, text: &str) -> Result<Alias, AttrError> {
     }
 }
 
-/// Any text is one: what a client does not know it leaves alone.
+/// Validates an attribute. Unknown names are allowed, because clients ignore them.
 fn attribute(text: &str) -> Result<String, AttrError> {
     let is_good = !text.is_empty() && text.len() <= MAX_ATTRIBUTE && !text.contains(char::is_control);
     if !is_good {

@@ -1,7 +1,7 @@
 //! Measures a policy's size after expansion.
 //!
-//! A short text can describe very large packet filters, because a filter lists every address of an ipset with every port.
-//! Parsing shares such lists, and counts the entries that compiling and rendering them would create.
+//! A short text can describe very large packet filters, because a filter lists every address of an ipset with every
+//! port. Parsing shares such lists, and counts the entries that compiling and rendering them would create.
 
 use super::super::alias::Alias;
 use super::super::ipset::IpSet;
@@ -12,9 +12,9 @@ use std::sync::Arc;
 
 /// The size limit of a new policy, in entries.
 pub(super) const MAX_SIZE: usize = 1_000_000;
-/// The entries for a prefix that needs new selectors.
+/// The number of entries charged for a prefix that needs new selectors.
 const NEW_PREFIX: usize = 8;
-/// Text that is copied counts as one entry for this many bytes.
+/// Copied text counts as one entry per this many bytes.
 const BYTES_PER_ENTRY: usize = 64;
 
 #[derive(Debug, thiserror::Error)]
@@ -82,7 +82,7 @@ impl Expansion {
     }
 }
 
-/// Returns the entries for one copy of a text with this many bytes.
+/// Returns the number of entries charged for one copy of a string of this length.
 pub(super) fn text_entries(bytes: usize) -> usize {
     1 + bytes / BYTES_PER_ENTRY
 }

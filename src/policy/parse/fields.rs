@@ -1,32 +1,32 @@
-//! The members of one object, each to be asked for by its name.
+//! Extracts an object's fields by name.
 
 use super::super::PolicyError;
 use super::super::hujson::Document;
 use jsonc_parser::ast::{Object, Value};
 
-/// Members that were not asked for are unknown fields.
+/// The fields of an object that have not been consumed yet. Any that remain at the end are unknown.
 pub(super) struct Fields<'d, 'v, 'a> {
     document: &'d Document<'a>,
     members: Vec<(String, &'v Value<'a>)>,
 }
 
 impl<'d, 'v, 'a> Fields<'d, 'v, 'a> {
-    /// A value that must be an object; `what` names it in the error. What web
-    /// consoles keep for themselves under `#` names is left out.
+    /// Reads the fields of an object. `what` names the value in errors. Skips fields that start with `#`, which web
+    /// consoles use for their own metadata.
     pub fn of(document: &'d Document<'a>, value: &'v Value<'a>, what: &str) -> Result<Self, PolicyError> {
         let mut members = document.fields(object(document, value, what)?)?;
         members.retain(|(name, _)| !name.starts_with('#'));
         Ok(Self { document, members })
     }
 
-    /// The member of this name, whatever its case; `null` is none.
+    /// Removes and returns a field, ignoring the case of its name. Treats `null` as absent.
     pub fn take(&mut self, name: &str) -> Option<&'v Value<'a>> {
         let at = self.members.iter().position(|(other, _)| other.eq_ignore_ascii_case(name))?;
         let (_, value) = self.members.remove(at);
         (!matches!(value, Value::NullKeyword(_))).then_some(value)
     }
 
-    /// A text, with its place.
+    /// Takes a string field and its location.
     pub fn text(&mut self, name: &str) -> Result<Option<(&'v str, &'v Value<'a>)>, PolicyError> {
         match self.take(name) {
             None => Ok(None),
@@ -35,7 +35,7 @@ impl<'d, 'v, 'a> Fields<'d, 'v, 'a> {
         }
     }
 
-    /// As [`Fields::text`], also for a number, which stands for its digits: `"proto": 6`.
+    /// Like [`Fields::text`], but also accepts a number, as in `"proto": 6`.
     pub fn text_or_number(&mut self, name: &str) -> Result<Option<(&'v str, &'v Value<'a>)>, PolicyError> {
         match self.take(name) {
             None => Ok(None),
@@ -45,7 +45,7 @@ impl<'d, 'v, 'a> Fields<'d, 'v, 'a> {
         }
     }
 
-    /// A list of texts, with their places; none is the empty list.
+    /// Takes a list of strings and their locations. An absent field is an empty list.
     pub fn texts(&mut self, name: &str) -> Result<Vec<(&'v str, &'v Value<'a>)>, PolicyError> {
         match self.take(name) {
             None => Ok(Vec::new()),
@@ -53,7 +53,7 @@ impl<'d, 'v, 'a> Fields<'d, 'v, 'a> {
         }
     }
 
-    /// As [`Fields::texts`], for a list that has an old name too. Both at once are refused.
+    /// Like [`Fields::texts`], for a field that also has a legacy name. Fails if both are present.
     pub fn either(&mut self, name: &str, old: &str) -> Result<Vec<(&'v str, &'v Value<'a>)>, PolicyError> {
         let is_there = |name: &str| self.members.iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
         match (is_there(name), is_there(old)) {
@@ -65,7 +65,7 @@ impl<'d, 'v, 'a> Fields<'d, 'v, 'a> {
         }
     }
 
-    /// Refuses what is left.
+    /// Rejects any remaining field as unknown.
     pub fn finish(self) -> Result<(), PolicyError> {
         match self.members.first() {
             None => Ok(()),
@@ -74,7 +74,7 @@ impl<'d, 'v, 'a> Fields<'d, 'v, 'a> {
     }
 }
 
-/// A value that must be a list; `what` names it in the error. `null` is the empty list.
+/// Returns the elements of a list. `what` names the value in errors. `null` is an empty list.
 pub(super) fn list<'v, 'a>(
     document: &Document<'a>,
     value: &'v Value<'a>,
@@ -87,7 +87,7 @@ pub(super) fn list<'v, 'a>(
     }
 }
 
-/// A value that must be an object; `what` names it in the error.
+/// Returns the value as an object. `what` names the value in errors.
 pub(super) fn object<'v, 'a>(
     document: &Document<'a>,
     value: &'v Value<'a>,

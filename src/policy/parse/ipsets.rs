@@ -1,4 +1,4 @@
-//! `ipsets`: named sets of addresses, each from operations in order.
+//! Parses `ipsets`: named sets of addresses, each built by a sequence of operations.
 
 use super::super::PolicyError;
 use super::super::alias::network;
@@ -12,13 +12,12 @@ use jsonc_parser::ast::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How many sets may be part of each other, one in the other: they are read one inside
-/// the other.
+/// The maximum nesting depth of sets, which are parsed recursively.
 const MAX_DEPTH: usize = 32;
-/// Operations of all sets together: each is a pass over up to [`MAX_RANGES`] ranges.
+/// The maximum number of operations in all sets combined. Each one scans up to [`MAX_RANGES`] ranges.
 const MAX_OPERATIONS: usize = 10_000;
 
-/// Reads `ipsets`.
+/// Parses `ipsets`.
 pub(super) fn ipsets<'a>(
     document: &Document<'a>,
     hosts: &BTreeMap<String, IpNet>,
@@ -43,7 +42,7 @@ struct Reader<'d, 'v, 'a> {
     hosts: &'d BTreeMap<String, IpNet>,
     texts: BTreeMap<&'v str, &'v Value<'a>>,
     done: BTreeMap<String, Arc<IpSet>>,
-    /// The sets that are being read, each a part of the one before.
+    /// The stack of sets that are currently being parsed.
     path: Vec<String>,
     operations: usize,
     expansion: &'d mut Expansion,
@@ -85,7 +84,7 @@ impl<'a> Reader<'_, '_, 'a> {
         Ok(())
     }
 
-    /// `add TARGET`, `remove TARGET`, or a target, which is added.
+    /// Applies `add TARGET` or `remove TARGET`. A bare target is added.
     fn operation(
         &mut self,
         set: &mut Arc<IpSet>,

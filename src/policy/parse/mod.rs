@@ -1,4 +1,4 @@
-//! From text to policy: what is not supported is refused by name, never ignored.
+//! Parses a policy. Unsupported features are rejected by name, never ignored.
 
 mod attrs;
 mod expansion;
@@ -24,7 +24,7 @@ use quorumscale_state::{State, Tag, TagError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Sections of Tailscale's that this server does not act on.
+/// The sections of Tailscale's policy format that this server does not support.
 const NOT_YET: [&str; 5] = ["derpMap", "OneCGNATRoute", "attrConfig", "extraDNSRecords", "services"];
 
 impl Policy {
@@ -54,7 +54,7 @@ impl Policy {
             }
         }
         let mut policy = Self::default();
-        // First what the rules refer to.
+        // Parse the definitions first, because rules refer to them.
         let mut names = Names::default();
         if let Some(value) = section("groups") {
             names.groups = groups(&document, value)?;
@@ -144,7 +144,7 @@ fn groups(document: &Document, value: &Value) -> Result<BTreeMap<String, Vec<Use
         return Err(document.error(value, "\"groups\" must be an object, {\"group:name\": [\"user@\"]}"));
     };
     let mut groups = BTreeMap::new();
-    // All of them at once: whoever has one of these has to take several groups apart.
+    // Report all nested groups together, because fixing them usually means editing several groups.
     let (mut recursive, mut first_place) = (Faults::default(), None);
     for (name, value) in document.members(object)? {
         if name.strip_prefix("group:").is_none_or(str::is_empty) {

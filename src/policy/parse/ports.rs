@@ -1,5 +1,5 @@
-//! Ports and protocols, and what is wrong with them in the words of Tailscale's parser
-//! (`tailcfg.ParseHostPortRange`, `ipproto`).
+//! Parses ports and protocols. The error messages match those of Tailscale's parser (`tailcfg.ParseHostPortRange`,
+//! `ipproto`).
 
 use super::super::document_rules::Ports;
 
@@ -25,7 +25,7 @@ const PROTOCOLS: [(&str, u8); 18] = [
     ("fc", 133),
 ];
 
-/// TCP, UDP and SCTP: those that have ports.
+/// The protocols that have ports: TCP, UDP and SCTP.
 const WITH_PORTS: [u8; 3] = [6, 17, 132];
 
 /// A protocol or a list of ports is invalid.
@@ -52,7 +52,7 @@ pub(crate) enum PortError {
     Reversed(String),
 }
 
-/// A protocol's name or number; the empty text is none in particular.
+/// Parses a protocol name or number. Returns `None` for an empty string.
 pub(in super::super) fn protocol(text: &str) -> Result<Option<u8>, PortError> {
     if text.is_empty() {
         return Ok(None);
@@ -67,7 +67,7 @@ pub(in super::super) fn protocol(text: &str) -> Result<Option<u8>, PortError> {
     text.parse::<u8>().ok().filter(|_| plain).map(Some).ok_or_else(|| PortError::UnknownProtocol(text.into()))
 }
 
-/// Refuses ports other than `*` for a protocol that has none.
+/// Rejects ports other than `*` for a protocol that has none.
 pub(super) fn check(protocol: Option<u8>, name: &str, ports: &[Ports]) -> Result<(), PortError> {
     match protocol {
         Some(number) if !WITH_PORTS.contains(&number) && ports.iter().any(|ports| *ports != Ports::ALL) => {
@@ -77,12 +77,12 @@ pub(super) fn check(protocol: Option<u8>, name: &str, ports: &[Ports]) -> Result
     }
 }
 
-/// `*`, or ports and ranges of them, separated by commas.
+/// Parses `*` or a comma-separated list of ports and port ranges.
 pub(super) fn ports(text: &str) -> Result<Vec<Ports>, PortError> {
     text.split(',').map(|part| range(part.trim())).collect()
 }
 
-/// `*`, a port, or a range of ports.
+/// Parses `*`, a port or a port range.
 fn range(text: &str) -> Result<Ports, PortError> {
     let text = &text.to_ascii_lowercase();
     match text.as_str() {

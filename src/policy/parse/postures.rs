@@ -1,4 +1,4 @@
-//! `postures`, and where rules and tests refer to them.
+//! Parses `postures` and the references to them in rules and tests.
 
 use super::super::PolicyError;
 use super::super::alias::Names;
@@ -24,7 +24,7 @@ enum ConditionError {
     InvalidValue(String),
 }
 
-/// Reads `postures`.
+/// Parses `postures`.
 pub(super) fn postures<'a>(
     document: &Document<'a>,
     value: &Value<'a>,
@@ -47,7 +47,7 @@ pub(super) fn postures<'a>(
     Ok(postures)
 }
 
-/// The `srcPosture` of a rule, else the default of all; empty: any machine will do.
+/// Parses a rule's `srcPosture`, falling back to `defaultSrcPosture`. An empty list accepts every node.
 pub(super) fn of_rule<'a>(
     fields: &mut Fields<'_, '_, 'a>,
     document: &Document<'a>,
@@ -59,7 +59,7 @@ pub(super) fn of_rule<'a>(
     }
 }
 
-/// A list of names of postures.
+/// Resolves a list of posture names.
 pub(super) fn named<'a>(
     document: &Document<'a>,
     names: &Names,
@@ -73,7 +73,7 @@ pub(super) fn named<'a>(
     document.strings(value, &format!("{what:?}"))?.into_iter().map(posture).collect()
 }
 
-/// The `srcPostureAttrs` of a test: what its source is taken to be.
+/// Parses a test's `srcPostureAttrs`, the attributes assumed for its source.
 pub(super) fn facts<'a>(document: &Document<'a>, value: &Value<'a>) -> Result<MachineAttributes, PolicyError> {
     let mut facts = BTreeMap::new();
     for (name, value) in document.members(object(document, value, "\"srcPostureAttrs\"")?)? {
@@ -89,7 +89,7 @@ pub(super) fn facts<'a>(document: &Document<'a>, value: &Value<'a>) -> Result<Ma
     Ok(MachineAttributes(facts))
 }
 
-/// Refuses an attribute that no client reports.
+/// Rejects an attribute that no client reports.
 fn check_attribute(name: &str) -> Result<(), ConditionError> {
     if ATTRIBUTES.contains(&name) {
         return Ok(());
@@ -133,14 +133,14 @@ fn comparison(text: &str) -> Result<AttributeTest, ConditionError> {
     Ok(make(fact(rest.trim())?))
 }
 
-/// `['a', 'b']`
+/// Parses a list such as `['a', 'b']`.
 fn values(text: &str) -> Result<Vec<AttributeValue>, ConditionError> {
     let inner = text.trim().strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     let inner = inner.ok_or(ConditionError::MissingList)?;
     inner.split(',').map(|part| fact(part.trim())).collect()
 }
 
-/// A value: in quotes of either kind, a number, `true` or `false`.
+/// Parses a string in single or double quotes, a number, `true` or `false`.
 fn fact(text: &str) -> Result<AttributeValue, ConditionError> {
     for quote in ['\'', '"'] {
         let inner = text.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote));
@@ -158,7 +158,7 @@ fn fact(text: &str) -> Result<AttributeValue, ConditionError> {
     }
 }
 
-/// Reads `defaultSrcPosture`.
+/// Parses `defaultSrcPosture`.
 pub(super) fn default<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result<Postures, PolicyError> {
     list(document, value, "\"defaultSrcPosture\"")?;
     named(document, names, value, "defaultSrcPosture")

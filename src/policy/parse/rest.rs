@@ -1,4 +1,4 @@
-//! `hosts`, `autoApprovers`, `tests` and `sshTests`.
+//! Parses `hosts`, `autoApprovers`, `tests` and `sshTests`.
 
 use super::super::PolicyError;
 use super::super::alias::{Alias, AliasError, NameKind, Names, UndefinedName, network};
@@ -26,7 +26,7 @@ enum EntryError {
     InvalidTestDestination(String),
 }
 
-/// Reads `hosts`.
+/// Parses `hosts`.
 pub(super) fn hosts<'a>(document: &Document<'a>, value: &Value<'a>) -> Result<BTreeMap<String, IpNet>, PolicyError> {
     let mut hosts = BTreeMap::new();
     for (name, value) in document.members(object(document, value, "\"hosts\"")?)? {
@@ -45,7 +45,7 @@ pub(super) fn hosts<'a>(document: &Document<'a>, value: &Value<'a>) -> Result<BT
     Ok(hosts)
 }
 
-/// Reads `autoApprovers`.
+/// Parses `autoApprovers`.
 pub(super) fn approvers<'a>(
     document: &Document<'a>,
     names: &Names,
@@ -90,7 +90,7 @@ fn approver(names: &Names, text: &str) -> Result<Approver, EntryError> {
     }
 }
 
-/// Reads `tests`.
+/// Parses `tests`.
 pub(super) fn tests<'a>(
     document: &Document<'a>,
     value: &Value<'a>,
@@ -119,7 +119,7 @@ pub(super) fn tests<'a>(
     Ok(tests)
 }
 
-/// Reads `sshTests`.
+/// Parses `sshTests`.
 pub(super) fn ssh_tests<'a>(
     document: &Document<'a>,
     names: &Names,

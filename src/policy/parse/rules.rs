@@ -1,4 +1,4 @@
-//! `acls` and `grants`.
+//! Parses `acls` and `grants`.
 
 use super::super::PolicyError;
 use super::super::alias::{Alias, AliasError, InvalidAlias, NameKind, Names, UndefinedName};
@@ -16,8 +16,8 @@ use std::collections::HashSet;
 use std::net::Ipv6Addr;
 use std::sync::Arc;
 
-/// Capabilities below `tailscale.com/cap/` that clients take for the server's word. The others are for applications,
-/// such as `golink`, which read them themselves.
+/// The capabilities under `tailscale.com/cap/` that only the server may grant, because clients act on them. The others
+/// belong to applications, such as `golink`, which interpret them themselves.
 const SERVERS_OWN: [&str; 14] = [
     "debug",
     "debug-peer",
@@ -66,7 +66,7 @@ pub(crate) enum RuleError {
     ReservedCapability(String),
 }
 
-/// Reads `acls`.
+/// Parses `acls`.
 pub(super) fn acls<'a>(
     document: &Document<'a>,
     names: &Names,
@@ -88,13 +88,13 @@ fn acl<'a>(
     let mut fields = Fields::of(document, value, "a rule in \"acls\"")?;
     let (action, place) = fields.text("action")?.unwrap_or(("", value));
     if action != "accept" {
-        // The service's and Headscale's words.
+        // The message includes the wording of both Tailscale's service and Headscale.
         let fault = format!("action={action:?} is not supported: invalid ACL action: write \"accept\"");
         return Err(document.error(place, fault));
     }
     let (protocol_name, place) = fields.text_or_number("proto")?.unwrap_or(("", value));
     let protocol = ports::protocol(protocol_name).map_err(|fault| document.error(place, fault))?;
-    // What `src` and `dst` were called once.
+    // `users` and `ports` are the legacy names of `src` and `dst`.
     let sources = sources(document, names, fields.either("src", "users")?, expansion)?;
     let mut destinations = Vec::new();
     for (text, place) in without_repeated_sets(fields.either("dst", "ports")?) {
@@ -120,7 +120,7 @@ fn acl<'a>(
     Ok(Rule { number: ("acls", number), sources, access, postures, ..Rule::default() })
 }
 
-/// Trims the entries of a list and skips exact repetitions of an ipset, which allow nothing more.
+/// Trims the entries of a list and skips duplicate ipsets, which have no effect.
 fn without_repeated_sets<P>(texts: Vec<(&str, P)>) -> impl Iterator<Item = (&str, P)> {
     let mut seen = HashSet::new();
     let trimmed = texts.into_iter().map(|(text, place)| (text.trim(), place));
@@ -134,24 +134,24 @@ fn with_remedy(error: RuleError, remedy: Option<String>) -> String {
     }
 }
 
-/// What to write in `grants` instead of a destination as `acls` have it.
+/// Suggests a fix for a destination in `grants` that has ports, as it would in `acls`.
 fn has_ports(names: &Names, text: &str) -> Option<String> {
     let (name, ports) = text.rsplit_once(':')?;
     let is_one = names.alias_or_set(name).is_ok() && ports::ports(ports).is_ok();
     is_one.then(|| format!("the ports of a grant are in \"ip\": write \"dst\": [{name:?}], \"ip\": [{ports:?}]"))
 }
 
-/// What to write in `acls` instead of a destination without ports.
+/// Suggests a fix for a destination in `acls` that has no ports.
 fn lacks_ports(names: &Names, text: &str) -> Option<String> {
     const KINDS: [&str; 6] = ["autogroup", "group", "tag", "ipset", "svc", "user"];
-    // Names have colons themselves.
+    // Aliases can contain colons, so a colon does not imply a port.
     let is_name =
         names.alias_or_set(text).is_ok() || text.rsplit_once(':').is_some_and(|(kind, _)| KINDS.contains(&kind));
     let name = if text.parse::<Ipv6Addr>().is_ok() { format!("[{text}]") } else { text.into() };
     is_name.then(|| format!("the ports are missing: write \"{name}:*\", or \"{name}:443\" for one port"))
 }
 
-/// `alias:ports`, where the alias may be an IPv6 address or prefix, in brackets or not.
+/// Parses `alias:ports`. The alias may be an IPv6 address or prefix, with or without brackets.
 pub(in super::super) fn host_and_ports(text: &str) -> Result<(Cow<'_, str>, Vec<Ports>), RuleError> {
     let Some((name, ports)) = text.rsplit_once(':') else {
         return Err(RuleError::MissingPorts);
@@ -159,7 +159,7 @@ pub(in super::super) fn host_and_ports(text: &str) -> Result<(Cow<'_, str>, Vec<
     let ports = ports::ports(ports)?;
     let Some(rest) = name.strip_prefix('[') else { return Ok((name.into(), ports)) };
     let Some((address, length)) = rest.split_once(']') else { return Err(RuleError::UnclosedBracket) };
-    // `[fd7a::]/64`: the same without its brackets.
+    // Remove the brackets from a prefix such as `[fd7a::]/64`.
     let name: Cow<str> = if length.is_empty() { address.into() } else { format!("{address}{length}").into() };
     let is_length = length.is_empty() || length.starts_with('/');
     if address.parse::<Ipv6Addr>().is_err() || !is_length || super::super::alias::network(&name).is_none() {
@@ -168,7 +168,7 @@ pub(in super::super) fn host_and_ports(text: &str) -> Result<(Cow<'_, str>, Vec<
     Ok((name, ports))
 }
 
-/// Reads `grants`.
+/// Parses `grants`.
 pub(super) fn grants<'a>(
     document: &Document<'a>,
     names: &Names,
@@ -243,7 +243,7 @@ fn has_whole_family(alias: &Alias) -> bool {
     }
 }
 
-/// The `ip` of a grant: each protocol once, with all of its ports.
+/// A grant's `ip` entries, grouped by protocol.
 type PortsByProtocol = Vec<(Option<u8>, Vec<Ports>)>;
 
 fn ports_by_protocol<'a>(
@@ -295,7 +295,7 @@ fn count_grant(
     Ok(())
 }
 
-/// The value as it is sent to nodes. The reader bounds its depth.
+/// Converts a value to the JSON that is sent to nodes. The parser has already limited its depth.
 pub(super) fn json(value: &Value) -> serde_json::Value {
     match value {
         Value::StringLit(text) => text.value.as_ref().into(),
@@ -309,7 +309,7 @@ pub(super) fn json(value: &Value) -> serde_json::Value {
     }
 }
 
-/// `*`, `443`, `80-90,443`, `tcp:80,443`, `icmp:*`.
+/// Parses an `ip` entry, such as `*`, `443`, `80-90,443`, `tcp:80,443` or `icmp:*`.
 fn protocol_and_ports(whole: &str) -> Result<(Option<u8>, Vec<Ports>), RuleError> {
     let Some((name, text)) = whole.split_once(':') else { return Ok((None, ports::ports(whole)?)) };
     if text.contains(':') {
@@ -322,14 +322,14 @@ fn protocol_and_ports(whole: &str) -> Result<(Option<u8>, Vec<Ports>), RuleError
         return Err(RuleError::SeveralProtocols(name.into()));
     }
     let ports = ports::ports(text)?;
-    // Headscale refuses this one; Tailscale's own parser takes it (`tailcfg.ProtoPortRange`).
+    // Headscale rejects `*` as a protocol, but Tailscale's parser accepts it (`tailcfg.ProtoPortRange`).
     if name == "*" {
         return Ok((None, ports));
     }
     Ok((ports::protocol(name)?, ports))
 }
 
-/// Refuses what is no name of an application's capability.
+/// Validates the name of an application capability.
 fn check_capability(name: &str) -> Result<(), RuleError> {
     let parts = name.split_once('/').filter(|(domain, path)| !domain.is_empty() && !path.is_empty());
     let Some((domain, _)) = parts.filter(|_| !name.contains("://")) else {

@@ -1,4 +1,4 @@
-//! `ssh`.
+//! Parses `ssh`.
 
 use super::super::PolicyError;
 use super::super::alias::{Alias, AliasError, InvalidAlias, NameKind, Names, UndefinedName};
@@ -17,7 +17,7 @@ const DEFAULT_CHECK_PERIOD: Duration = Duration::from_secs(12 * 3600);
 const SECOND: i128 = 1_000_000_000;
 const HOUR: i128 = 3600 * SECOND;
 
-/// The service's words, beside Headscale's.
+/// The wording of Tailscale's service, which is appended to Headscale's.
 const SAME_USER: &str = "users in dst are only allowed from the same user";
 
 /// A field of an SSH rule is invalid.
@@ -51,7 +51,7 @@ enum SshRuleError {
     PeriodTooLong { nanoseconds: i128 },
 }
 
-/// A text is not a duration. The messages are those of Go's `time.ParseDuration`.
+/// An invalid duration. The messages match those of Go's `time.ParseDuration`.
 #[derive(Debug, thiserror::Error)]
 enum DurationError {
     #[error("time: invalid duration {0:?}")]
@@ -62,7 +62,7 @@ enum DurationError {
     UnknownUnit { unit: String, text: String },
 }
 
-/// Reads `ssh`.
+/// Parses `ssh`.
 pub(super) fn ssh<'a>(
     document: &Document<'a>,
     names: &Names,
@@ -117,7 +117,7 @@ fn rule<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Result
     for (text, place) in fields.texts("dst")? {
         destinations.push(destination(names, text.trim()).map_err(|fault| document.error(place, fault))?);
     }
-    // The default of the other rules is not that of these: their packets had to pass it already.
+    // `defaultSrcPosture` does not apply to SSH rules, because the packet filter already enforces it.
     let postures = match fields.take("srcPosture") {
         Some(value) => postures::named(document, names, value, "srcPosture")?,
         None => Postures::default(),
@@ -157,7 +157,7 @@ fn destination(names: &Names, text: &str) -> Result<Alias, SshRuleError> {
     }
 }
 
-/// A personal node is for its own user alone.
+/// Rejects rules that give tags access to user-owned nodes, or that name a user as the destination for other sources.
 fn check_direction(sources: &[Alias], destinations: &[Alias]) -> Result<(), SshRuleError> {
     let from_tags = sources.iter().any(|alias| matches!(alias, Alias::Tag(_) | Alias::Tagged));
     let has_several = sources.windows(2).any(|pair| pair[0] != pair[1]);
@@ -219,7 +219,7 @@ fn duration(text: &str) -> Result<i128, DurationError> {
     let mut total = 0_i128;
     while !rest.is_empty() {
         let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
-        // More digits than any duration has.
+        // No valid duration has more than 18 digits.
         let number =
             rest.get(..digits).filter(|digits| digits.len() <= 18).and_then(|digits| digits.parse::<f64>().ok());
         let number = number.ok_or_else(invalid)?;
@@ -242,7 +242,7 @@ fn duration(text: &str) -> Result<i128, DurationError> {
     Ok(if negative { -total } else { total })
 }
 
-/// As Go prints a duration of whole seconds or more.
+/// Formats a duration the way Go does for durations of one second or more.
 fn in_go(nanoseconds: i128) -> String {
     let sign = if nanoseconds < 0 { "-" } else { "" };
     let n = nanoseconds.abs();

@@ -66,7 +66,7 @@ impl<'p> Runner<'p, '_> {
         Ok(assertions)
     }
 
-    /// Returns the addresses that stand for a name, or `None` if it is an unknown user or a whole prefix.
+    /// Returns representative addresses for an alias, or `None` if it is an unknown user or a whole prefix.
     fn addresses_of(&self, alias: &Alias) -> Result<Option<Vec<IpAddr>>, OverBudget> {
         if let Some(net) = alias.net() {
             return Ok((net.prefix_len() == net.max_prefix_len()).then(|| vec![net.addr()]));

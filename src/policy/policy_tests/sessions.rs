@@ -24,7 +24,7 @@ struct LoginRule<'c> {
     line: &'c CompiledSshRule,
     /// Whether all of its sources may use the name.
     for_all: bool,
-    /// The users who may use the name because it is the local part of their email address.
+    /// The users whose email address has the login name as its local part.
     for_users: HashSet<UserId>,
 }
 
@@ -49,7 +49,7 @@ impl<'p, 'c> Runner<'p, 'c> {
         for assertion in &mut assertions {
             let (login, rules) = (assertion.what, self.rules_for(assertion.what)?);
             let (expected, right): (_, &[Decision]) = match assertion.expected {
-                // A session that is let in after approval counts as accepted.
+                // A session that requires approval counts as accepted.
                 "accept" => ("ALLOWED", &[Decision::Accept, Decision::Check]),
                 "check" => ("ALLOWED via check", &[Decision::Check]),
                 _ => ("DENIED", &[Decision::Deny]),
@@ -96,7 +96,7 @@ impl<'p, 'c> Runner<'p, 'c> {
         Ok(rules)
     }
 
-    /// Returns a decision between two of the classes that is not among the `right` ones.
+    /// Returns a decision that is not in `right`, if any pair of the classes produces one.
     fn wrong_decision(
         &self,
         rules: &[LoginRule],

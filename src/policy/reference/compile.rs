@@ -1,5 +1,4 @@
-//! Each rule becomes entries, one for each set of sources and each protocol, with all
-//! devices that are a source or a destination of it.
+//! Expands each rule into entries, one per source set and protocol, that list every source and destination node.
 
 use crate::alias::{Alias, Names};
 use crate::document_rules::{Ports, Rule};
@@ -10,29 +9,29 @@ use quorumscale_state::{Tag, UserId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Sources, and what they may reach.
+/// A set of sources and the access that they are granted.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub sources: Sources,
     pub grant: Grant,
 }
 
-/// Where packets may come from.
+/// The sources of an entry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sources {
-    /// All addresses there are.
+    /// Matches every IP address.
     pub everywhere: bool,
     pub ranges: BTreeSet<Range>,
-    /// By the device's place in [`Tailnet::devices`].
+    /// Indexed like [`Tailnet::devices`].
     pub devices: Vec<bool>,
 }
 
-/// What an entry allows.
+/// The access that an entry grants.
 #[derive(Debug)]
 pub(super) enum Grant {
-    /// `None`: TCP, UDP and ICMP.
+    /// A `protocol` of `None` means TCP, UDP and ICMP.
     Packets { protocol: Option<u8>, targets: Vec<Target> },
-    /// A JSON object: capabilities and their values. `apart`: one grant for each target.
+    /// `map` is a JSON object of capabilities and their values. If `apart` is set, each target gets its own grant.
     Capabilities { map: Arc<str>, targets: Vec<Target>, apart: bool },
 }
 
@@ -41,20 +40,20 @@ pub(super) enum Grant {
 pub(super) struct Target {
     pub to: ReferenceDevice,
     pub ports: Vec<Ports>,
-    /// Through routers with one of these tags only, where it is not empty.
+    /// If not empty, traffic must go through a router with one of these tags.
     pub via: Vec<Tag>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum ReferenceDevice {
     Everything,
-    /// By the device's place in [`Tailnet::devices`].
+    /// Indexed like [`Tailnet::devices`].
     Devices(Vec<bool>),
     Range(Range),
     Internet,
 }
 
-/// The entries of all rules.
+/// Expands all rules into entries.
 pub(super) fn entries(rules: Option<&[Rule]>, names: &Names, tailnet: &Tailnet) -> Vec<Entry> {
     let mut compiler =
         Compiler { names, tailnet, routes: routes(tailnet), entries: Vec::new(), known: BTreeMap::new() };
@@ -68,8 +67,8 @@ pub(super) fn entries(rules: Option<&[Rule]>, names: &Names, tailnet: &Tailnet) 
     compiler.entries
 }
 
-/// All subnets behind routers, and addresses of devices outside the usual ranges:
-/// with [`TAILNET`], what `*` means as a source.
+/// Returns the ranges that `*` includes as a source: [`TAILNET`], all routed subnets, and node addresses outside the
+/// standard ranges.
 fn routes(tailnet: &Tailnet) -> BTreeSet<Range> {
     let mut all: BTreeSet<Range> = TAILNET.into_iter().collect();
     for device in &tailnet.devices {
@@ -80,7 +79,7 @@ fn routes(tailnet: &Tailnet) -> BTreeSet<Range> {
     all
 }
 
-/// What tells entries apart that could be one.
+/// Entries with equal keys are merged.
 type Key = (bool, BTreeSet<Range>, Option<u8>);
 
 struct Compiler<'p> {
@@ -88,7 +87,7 @@ struct Compiler<'p> {
     tailnet: &'p Tailnet,
     routes: BTreeSet<Range>,
     entries: Vec<Entry>,
-    /// Entries for packets, by their sources and protocol.
+    /// The indexes of the packet entries, keyed by sources and protocol.
     known: BTreeMap<Key, usize>,
 }
 
@@ -116,7 +115,7 @@ impl Compiler<'_> {
         }
     }
 
-    /// Adds destinations for packets, to an entry with the same sources if there is one.
+    /// Adds packet destinations, merging them into an existing entry with the same sources if there is one.
     fn packets(&mut self, sources: Sources, protocol: Option<u8>, targets: Vec<Target>) {
         if sources.is_empty() || targets.is_empty() {
             return;
@@ -124,7 +123,7 @@ impl Compiler<'_> {
         let key = (sources.everywhere, sources.ranges.clone(), protocol);
         if let Some(known) = self.known.get(&key) {
             let entry = &mut self.entries[*known];
-            // Nobody else adds to `known`.
+            // `known` contains only packet entries, so this always matches.
             if let Grant::Packets { targets: known, .. } = &mut entry.grant {
                 known.extend(targets);
             }
@@ -168,7 +167,7 @@ impl Compiler<'_> {
         }
     }
 
-    /// Sources that mean nobody at the moment are kept, as the service does.
+    /// Adds a capability grant. Like Tailscale's service, keeps it even if its sources currently match no nodes.
     fn grant(&mut self, sources: Sources, map: &str, targets: Vec<Target>) {
         if !targets.is_empty() {
             let apart = !COMPANIONS.iter().any(|(_, companion)| map.contains(companion));
@@ -216,7 +215,7 @@ impl Compiler<'_> {
         sources
     }
 
-    /// Destinations but for `autogroup:self`, which is another one for each user.
+    /// Expands all destinations except `autogroup:self`, which differs for each user.
     fn targets<'a>(&self, destinations: impl Iterator<Item = (&'a Alias, &'a [Ports])>, via: &[Tag]) -> Vec<Target> {
         let mut targets = Vec::new();
         for (alias, ports) in
@@ -238,7 +237,7 @@ impl Compiler<'_> {
         targets
     }
 
-    /// For each user of these sources: the user's own devices, as sources and as a destination.
+    /// Returns each source user's own nodes, as both sources and a destination.
     fn own_devices(&self, aliases: &[Alias]) -> Vec<(Sources, ReferenceDevice)> {
         let of_alias = |alias: &Alias| alias.users(self.names, self.tailnet).unwrap_or_default();
         let users: BTreeSet<UserId> = aliases.iter().flat_map(of_alias).collect();
@@ -268,7 +267,7 @@ impl Grant {
 }
 
 impl Target {
-    /// Whether the device lets packets for it through as an exit node. Nobody sees the device for that.
+    /// Returns whether the node forwards packets for this target as an exit node. That does not make the node visible.
     pub fn passes(&self, device: &Device) -> bool {
         let on_internet = |range: &Range| INTERNET.iter().any(|part| part.covers(range));
         device.exit
@@ -277,7 +276,7 @@ impl Target {
             && matches!(&self.to, ReferenceDevice::Range(range) if on_internet(range))
     }
 
-    /// Whether packets for it go to this device, the one at `place` in the tailnet.
+    /// Returns whether packets for this target go to the node, whose index in the tailnet is `place`.
     pub fn is_at(&self, device: &Device, place: usize) -> bool {
         if !self.via.is_empty() {
             return self.via.iter().any(|tag| device.has_tag(tag))

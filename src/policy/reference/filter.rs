@@ -1,4 +1,4 @@
-//! Packet filters, as clients read them (docs/contributing/protocol.md, "Packet filter").
+//! Renders packet filters in the clients' wire format (docs/contributing/protocol.md, "Packet filter").
 
 use super::compile::{Entry, Grant, ReferenceDevice, Target};
 use crate::document_rules::Ports;
@@ -8,8 +8,7 @@ use crate::wire_filter::prefix;
 use std::fmt::Write;
 use std::net::IpAddr;
 
-/// The rules of one device, at `place` in the tailnet: those of the entries that
-/// concern it, cut down to what concerns it.
+/// Renders the filter of the node at index `place`, keeping only the entries and destinations that apply to it.
 pub(super) fn packet_filter(entries: &[Entry], device: &Device, place: usize) -> String {
     let rules = entries.iter().filter_map(|entry| rule(entry, device, place));
     format!("[{}]", rules.collect::<Vec<_>>().join(","))
@@ -40,7 +39,7 @@ fn rule(entry: &Entry, device: &Device, place: usize) -> Option<String> {
     Some(format!(r#"{{"SrcIPs":[{sources}],{rest}}}"#))
 }
 
-/// One grant, to the device itself and to the subnets behind it.
+/// Renders one grant for the node's own addresses and its routed subnets.
 fn capability(targets: &[&Target], device: &Device, map: &str) -> Option<String> {
     let mut prefixes: Vec<String> = Vec::new();
     for target in targets {
@@ -59,7 +58,7 @@ fn capability(targets: &[&Target], device: &Device, map: &str) -> Option<String>
     (!prefixes.is_empty()).then(|| format!(r#"{{"Dsts":[{}],"CapMap":{map}}}"#, prefixes.join(",")))
 }
 
-/// The inside of `SrcIPs`: the same for all devices, and long where many users are meant.
+/// Renders the elements of `SrcIPs`, which are the same for every node.
 fn source_list(entry: &Entry) -> String {
     if entry.sources.everywhere {
         return "\"*\"".into();
@@ -67,7 +66,7 @@ fn source_list(entry: &Entry) -> String {
     let mut list = String::new();
     for range in &entry.sources.ranges {
         let comma = if list.is_empty() { "" } else { "," };
-        // Writing to a text cannot fail.
+        // Writing to a `String` cannot fail.
         let _ = write!(list, "{comma}\"{range}\"");
     }
     list
@@ -78,7 +77,7 @@ fn destinations(target: &Target, device: &Device) -> Vec<String> {
         ReferenceDevice::Everything => vec!["*".into()],
         ReferenceDevice::Devices(_) => device.ips.iter().map(IpAddr::to_string).collect(),
         ReferenceDevice::Range(range) => vec![range.to_string()],
-        // Never as prefixes: the service's form.
+        // Tailscale's service always writes these as ranges, never as prefixes.
         ReferenceDevice::Internet => INTERNET.iter().map(|Range { first, last }| format!("{first}-{last}")).collect(),
     };
     let one = |name: &String| {

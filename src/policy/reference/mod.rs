@@ -1,5 +1,5 @@
-//! What a policy means, node by node: slow, and plain to see that it is right. Classes
-//! have to give the same.
+//! A slow but obviously correct reference implementation that evaluates a policy node by node. The class-based
+//! implementation must produce the same results.
 
 mod compile;
 mod filter;
@@ -13,7 +13,7 @@ use super::tailnet::Tailnet;
 use compile::Entry;
 use std::sync::Arc;
 
-/// A policy applied to each device of a tailnet by itself. Devices are by their place.
+/// A policy applied to each node of a tailnet separately. Nodes are identified by index.
 struct Reference {
     policy: Arc<Policy>,
     tailnet: Tailnet,
@@ -29,7 +29,7 @@ impl Reference {
         Self { policy, tailnet, entries, ssh }
     }
 
-    /// Whether one may reach the other.
+    /// Returns whether either node may reach the other.
     fn see_each_other(&self, a: usize, b: usize) -> bool {
         let reaches = |from: usize, to: usize| {
             let device = &self.tailnet.devices[to];

@@ -1,5 +1,5 @@
-//! Random policies on random tailnets: classes say what the reference says, made at
-//! once and kept up through changes.
+//! Property tests with random policies and tailnets. Classes must match the reference implementation, whether they are
+//! built from scratch or updated incrementally.
 
 use super::Reference;
 use crate::alias::Alias;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 struct Choices<'d>(std::slice::Iter<'d, u8>);
 
 impl Choices<'_> {
-    /// Below `sides`; 0 when there are no more dice.
+    /// Returns a number below `sides`, or 0 if the choices are exhausted.
     fn roll(&mut self, sides: usize) -> usize {
         usize::from(*self.0.next().unwrap_or(&0)) % sides
     }
@@ -82,7 +82,7 @@ const PROTOCOLS: [&str; 4] = ["", "tcp", "udp", "sctp"];
 const CAPABILITIES: [&str; 3] = ["example.com/cap/a", "tailscale.com/cap/drive", "tailscale.com/cap/relay"];
 const LOGINS: [&str; 4] = ["root", "autogroup:nonroot", "ubuntu", "localpart:*@x.org"];
 
-/// A policy of the parts that parse by themselves: a rule that is refused is left out.
+/// Generates a policy, skipping any rule that fails to parse.
 fn policy(dice: &mut Choices) -> Policy {
     let mut document = json!({
         "groups": {"group:g": ["a@", "b@x.org"], "group:h": ["c@", "e@", "a@"]},
@@ -136,14 +136,14 @@ fn ssh(dice: &mut Choices) -> Value {
     json!({"action": action, "src": from, "dst": to, "users": dice.some(&LOGINS)})
 }
 
-/// Users and devices, as they come and go.
+/// A changing set of users and nodes.
 #[derive(Default)]
 struct World {
     people: BTreeMap<UserId, Person>,
     devices: BTreeMap<NodeId, Device>,
 }
 
-/// What a step changed.
+/// The users and nodes that a step changed.
 type Change = (Vec<(UserId, Option<Person>)>, Vec<(NodeId, Option<Device>)>);
 
 impl World {
@@ -183,7 +183,7 @@ impl World {
     }
 
     fn change_device(&mut self, dice: &mut Choices) -> (NodeId, Option<Device>) {
-        // Few ids, but in two blocks of a list.
+        // Use only a few IDs, but spread them over two blocks of a source list.
         let number = [1, 2, 3, 4, 5, 140, 141][dice.roll(7)];
         let users: Vec<UserId> = self.people.keys().copied().collect();
         let owner = match users.get(dice.roll(users.len() + 2)) {
@@ -209,7 +209,7 @@ impl World {
     }
 }
 
-/// Fingerprints of filters, and what they stand for.
+/// The filter seen for each node and fingerprint.
 type Known = HashMap<(NodeId, u64), String>;
 
 fn compare(view: &PolicyView, reference: &Reference, known: &mut Known) {
@@ -236,7 +236,7 @@ fn compare(view: &PolicyView, reference: &Reference, known: &mut Known) {
     assert!(view.classes.nodes().map(|(id, _)| id).eq(all), "other devices are there");
 }
 
-/// Each viewer is told of exactly the nodes that came into sight or left it.
+/// Checks that each viewer's plan lists exactly the nodes that became visible or invisible.
 fn compare_diff(old: &Arc<PolicyView>, new: &Arc<PolicyView>) {
     let diff = ViewDiff::new(old.clone(), new.clone(), std::iter::empty());
     for (viewer, _) in new.classes.nodes() {
@@ -245,7 +245,7 @@ fn compare_diff(old: &Arc<PolicyView>, new: &Arc<PolicyView>) {
     }
 }
 
-/// Rules, and their lists, without their order.
+/// Parses JSON and sorts all its lists, so that comparisons ignore order.
 fn sorted(json: &str) -> Value {
     fn sort(value: &Value) -> Value {
         match value {
@@ -261,7 +261,7 @@ fn sorted(json: &str) -> Value {
     sort(&serde_json::from_str(json).unwrap_or_else(|error| panic!("{error}: {json}")))
 }
 
-/// `sshTests` look at classes, and must get the result that testing every pair of devices gets.
+/// Checks that `sshTests`, which evaluate classes, give the same result as testing every pair of nodes.
 fn compare_ssh_test(policy: &Policy, tailnet: &Tailnet, dice: &mut Choices) {
     let names = ["autogroup:member", "autogroup:tagged", "tag:x", "tag:y", "a@", "100.64.0.1"];
     let (source, destination) = (dice.pick(&names), dice.pick(&names));
@@ -349,7 +349,7 @@ proptest! {
             compare(&before, &old_reference, &mut known);
             compare(&view, &reference, &mut known);
             compare(&PolicyView::new(policy.clone(), world.tailnet()), &reference, &mut known);
-            // To another policy and back. The next change is applied to that view every other time.
+            // Switch to another policy and back. Every other time, apply the next change to the resulting view.
             let switched = Arc::new(view.with_policy(other.clone()));
             compare_diff(&before, &switched);
             compare(&switched, &Reference::new(other.clone(), world.tailnet()), &mut known);

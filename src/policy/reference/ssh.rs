@@ -9,7 +9,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// A rule with the devices that it is about, by their position in the tailnet.
+/// A rule with its source and destination nodes, indexed by their position in the tailnet.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub rule: SshEntry,
@@ -18,7 +18,7 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// Whether it lets a session log in as `user`.
+    /// Returns whether the entry allows logging in as `user`.
     pub fn allows(&self, user: &str) -> bool {
         match self.rule.users.get(user).or_else(|| self.rule.users.get("*")) {
             Some(local) => !local.is_empty(),
@@ -27,7 +27,7 @@ impl Entry {
     }
 }
 
-/// The entries of all rules; those that ask come first.
+/// Expands all rules into entries, with `check` rules first.
 pub(super) fn entries(rules: &[SshRule], names: &Names, tailnet: &Tailnet) -> Vec<Entry> {
     let mut entries = Vec::new();
     for check in [true, false] {
@@ -39,7 +39,7 @@ pub(super) fn entries(rules: &[SshRule], names: &Names, tailnet: &Tailnet) -> Ve
     entries
 }
 
-/// `SSHPolicy` of the device at `place`.
+/// Renders the `SSHPolicy` of the node at index `place`.
 pub(super) fn policy(entries: &[Entry], place: usize) -> String {
     let here = entries.iter().filter(|entry| entry.destinations.get(place).copied().unwrap_or(false));
     json!({ "rules": here.map(|entry| entry.rule.wire()).collect::<Vec<_>>() }).to_string()
@@ -68,7 +68,7 @@ fn of_rule(rule: &SshRule, names: &Names, tailnet: &Tailnet, entries: &mut Vec<E
     };
     let to_self = rule.destinations.contains(&Alias::SelfOwned);
     if !domains.is_empty() {
-        // Each user may log in as somebody else, and on their own devices too.
+        // With `localpart:`, each user has a different login name and may also log in to their own nodes.
         for person in &tailnet.people {
             let own = owned_by(tailnet, person.id);
             let from: Vec<bool> = own.iter().zip(&sources).map(|(own, source)| *own && *source).collect();
@@ -107,8 +107,7 @@ fn of_rule(rule: &SshRule, names: &Names, tailnet: &Tailnet, entries: &mut Vec<E
     }
 }
 
-/// The sources' addresses. With `autogroup:tagged`, a node is named once for each of its
-/// tags, as the service does.
+/// Returns the source addresses. With `autogroup:tagged`, a node is listed once per tag, to match Tailscale's service.
 fn principals(rule: &SshRule, tailnet: &Tailnet, sources: &[bool]) -> Vec<IpAddr> {
     let by_tag = rule.sources.contains(&Alias::Tagged);
     let times = |device: &Device| match &device.owner {
