@@ -33,7 +33,7 @@ const USUAL_ATTRIBUTES: [&str; 15] = [
 ];
 
 #[test]
-fn the_service_answers_the_same() {
+fn results_match_tailscale_captures() {
     let Some(corpus) = std::env::var_os("POLICY_CORPUS").filter(|path| !path.is_empty()) else {
         println!("no captures were compared: POLICY_CORPUS names none");
         return;

@@ -27,7 +27,7 @@ fn fuzz_policies() {
 }
 
 #[test]
-fn a_policy_that_is_nested_without_end_is_refused() {
+fn unbounded_nesting_is_rejected() {
     for open in ["[", "{\"a\":", "/*"] {
         assert!(Policy::parse(&open.repeat(100_000)).is_err(), "{open}");
     }

@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_away_is_not_in_the_set() {
+    fn remove_splits_ranges() {
         let mut set = net("10.0.0.0/24");
         set.remove(&net("10.0.0.64/26"));
         assert_eq!(shown(&set), ["10.0.0.0/26", "10.0.0.128/25"]);
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_that_touch_become_one_and_families_stay_apart() {
+    fn adjacent_ranges_merge_within_family() {
         let mut set = AddressSet::default();
         for part in ["10.0.1.0/24", "::/0", "10.0.0.0/24", "255.255.255.255/32", "0.0.0.0/32", "10.0.0.7/32"] {
             set.add(&net(part));

@@ -55,7 +55,7 @@ fn view(policy: &str, devices: Vec<Device>) -> PolicyView {
 }
 
 #[test]
-fn faults_are_named_as_the_service_names_them() {
+fn parse_errors_match_tailscale() {
     let acl = |dst: &str| format!(r#"{{"acls": [{{"action": "accept", "src": ["*"], "dst": ["{dst}"]}}]}}"#);
     let grant = |ip: &str| format!(r#"{{"grants": [{{"src": ["*"], "dst": ["*"], "ip": ["{ip}"]}}]}}"#);
     for (text, fault) in [
@@ -95,7 +95,7 @@ fn faults_are_named_as_the_service_names_them() {
 }
 
 #[test]
-fn a_grant_names_several_ports_at_once_with_a_protocol_or_without() {
+fn grant_accepts_port_lists() {
     let text = r#"{"grants": [{"src": ["*"], "dst": ["*"], "ip": ["tcp:80,443", "53,8000-8010", "tcp:22"]}]}"#;
     let rule = &Policy::parse(text).expect("a policy").rules.expect("rules")[0];
     let access = rule.access.iter().map(|access| {
@@ -107,13 +107,13 @@ fn a_grant_names_several_ports_at_once_with_a_protocol_or_without() {
 }
 
 #[test]
-fn every_fault_has_its_line_and_column() {
+fn errors_include_line_and_column() {
     let text = "{\n  \"acls\": [\n    {\"action\": \"accept\", \"src\": [\"*\"], \"dst\": [\"tag:x:22\"]},\n  ],\n}";
     assert!(error(text).ends_with("dst=\"tag:x\": tag not found: \"tag:x\" (line 3, column 48)"), "{}", error(text));
 }
 
 #[test]
-fn sets_of_addresses_are_put_together_in_order() {
+fn ipset_operations_apply_in_order() {
     let policy = Policy::parse(
         r#"{
             "hosts": {"printer": "10.0.0.7"},
@@ -135,7 +135,7 @@ fn sets_of_addresses_are_put_together_in_order() {
 }
 
 #[test]
-fn a_set_of_addresses_that_cannot_be_is_refused() {
+fn invalid_ipsets_are_rejected() {
     for (sets, fault) in [
         (r#""ipset:a": ["ipset:b"], "ipset:b": ["add ipset:a"]"#, "is a part of itself: ipset:a → ipset:b → ipset:a"),
         (r#""ipset:a": ["ipset:none"]"#, "ipset not found: \"ipset:none\""),
@@ -156,7 +156,7 @@ fn a_set_of_addresses_that_cannot_be_is_refused() {
 }
 
 #[test]
-fn postures_are_read_and_what_no_client_reports_is_refused() {
+fn posture_conditions_are_validated() {
     let with = |condition: &str| format!(r#"{{"postures": {{"posture:p": ["{condition}"]}}}}"#);
     for good in [
         "node:os == 'macos'",
@@ -184,7 +184,7 @@ fn postures_are_read_and_what_no_client_reports_is_refused() {
 }
 
 #[test]
-fn only_machines_of_the_posture_are_let_in() {
+fn posture_restricts_sources() {
     let policy = |from: &str, rest: &str| {
         format!(
             r#"{{"postures": {{"posture:mac": ["node:os == 'macos'"]}}, "tagOwners": {{"tag:s": []}},
@@ -207,7 +207,7 @@ fn only_machines_of_the_posture_are_let_in() {
 }
 
 #[test]
-fn a_test_says_what_machine_its_source_is() {
+fn policy_tests_use_src_posture_attrs() {
     let policy = |attrs: &str| {
         format!(
             r#"{{"postures": {{"posture:new": ["node:tsVersion >= '1.80'"]}}, "tagOwners": {{"tag:s": []}},
@@ -222,7 +222,7 @@ fn a_test_says_what_machine_its_source_is() {
 }
 
 #[test]
-fn a_viewer_is_told_of_the_routes_that_it_may_use() {
+fn viewer_receives_only_usable_routes() {
     let view = view(
         r#"{"tagOwners": {"tag:r": [], "tag:east": []},
             "acls": [
@@ -252,7 +252,7 @@ fn a_viewer_is_told_of_the_routes_that_it_may_use() {
 }
 
 #[test]
-fn a_source_within_another_one_is_named_beside_it_only_with_the_wildcard() {
+fn nested_sources_merge_without_wildcard() {
     let filter = |sources: &str| {
         let text = format!(r#"{{"acls": [{{"action": "accept", "src": [{sources}], "dst": ["alice@:22"]}}]}}"#);
         let devices = vec![device(1, Owner::User(UserId(1)), &[]), device(2, Owner::User(UserId(2)), &[])];
@@ -265,7 +265,7 @@ fn a_source_within_another_one_is_named_beside_it_only_with_the_wildcard() {
 }
 
 #[test]
-fn an_exit_node_lets_through_what_rules_name_of_the_internet() {
+fn exit_node_forwards_to_internet_addresses() {
     let text = r#"{"tagOwners": {"tag:exit": []}, "acls": [
         {"action": "accept", "src": ["alice@"], "dst": ["8.8.8.8:53", "192.168.7.7:80"]},
         {"action": "accept", "src": ["bob@"], "dst": ["autogroup:internet:443"]},
@@ -280,7 +280,7 @@ fn an_exit_node_lets_through_what_rules_name_of_the_internet() {
 }
 
 #[test]
-fn each_capability_that_gives_one_back_does_so_in_a_rule_of_its_own() {
+fn companion_capabilities_get_separate_rules() {
     for (to, owner) in [("tag:s", tags("tag:s")), ("autogroup:self", Owner::User(UserId(1)))] {
         let text = format!(
             r#"{{"tagOwners": {{"tag:s": []}}, "grants": [{{"src": ["alice@"], "dst": ["{to}"],
@@ -295,7 +295,7 @@ fn each_capability_that_gives_one_back_does_so_in_a_rule_of_its_own() {
 }
 
 #[test]
-fn prefixes_may_stand_in_brackets_and_rules_may_use_the_old_names_of_their_sides() {
+fn accepts_brackets_and_legacy_field_names() {
     for text in [
         r#"{"acls": [{"action": "accept", "src": ["*"], "dst": ["[fd7a::]/64:80", "[fd7a::1]:80", "fd7a::/64:80"]}]}"#,
         r#"{"acls": [{"action": "accept", "users": ["*"], "ports": ["*:*"]}]}"#,
@@ -308,7 +308,7 @@ fn prefixes_may_stand_in_brackets_and_rules_may_use_the_old_names_of_their_sides
 }
 
 #[test]
-fn a_text_that_is_too_long_or_nested_too_deep_is_refused_by_its_size() {
+fn long_or_deeply_nested_policy_is_rejected() {
     let long = format!("{{}} // {}", "x".repeat(super::MAX_TEXT));
     let error = Policy::check(&long, &State::default()).expect_err("too long").to_string();
     assert!(error.contains("at most 4194304 are taken"), "{error}");

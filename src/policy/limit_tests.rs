@@ -118,7 +118,7 @@ fn oversized_policies_are_rejected_by_rule() {
 }
 
 #[test]
-fn stored_policies_are_exempt_from_the_size_limit() {
+fn stored_policies_skip_size_limit() {
     let rules = json!([
         {"src": ["alice@"], "dst": ["bob@"], "ip": ["22"]},
         {"src": ["*"], "dst": ["ipset:a"], "ip": [ports(1200)]},
@@ -266,7 +266,7 @@ fn long_chains_of_tag_owners_are_counted() {
 
 /// The large policy of `benches/policy.rs`, with 500 tests. An unoptimized build uses a fifth of the rules and tests.
 #[test]
-fn a_large_realistic_policy_fits() {
+fn large_realistic_policy_fits_budget() {
     let (rules, tests) = if cfg!(debug_assertions) { (400, 100) } else { (2000, 500) };
     let source =
         |n: usize| if n % 4 == 3 { format!("tag:t{}", n * 7 % 1000) } else { format!("group:g{}", n * 3 % 500) };

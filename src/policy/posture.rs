@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_meets_nothing_but_not_set() {
+    fn missing_attribute_meets_only_not_set() {
         let condition = |test: AttributeTest| vec![Condition { attribute: "node:os".into(), test }];
         let (none, mac) =
             (MachineAttributes::default(), MachineAttributes([("node:os".to_owned(), text("macos"))].into()));

@@ -72,7 +72,7 @@ pub(super) fn set(state: &mut State, text: &str) {
 }
 
 #[test]
-fn every_form_of_the_language_is_read() {
+fn all_syntax_forms_parse() {
     for text in [
         "",
         "  // nothing\n",
@@ -93,7 +93,7 @@ fn every_form_of_the_language_is_read() {
 }
 
 #[test]
-fn unknown_and_unsupported_fields_are_refused_by_name() {
+fn unknown_fields_are_rejected_by_name() {
     for section in ["derpMap", "extraDNSRecords"] {
         let error = error(&format!("{{\"{section}\": []}}"));
         assert!(error.contains(&format!("policy section \"{section}\" is not supported yet")), "{error}");
@@ -104,7 +104,7 @@ fn unknown_and_unsupported_fields_are_refused_by_name() {
 }
 
 #[test]
-fn what_does_not_act_yet_is_not_put_in_force() {
+fn unsupported_roles_are_rejected() {
     let state = state(&[]);
     let rule = |end: &str| format!(r#"{{"tagOwners": {{"tag:r": []}}, "grants": [{{"src": ["*"], {end}}}]}}"#);
     for (text, part) in [
@@ -117,7 +117,7 @@ fn what_does_not_act_yet_is_not_put_in_force() {
 }
 
 #[test]
-fn the_syntax_is_hujson_and_nothing_looser() {
+fn syntax_is_strict_hujson() {
     assert_eq!(
         error("{\n  \"acls\": ["),
         "parsing policy: parsing HuJSON: hujson: line 2, column 11: Unterminated array"
@@ -154,7 +154,7 @@ fn groups_and_owners_are_checked() {
 }
 
 #[test]
-fn tags_belong_to_users_groups_and_the_owners_of_other_tags() {
+fn users_groups_and_tags_can_own_tags() {
     let state = state(&[("alice", ""), ("bob", "bob@example.com"), ("carol", "")]);
     let policy = Policy::parse(
         r#"{
@@ -184,7 +184,7 @@ fn tags_belong_to_users_groups_and_the_owners_of_other_tags() {
 }
 
 #[test]
-fn a_name_that_fits_several_users_is_refused_and_gives_nobody_anything() {
+fn ambiguous_user_name_is_rejected() {
     let state = state(&[("eve", "alice"), ("alice", "")]);
     let text = r#"{"tagOwners": {"tag:web": ["alice@"]}}"#;
     let policy = Policy::parse(text).expect("a policy");
@@ -195,7 +195,7 @@ fn a_name_that_fits_several_users_is_refused_and_gives_nobody_anything() {
 }
 
 #[test]
-fn the_policy_in_force_follows_its_version_and_a_bad_text_leaves_the_last_good_one() {
+fn invalid_update_keeps_last_valid_policy() {
     let mut state = state(&[("alice", "")]);
     let policies = CompiledPolicies::default();
     assert!(!policies.in_force(&state).defines_tag(&tag("tag:web")));
@@ -246,7 +246,7 @@ pub(super) fn tailnet(users: &[&str]) -> State {
 }
 
 #[test]
-fn without_rules_everybody_reaches_everybody_and_nobody_has_ssh() {
+fn default_policy_allows_all_except_ssh() {
     let state = tailnet(&["alice", "bob"]);
     let policy = CompiledPolicies::default().in_force(&state);
     let (alice, bob) = (state.node(NodeId(1)).expect("a node"), state.node(NodeId(2)).expect("a node"));
@@ -258,7 +258,7 @@ fn without_rules_everybody_reaches_everybody_and_nobody_has_ssh() {
 }
 
 #[test]
-fn who_may_reach_whom_is_seen_by_both_and_by_nobody_else() {
+fn access_makes_peers_mutually_visible() {
     let mut state = tailnet(&["alice", "bob", "carol"]);
     set(&mut state, r#"{"acls": [{"action": "accept", "src": ["alice@"], "dst": ["bob@:22"]}]}"#);
     let policies = CompiledPolicies::default();
@@ -280,7 +280,7 @@ fn who_may_reach_whom_is_seen_by_both_and_by_nobody_else() {
 }
 
 #[test]
-fn an_edit_of_one_rule_moves_no_node_and_is_urgent_only_for_those_it_concerns() {
+fn rule_edit_is_urgent_only_for_affected_nodes() {
     let mut state = tailnet(&["alice", "bob", "carol", "dave"]);
     let policies = CompiledPolicies::default();
     let mut in_force = |rules: [(&str, &str); 2]| {
@@ -298,7 +298,7 @@ fn an_edit_of_one_rule_moves_no_node_and_is_urgent_only_for_those_it_concerns() 
 }
 
 #[test]
-fn a_policy_that_fails_its_own_tests_is_refused() {
+fn policy_with_failing_tests_is_rejected() {
     let state = tailnet(&["alice", "bob"]);
     let policy = |tests: &str| {
         format!(r#"{{"acls": [{{"action": "accept", "src": ["alice@"], "dst": ["bob@:22"]}}], "tests": [{tests}]}}"#)
@@ -335,14 +335,14 @@ fn a_policy_that_fails_its_own_tests_is_refused() {
 }
 
 #[test]
-fn a_test_of_ssh_needs_a_source() {
+fn ssh_test_requires_source() {
     let text = r#"{"tagOwners": {"tag:a": []}, "sshTests": [{"dst": ["tag:a"], "accept": ["root"]}]}"#;
     let error = Policy::check(text, &State::default()).expect_err(text).to_string();
     assert!(error.starts_with("test(s) failed") && error.contains("must have a non-empty src"), "{error}");
 }
 
 #[test]
-fn ssh_into_a_personal_node_is_for_its_user_alone() {
+fn ssh_to_user_node_requires_same_user() {
     for (src, dst, fault) in [
         ("tag:a", "autogroup:self", "requires source to contain only users or groups, not tags or autogroup:tagged"),
         ("tag:a", "autogroup:member", "tags in SSH source cannot access autogroup:member (user-owned devices)"),
@@ -360,7 +360,7 @@ fn ssh_into_a_personal_node_is_for_its_user_alone() {
 }
 
 #[test]
-fn a_replica_that_never_could_read_the_policy_shows_nobody_to_anybody() {
+fn unparsable_policy_fails_closed() {
     let mut state = tailnet(&["alice", "bob"]);
     set(&mut state, r#"{"acls": [{"action": "accept", "src": ["a-newer-kind"], "dst": ["*:*"]}]}"#);
     let policy = CompiledPolicies::default().in_force(&state);
@@ -370,7 +370,7 @@ fn a_replica_that_never_could_read_the_policy_shows_nobody_to_anybody() {
 }
 
 #[test]
-fn attributes_go_to_the_nodes_that_they_are_for() {
+fn attributes_apply_to_their_targets() {
     let mut state = tailnet(&["alice", "bob"]);
     set(
         &mut state,
@@ -383,7 +383,7 @@ fn attributes_go_to_the_nodes_that_they_are_for() {
 }
 
 #[test]
-fn routes_are_approved_for_the_owners_that_the_policy_names() {
+fn auto_approvers_match_node_owner() {
     let mut state = tailnet(&["alice", "bob"]);
     set(
         &mut state,
@@ -404,7 +404,7 @@ fn routes_are_approved_for_the_owners_that_the_policy_names() {
 }
 
 #[test]
-fn a_pool_of_reserved_addresses_is_refused_but_can_be_read_where_it_is_in_force() {
+fn reserved_pool_parses_but_fails_check() {
     for pool in ["100.115.92.0/23", "100.115.93.7/32", "100.100.0.0/16"] {
         let text = format!(r#"{{"nodeAttrs": [{{"target": ["*"], "ipPool": ["{pool}"]}}]}}"#);
         let error = Policy::check(&text, &State::default()).expect_err(pool).to_string();
@@ -414,7 +414,7 @@ fn a_pool_of_reserved_addresses_is_refused_but_can_be_read_where_it_is_in_force(
 }
 
 #[test]
-fn a_pool_is_for_new_nodes_of_its_targets() {
+fn ip_pools_apply_to_their_targets() {
     let mut state = tailnet(&["alice", "bob"]);
     let text = r#"{
         "tagOwners": {"tag:web": ["alice@"]},

@@ -24,7 +24,7 @@ fn acl(fields: &str) -> String {
 }
 
 #[test]
-fn null_is_the_empty_list_wherever_a_list_is_expected() {
+fn null_is_accepted_as_empty_list() {
     for text in [
         r#"{"tagOwners": {"tag:ci": null}}"#,
         r#"{"groups": {"group:a": null}, "autoApprovers": {"routes": {"10.0.0.0/8": null}, "exitNode": null}}"#,
@@ -43,7 +43,7 @@ fn null_is_the_empty_list_wherever_a_list_is_expected() {
 }
 
 #[test]
-fn a_protocol_may_be_a_number() {
+fn numeric_protocol_is_accepted() {
     let protocol = |fields: &str| good(&acl(fields)).rules.expect("rules")[0].access[0].protocol;
     assert_eq!(protocol(r#""dst": ["*:*"], "proto": 1"#), Some(1));
     assert_eq!(protocol(r#""dst": ["*:443"], "proto": 6"#), Some(6));
@@ -62,7 +62,7 @@ fn a_protocol_may_be_a_number() {
 }
 
 #[test]
-fn tags_have_the_characters_that_clients_take() {
+fn tag_names_follow_client_rules() {
     let text = r#"{"tagOwners": {"tag:location:sgp1": [], "tag:Prod_web.1": ["tag:location:sgp1"], "tag:grün": []},
         "acls": [{"action": "accept", "src": ["tag:Prod_web.1"], "dst": ["tag:location:sgp1:22", "tag:grün:*"]}]}"#;
     let rule = &good(text).rules.expect("rules")[0];
@@ -78,7 +78,7 @@ fn tags_have_the_characters_that_clients_take() {
 }
 
 #[test]
-fn a_destination_without_ports_is_refused_with_what_to_write() {
+fn acl_destination_without_ports_suggests_fix() {
     for (destination, write) in [
         ("autogroup:internet", "\"autogroup:internet:*\", or \"autogroup:internet:443\""),
         ("tag:web", "\"tag:web:*\""),
@@ -95,7 +95,7 @@ fn a_destination_without_ports_is_refused_with_what_to_write() {
 }
 
 #[test]
-fn a_grants_destination_with_ports_is_refused_with_what_to_write() {
+fn grant_destination_with_ports_suggests_fix() {
     let grant = |to: &str| {
         error(&format!(
             r#"{{"tagOwners": {{"tag:web": []}}, "grants": [{{"src": ["*"], "dst": ["{to}"], "ip": ["*"]}}]}}"#
@@ -110,7 +110,7 @@ fn a_grants_destination_with_ports_is_refused_with_what_to_write() {
 }
 
 #[test]
-fn a_policy_in_yaml_is_recognised() {
+fn yaml_policy_is_detected() {
     for text in ["groups:\n  group:a: [alice@]\n", "---\nacls:\n- action: accept\n", "# access\nacls: []\n"] {
         let error = error(text);
         assert!(error.contains("looks like YAML") && error.contains("yq -o json"), "{error}");
@@ -128,7 +128,7 @@ fn a_byte_order_mark_is_no_part_of_the_text() {
 }
 
 #[test]
-fn applications_may_have_capabilities_in_tailscales_domain() {
+fn tailscale_app_capabilities_are_allowed() {
     let grant = |name: &str| {
         format!(r#"{{"grants": [{{"src": ["*"], "dst": ["*"], "app": {{"{name}": [{{"admin": true}}]}}}}]}}"#)
     };
@@ -157,7 +157,7 @@ fn resolver_profiles_may_have_a_priority() {
 }
 
 #[test]
-fn faults_have_the_words_of_the_service() {
+fn acl_errors_match_tailscale() {
     let action = r#"{"acls": [{"action": "deny", "src": ["*"], "dst": ["*:*"]}]}"#;
     assert!(error(action).contains(r#"action="deny" is not supported"#), "{}", error(action));
     let host = error(&acl(r#""dst": ["printer:80"]"#));
@@ -195,7 +195,7 @@ fn view(policy: &str) -> PolicyView {
 }
 
 #[test]
-fn a_subnet_as_source_makes_its_router_visible() {
+fn subnet_source_makes_router_visible() {
     let see = |source: &str| {
         let text = format!(r#"{{"acls": [{{"action": "accept", "src": ["{source}"], "dst": ["alice@:22"]}}]}}"#);
         view(&text).reach_each_other(NodeId(1), NodeId(2))
@@ -205,7 +205,7 @@ fn a_subnet_as_source_makes_its_router_visible() {
 }
 
 #[test]
-fn domains_of_users_are_compared_without_case_and_must_be_the_tailnets() {
+fn user_domains_ignore_case_and_must_exist() {
     let policy = r#"{"acls": [{"action": "accept", "src": ["user:*@EXAMPLE.com"], "dst": ["bob@:22"]}]}"#;
     assert!(view(policy).reach_each_other(NodeId(1), NodeId(2)));
     let error = Policy::check(policy, &State::default()).expect_err("nobody is there").to_string();

@@ -32,7 +32,7 @@ fn changes(before: &str, after: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_loss_names_who_what_and_where() {
+fn change_names_source_and_destination() {
     let all = grants(&[("group:dev", "tag:server", "443"), ("carol@", "tag:server", "443")]);
     let none = grants(&[("group:dev", "tag:server", "443")]);
     assert_eq!(changes(&all, &none), ["carol's machines lose tag:server:443"]);
@@ -42,7 +42,7 @@ fn a_loss_names_who_what_and_where() {
 }
 
 #[test]
-fn changes_that_are_covered_otherwise_are_none() {
+fn redundant_changes_are_not_reported() {
     let narrow = grants(&[("alice@", "tag:server", "tcp:443")]);
     let wide = grants(&[("group:dev", "tag:server", "*"), ("alice@", "tag:server", "tcp:443")]);
     assert_eq!(changes(&wide, &grants(&[("group:dev", "tag:server", "*")])), [""; 0]);
@@ -53,14 +53,14 @@ fn changes_that_are_covered_otherwise_are_none() {
 }
 
 #[test]
-fn a_member_who_leaves_a_group_loses_what_it_has() {
+fn removed_group_member_loses_access() {
     let before = grants(&[("group:dev", "tag:server", "22")]);
     let after = before.replace(r#"["alice@", "bob@"]"#, r#"["alice@"]"#);
     assert_eq!(changes(&before, &after), ["bob's machines lose tag:server:22"]);
 }
 
 #[test]
-fn machines_to_come_subnets_and_the_internet_count() {
+fn covers_future_nodes_subnets_and_internet() {
     let none = grants(&[]);
     assert_eq!(changes(&none, &grants(&[("tag:new", "lan", "443")])), ["tag:new machines gain lan:443"]);
     let exit = grants(&[("alice@", "autogroup:internet", "*")]);
@@ -70,7 +70,7 @@ fn machines_to_come_subnets_and_the_internet_count() {
 }
 
 #[test]
-fn each_user_s_own_machines_are_told_from_those_of_others() {
+fn same_user_access_is_reported_separately() {
     let all = grants(&[("*", "*", "*")]);
     let own = grants(&[("autogroup:member", "autogroup:self", "*")]);
     assert_eq!(
@@ -86,7 +86,7 @@ fn each_user_s_own_machines_are_told_from_those_of_others() {
 }
 
 #[test]
-fn logins_and_capabilities_are_access_too() {
+fn covers_ssh_and_capabilities() {
     let ssh = |action: &str, user: &str| {
         policy(&format!(
             r#""grants": [], "ssh": [{{"action": "{action}", "src": ["alice@"], "dst": ["tag:server"], "users": ["{user}"]}}]"#

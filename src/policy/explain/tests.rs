@@ -40,7 +40,7 @@ const RULES: &str = r#"  "acls": [
   ],"#;
 
 #[test]
-fn the_rule_that_allows_it_is_named_with_its_place_and_the_names_that_fit() {
+fn allowed_access_reports_matching_rule() {
     let (state, text) = (world(), document(RULES));
     for (source, destination) in
         [("alice-1", "4:5432"), ("alice@", "tag:server:5432"), ("group:dev", "server-4:5432"), ("1", "100.64.0.4:5432")]
@@ -61,7 +61,7 @@ fn the_rule_that_allows_it_is_named_with_its_place_and_the_names_that_fit() {
 }
 
 #[test]
-fn what_is_refused_names_the_rules_that_come_closest() {
+fn denied_access_reports_near_misses() {
     let (state, text) = (world(), document(RULES));
     let answer = access(&text, &state, "alice@", "tag:server:22");
     assert_eq!((answer.verdict, answer.rules.len()), (AccessVerdict::Denied, 0));
@@ -81,7 +81,7 @@ fn what_is_refused_names_the_rules_that_come_closest() {
 }
 
 #[test]
-fn a_name_that_means_several_nodes_may_be_let_through_in_part() {
+fn alias_can_be_partly_allowed() {
     let (state, text) = (world(), document(RULES));
     let answer = access(&text, &state, "autogroup:member", "tag:server:80");
     assert_eq!((answer.verdict, answer.allowed, answer.asked), (AccessVerdict::Partly, 1, 4));
@@ -89,7 +89,7 @@ fn a_name_that_means_several_nodes_may_be_let_through_in_part() {
 }
 
 #[test]
-fn a_user_or_tag_without_a_node_gets_one_for_the_question() {
+fn owner_without_nodes_gets_placeholder() {
     let (state, text) = (world(), document(r#"  "acls": [{"action": "accept", "src": ["tag:none"], "dst": ["*:*"]}]"#));
     let answer = access(&text, &state, "tag:none", "bob@:1");
     assert_eq!(answer.verdict, AccessVerdict::Allowed, "{answer:?}");
@@ -97,7 +97,7 @@ fn a_user_or_tag_without_a_node_gets_one_for_the_question() {
 }
 
 #[test]
-fn addresses_that_nobody_has_or_routes_to_are_told_apart_from_refused_ones() {
+fn unrouted_address_gets_a_note() {
     let (state, text) = (world(), document(RULES));
     let answer = access(&text, &state, "alice@", "192.168.7.7:80");
     assert_eq!((answer.verdict, answer.asked), (AccessVerdict::Denied, 0));
@@ -105,14 +105,14 @@ fn addresses_that_nobody_has_or_routes_to_are_told_apart_from_refused_ones() {
 }
 
 #[test]
-fn without_rules_everything_is_allowed_and_said_so() {
+fn policy_without_rules_gets_a_note() {
     let answer = access("{}", &world(), "alice", "bob:1");
     assert_eq!(answer.verdict, AccessVerdict::Allowed);
     assert!(answer.notes[0].contains("everything is allowed"), "{answer:?}");
 }
 
 #[test]
-fn a_question_that_means_nothing_names_the_value_and_the_remedy() {
+fn invalid_query_reports_value_and_fix() {
     let (state, text) = (world(), document(RULES));
     let ask = |source: &str, destination: &str, protocol: &str| {
         let (source, destination, protocol) = (source.into(), destination.into(), protocol.into());
@@ -142,7 +142,7 @@ fn a_question_that_means_nothing_names_the_value_and_the_remedy() {
 }
 
 #[test]
-fn ssh_is_explained_with_its_action_and_whether_packets_get_there() {
+fn ssh_reports_action_and_reachability() {
     let state = world();
     let text = document(
         r#"  "acls": [{"action": "accept", "src": ["alice@"], "dst": ["tag:server:22"]}],
@@ -176,7 +176,7 @@ fn ssh_is_explained_with_its_action_and_whether_packets_get_there() {
 }
 
 #[test]
-fn a_route_is_explained_with_its_approvers_and_its_users() {
+fn route_reports_approvers_and_sources() {
     let state = world();
     let text = document(
         r#"  "acls": [{"action": "accept", "src": ["group:dev"], "dst": ["10.0.0.0/8:443"]}],
@@ -202,7 +202,7 @@ fn a_route_is_explained_with_its_approvers_and_its_users() {
 }
 
 #[test]
-fn a_tag_is_explained_with_the_owner_that_means_the_user_and_the_way_to_it() {
+fn tag_reports_ownership_chain() {
     let state = world();
     let text = "{\"groups\": {\"group:dev\": [\"alice@\"]},\n \"tagOwners\": {\n  \"tag:a\": [\"bob@\", \"tag:b\"],\n  \
                 \"tag:b\": [\"tag:c\"], \"tag:c\": [\"group:dev\", \"tag:a\"], \"tag:d\": []}}";
@@ -222,7 +222,7 @@ fn a_tag_is_explained_with_the_owner_that_means_the_user_and_the_way_to_it() {
 }
 
 #[test]
-fn each_test_of_a_policy_passes_or_fails_by_itself() {
+fn assertions_are_reported_separately() {
     let state = world();
     let text = document(
         r#"  "acls": [{"action": "accept", "src": ["alice@"], "dst": ["tag:server:80"]}],
@@ -291,7 +291,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
     #[test]
-    fn an_explanation_says_allowed_exactly_where_the_filter_allows(
+    fn verdict_matches_packet_filter(
         rules in proptest::collection::vec(0..POOL.len(), 0..4),
         protocol in 0..3_usize,
         port in 0..4_usize,

@@ -326,7 +326,7 @@ proptest! {
     }
 
     #[test]
-    fn classes_mean_what_each_node_by_itself_would(
+    fn classes_match_the_reference(
         rules in proptest::collection::vec(any::<u8>(), 0..120),
         other_rules in proptest::collection::vec(any::<u8>(), 0..120),
         changes in proptest::collection::vec(any::<u8>(), 0..160),
