@@ -72,7 +72,7 @@ pub(super) enum AliasError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 #[strum(serialize_all = "lowercase")]
 pub(super) enum NameKind {
-    /// Any text that has no other kind's prefix and is not an address.
+    /// Any name that has no prefix and is not an address.
     Host,
     Tag,
     Group,
@@ -96,7 +96,7 @@ impl UndefinedName {
     }
 }
 
-/// A text is malformed, or names something that is not an alias.
+/// A malformed name, or one that cannot be used as an alias.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum InvalidAlias {
     #[error(transparent)]
@@ -176,7 +176,7 @@ impl Names {
     }
 }
 
-/// Returns whether a group that the policy does not define is one of an identity provider: `group:NAME@PROVIDER`. The
+/// Returns whether a group that the policy does not define belongs to an identity provider: `group:NAME@PROVIDER`. The
 /// suffix keeps a provider from adding members to the policy's own groups, or to those of another provider.
 pub(super) fn is_provider_group(group: &str) -> bool {
     group.rsplit_once('@').is_some_and(|(name, provider)| name != "group:" && super::is_provider_name(provider))

@@ -139,7 +139,7 @@ impl Classes {
         if dirty.changed && self.program.names_people() {
             dirty.classes = self.classes().map(|(id, _)| id).collect();
         }
-        // Users come first, so that a new device is classified only once.
+        // Users come first, so that a new node is classified only once.
         for user in affected {
             self.name(user, &mut dirty);
         }

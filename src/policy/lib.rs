@@ -4,7 +4,7 @@
 //!
 //! | Step | Modules |
 //! |---|---|
-//! | Parse the text into a [`Policy`] | `hujson`, `parse/`; `document_rules` has the rules and `alias` the names in them |
+//! | Parse the text into a [`Policy`] | `hujson`, `parse/`; `document_rules` for the rules, `alias` for their names |
 //! | Copy the users and authorized nodes from the state | `tailnet` |
 //! | Express the rules as selectors, which are yes-or-no properties of a node | `program`, `selector` |
 //! | Group the nodes with the same selectors into classes | `classes`, `user_index`, `source` |
@@ -13,13 +13,13 @@
 //! | Follow the state, and find the nodes that a change affects | `compiled_policies`, `diff` |
 //!
 //! Three tools use the same steps: `policy_tests` runs a policy's own tests, [`comparison`] reports who gains and loses
-//! access with another text, and [`explain`] finds the rule behind a decision. The test-only `reference/` evaluates a
+//! access under a new policy, and [`explain`] finds the rule behind a decision. The test-only `reference/` evaluates a
 //! policy node by node, and `corpus` compares our results with captures of Tailscale's service.
 //!
 //! Groups from an identity provider are stored with each user as `group:NAME@PROVIDER`. The overview in
 //! `src/oidc/lib.rs` follows them from the token to a rule.
 //!
-//! Two limits protect a replica from expensive input: `parse` limits the expanded size of a new text, and a [`Budget`]
+//! Two limits protect a replica from expensive input: `parse` limits the expanded size of a new policy, and a [`Budget`]
 //! limits the work of each check, comparison and explanation. Neither applies to loading a stored policy.
 
 #![forbid(unsafe_code)]
@@ -136,7 +136,7 @@ enum TagGranter {
     Role(String),
 }
 
-/// A text is not a valid policy. The message includes the line and column if they are known.
+/// An invalid policy. The message includes the line and column if they are known.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct PolicyError(pub String);

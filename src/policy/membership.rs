@@ -1,4 +1,4 @@
-//! Finds the names that include a device or a user, without searching all users for each member of a group.
+//! Finds the names that include a node or a user, without searching all users for each member of a group.
 
 use super::alias::{Alias, Names};
 use super::bit_set::BitSet;

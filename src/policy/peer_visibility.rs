@@ -79,7 +79,7 @@ impl PolicyView {
     /// Returns the nodes whose appearance may depend on the viewer. The list can contain duplicates.
     pub fn special(&self) -> &[NodeId] {
         self.special.get_or_init(|| {
-            // All devices of a class have the same attributes.
+            // All nodes of a class have the same attributes.
             let classes = self.policy.gives_traits().then(|| self.classes.classes()).into_iter().flatten();
             let with_traits = classes
                 .map(|(_, class)| &class.nodes)

@@ -87,7 +87,7 @@ impl Policy {
             // A test uses the attributes that it specifies, not those that nodes currently report.
             let facts = facts.cloned().unwrap_or_default();
             let devices = || tailnet.with_facts(&facts).devices.into_iter();
-            // Each device gets a copy of the attributes.
+            // Each node gets a copy of the attributes.
             let copies = budget.fits(tailnet.devices.len() * facts.0.len() * facts.weight() * 32);
             let classes = copies.and_then(|()| Classes::within(budget, self, &names, &people, devices()));
             let classes = classes.map_err(|over| stopped(tests[0], over))?;
@@ -104,7 +104,7 @@ impl Policy {
         Ok(assertions)
     }
 
-    /// Groups the tests that can share one classification of the devices.
+    /// Groups the tests that can share one classification of the nodes.
     fn tests_by_facts(&self) -> BTreeMap<Option<&MachineAttributes>, Vec<TestId>> {
         let packets = self.tests.iter().enumerate().map(|(number, test)| (&test.facts, TestId::Packets(number)));
         let ssh = self.ssh_tests.iter().enumerate().map(|(number, test)| (&test.facts, TestId::Ssh(number)));
@@ -134,14 +134,14 @@ impl Policy {
     }
 }
 
-/// Runs tests against one classification of the devices.
+/// Runs tests against one classification of the nodes.
 struct Runner<'p, 'c> {
     policy: &'p Policy,
     classes: &'c Classes,
     /// The numbers of all classes.
     class_ids: Vec<ClassId>,
     reachability: Reachability<'c>,
-    /// For each class, one address of each family that its devices have.
+    /// For each class, one address of each family that its nodes have.
     addresses: BTreeMap<ClassId, Vec<IpAddr>>,
     budget: &'c Budget,
 }
@@ -161,7 +161,7 @@ impl<'p, 'c> Runner<'p, 'c> {
         Self { policy, classes, class_ids, reachability: Reachability::new(classes), addresses, budget }
     }
 
-    /// Returns the classes of the devices that a name of a test includes.
+    /// Returns the classes of the nodes that an alias in a test matches.
     fn classes_of(&self, alias: &Alias) -> Result<Vec<ClassId>, OverBudget> {
         self.budget.spend(50 + alias.name_len() + 2 * self.class_ids.len())?;
         let includes = self.classes.program.selectors.includes(alias, &self.policy.names);

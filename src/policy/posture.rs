@@ -18,7 +18,7 @@ pub(super) const ATTRIBUTES: [&str; 6] = [
 /// Conditions that must all hold.
 pub(super) type Posture = Vec<Condition>;
 
-/// Postures of which one must hold. An empty list accepts every device.
+/// Alternative postures, of which a node must meet one. An empty list accepts every node.
 pub(super) type Postures = Arc<[Arc<Posture>]>;
 
 /// Returns the number of comparisons needed to evaluate the postures. A long value counts as several.

@@ -111,7 +111,7 @@ impl<'c> Reachability<'c> {
     }
 }
 
-/// Returns true if a destination includes an address. `shape` is the class of the device with that address.
+/// Returns true if a destination includes an address. `shape` is the class of the node with that address.
 fn is_at(aim: &Destination, ip: IpAddr, shape: Option<&ClassTraits>) -> bool {
     match &aim.to {
         DestinationMatch::Everything => true,

@@ -63,7 +63,7 @@ pub(super) struct Selectors {
 const LOOKUP_STEPS: usize = 50;
 
 impl Selectors {
-    /// Returns the number of a list of postures. Each list is evaluated once per device.
+    /// Returns the number of a list of postures. Each list is evaluated once per node.
     pub fn posture_list(&mut self, postures: &Postures) -> usize {
         self.steps += posture::weight(postures);
         *self.posture_numbers.entry(postures.clone()).or_insert_with(|| {
@@ -72,7 +72,7 @@ impl Selectors {
         })
     }
 
-    /// Returns the steps that [`Selectors::of_device`] takes for a device without routes, apart from postures.
+    /// Returns the number of steps that [`Selectors::of_device`] takes for a node without routes, apart from postures.
     pub fn steps_per_device(&self) -> usize {
         let tags = |selector: &Selector| if let Selector::Router(tags, _) = selector { tags.len() } else { 0 };
         self.places.len() / 2 + self.places.iter().map(|(_, selector)| tags(selector)).sum::<usize>()
@@ -142,7 +142,7 @@ impl Selectors {
         }
     }
 
-    /// Returns a test for whether an alias includes a device with given bits. The alias must have been passed to
+    /// Returns a test for whether an alias includes a node with the given bits. The alias must have been passed to
     /// [`Selectors::add_name`].
     pub fn includes(&self, alias: &Alias, names: &Names) -> impl Fn(&BitSet) -> bool + use<> {
         let is_any = *alias == Alias::Any;

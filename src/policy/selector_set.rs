@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub(super) struct SelectorSet(Arc<[usize]>);
 
 impl SelectorSet {
-    /// Returns true if one of the selectors holds for a device with these bits.
+    /// Returns true if any of the selectors matches a node with these bits.
     pub fn meets(&self, bits: &BitSet) -> bool {
         self.iter().any(|selector| bits.has(selector))
     }

@@ -7,7 +7,7 @@ use quorumscale_state::{State, User};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct UserToken(String);
 
-/// A text is not a [`UserToken`].
+/// An error from parsing a [`UserToken`].
 #[derive(Debug, thiserror::Error)]
 #[error("username must contain @, got: {0:?}; write \"{0}@\" for the user {0:?}")]
 pub(super) struct InvalidUser(String);
@@ -56,8 +56,8 @@ pub(super) fn find<'p, P: std::borrow::Borrow<Person>>(text: &str, people: &'p [
     }
 }
 
-/// How a text in a policy matches a user, from weakest to strongest. Only the strongest matches count, so a login
-/// cannot make a name ambiguous that an admin or a verified address has already given to someone else.
+/// How a name in a policy matches a user, from weakest to strongest. Only the strongest matches count, so a login
+/// cannot create ambiguity for a name that an admin or a verified address has already given to someone else.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Match {
     /// The name of a provider's user. A login stores a name with an `@` only if the provider vouches for it.

@@ -240,7 +240,7 @@ impl PolicyView {
         self.policy.ip_pools(|alias| self.is_target(alias, &bits))
     }
 
-    /// Returns true if a target of `nodeAttrs` includes a device with these bits.
+    /// Returns true if a target of `nodeAttrs` includes a node with these bits.
     fn is_target(&self, alias: &Alias, bits: &BitSet) -> bool {
         self.classes.program.selectors.includes(alias, &self.policy.names)(bits)
     }

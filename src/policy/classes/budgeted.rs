@@ -1,7 +1,7 @@
-//! Classifies devices for a single request, and estimates the cost of rendering their rules.
+//! Classifies nodes for a single request, and estimates the cost of rendering their rules.
 //!
 //! The policy size limit does not bound the product of classes and rules. A single class costs at most as much as the
-//! program, so the budget is checked after each device.
+//! program, so the budget is checked after each node.
 
 use super::super::Policy;
 use super::super::alias::Alias;
@@ -18,7 +18,7 @@ use std::collections::HashSet;
 
 /// The memory of a compiled policy, for each entry of its expanded size.
 const BYTES_PER_ENTRY: usize = 80;
-/// The cost of adding one device to the persistent maps.
+/// The cost of adding one node to the persistent maps.
 const DEVICE_STEPS: usize = 300;
 
 impl Classes {

@@ -35,7 +35,7 @@ struct Label {
     name: String,
     /// The name as the subject of a sentence.
     phrase: String,
-    /// Positions in [`Ends::devices`]. A list, because most labels have few devices.
+    /// Positions in [`Ends::devices`]. A list, because most labels have few nodes.
     devices: Vec<usize>,
 }
 

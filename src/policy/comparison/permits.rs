@@ -146,7 +146,7 @@ impl<'p> Permits<'p> {
         Ok(access.without(other) == Access::default())
     }
 
-    /// Returns the ends for which the two lists differ, grouped by the source sets that they are in.
+    /// Returns the endpoints for which the two lists differ, grouped by the source sets that they are in.
     pub fn by_source(&self, both: &[Vec<Permit>; 2]) -> Result<BTreeMap<Vec<usize>, Vec<usize>>, OverBudget> {
         let [before, after] = both;
         let sets_of = |permits: &mut dyn Iterator<Item = &Permit>| -> BTreeSet<usize> {
@@ -356,7 +356,7 @@ struct SourceIndex<'p> {
     ends: &'p Ends,
     /// The subnets behind routers.
     beyond: Vec<Range>,
-    /// The number of ends that are ranges.
+    /// The number of endpoints that are ranges.
     ranges: usize,
     by_selector: Vec<BitSet>,
     by_ip: Vec<(IpAddr, usize)>,

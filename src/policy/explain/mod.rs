@@ -48,7 +48,7 @@ pub enum Question {
     Access { source: String, destination: String, protocol: String },
     /// Whether the source may log in over SSH. `destination` is `USER@DST`.
     Ssh { source: String, destination: String },
-    /// Who approves a node's route, and who may use it.
+    /// How a node's route is approved, and which sources may use it.
     Route { prefix: String, node: String },
     /// Whether a user may assign a tag to nodes.
     Tag { tag: String, user: String },
@@ -155,7 +155,7 @@ struct Explainer<'e> {
 const FILTER_COPIES: usize = 6;
 
 impl Explainer<'_> {
-    /// Applies the whole policy to some devices.
+    /// Applies the whole policy to some nodes.
     fn whole(&self, devices: &[Device]) -> Result<Classes, OverBudget> {
         self.apply(&self.policy, devices)
     }

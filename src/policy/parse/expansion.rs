@@ -1,6 +1,6 @@
 //! Measures a policy's size after expansion.
 //!
-//! A short text can describe very large packet filters, because a filter lists every address of an ipset with every
+//! A short policy can describe very large packet filters, because a filter lists every address of an ipset with every
 //! port. Parsing shares such lists, and counts the entries that compiling and rendering them would create.
 
 use super::super::alias::Alias;

@@ -34,7 +34,7 @@ impl Policy {
         Self::parse_up_to(usize::MAX, text)
     }
 
-    /// Parses a text from a request or a file. Its expanded size is limited unless `state` already has the text.
+    /// Parses a policy from a request or a file. Its expanded size is limited unless `state` already stores it.
     pub(super) fn parse_submitted(text: &str, state: &State) -> Result<Self, PolicyError> {
         let is_stored = state.policy_versions().any(|stored| stored.text == text);
         Self::parse_up_to(if is_stored { usize::MAX } else { MAX_SIZE }, text)

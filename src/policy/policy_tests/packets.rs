@@ -73,7 +73,7 @@ impl<'p> Runner<'p, '_> {
         }
         let classes = self.classes_of(alias)?;
         self.budget.spend(10 * classes.len())?;
-        // Every user has a placeholder device.
+        // Every user has a placeholder node.
         if classes.is_empty() && matches!(alias, Alias::User(_)) {
             return Ok(None);
         }

@@ -116,7 +116,7 @@ impl<'p, 'c> Runner<'p, 'c> {
             for destination in destinations {
                 self.budget.spend(4 + steps)?;
                 let to = &self.classes.class(*destination).shape;
-                // Within a class, a session goes to the same device or to another one.
+                // Within a class, a session goes to the same node or to another one.
                 let (to_itself, to_other) = (source == destination, source != destination || from.nodes.len() > 1);
                 for is_same_device in [(true, to_itself), (false, to_other)]
                     .into_iter()
@@ -138,7 +138,7 @@ impl LoginRule<'_> {
     /// Returns true if the rule applies to a session from one of its sources.
     fn accepts(&self, from: &ClassTraits, to: &ClassTraits, is_same_device: bool) -> bool {
         let is_same_user = from.own.is_some() && from.own == to.own;
-        // With `localpart:`, a source may also log in to its own devices.
+        // With `localpart:`, a source may also log in to its own nodes.
         let is_own = if self.line.domains.is_empty() {
             self.line.to_self && is_same_user
         } else {

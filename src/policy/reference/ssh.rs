@@ -1,4 +1,4 @@
-//! SSH rules, evaluated for each device separately.
+//! SSH rules, evaluated for each node separately.
 
 use crate::alias::{Alias, Names};
 use crate::document_rules::{SshRule, SshUser};
