@@ -84,7 +84,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn it_is_a_set(a in proptest::collection::btree_set(0usize..200, 0..20),
+        fn matches_set(a in proptest::collection::btree_set(0usize..200, 0..20),
                        b in proptest::collection::btree_set(0usize..200, 0..20)) {
             let (x, y): (BitSet, BitSet) = (a.iter().copied().collect(), b.iter().copied().collect());
             assert!(x.iter().eq(a.iter().copied()));

@@ -121,7 +121,7 @@ fn yaml_policy_is_detected() {
 }
 
 #[test]
-fn a_byte_order_mark_is_no_part_of_the_text() {
+fn byte_order_mark_is_ignored() {
     good("\u{feff}{}");
     let error = error("\u{feff}{\"acl\": []}");
     assert!(error.ends_with("(line 1, column 9)"), "{error}");
