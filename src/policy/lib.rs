@@ -19,8 +19,8 @@
 //! Groups from an identity provider are stored with each user as `group:NAME@PROVIDER`. The overview in
 //! `src/oidc/lib.rs` follows them from the token to a rule.
 //!
-//! Two limits protect a replica from expensive input: `parse` limits the expanded size of a new policy, and a [`Budget`]
-//! limits the work of each check, comparison and explanation. Neither applies to loading a stored policy.
+//! Two limits protect a replica from expensive input: `parse` limits the expanded size of a new policy, and a
+//! [`Budget`] limits the work of each check, comparison and explanation. Neither applies to loading a stored policy.
 
 #![forbid(unsafe_code)]
 
