@@ -70,41 +70,41 @@ use std::sync::Arc;
 use tailnet::{dns, events};
 pub use tailnet::{import, settings};
 
-/// Where Headscale's operations are, and those of a cluster; [`v2`] has Tailscale's.
+/// The base path of the Headscale-compatible and cluster operations. Tailscale's are in [`v2`].
 const ROOT: &str = "/api/v1";
 
-/// What the API works on.
+/// The dependencies and settings of the API.
 #[derive(Clone)]
 pub struct Options {
-    /// Where reads and writes go.
+    /// The cluster that serves reads and writes.
     pub cluster: Cluster,
-    /// The compiled policies: who may give which tag.
+    /// The compiled policies, used to check tag ownership.
     pub policies: Arc<CompiledPolicies>,
     /// Whether the API may change the policy.
     pub policy_mode: PolicyMode,
     /// Whether this replica serves its clients over TLS.
     pub has_tls: bool,
-    /// The URL that clients and browsers are given.
+    /// The server URL that clients and browsers use.
     pub server_url: Live<String>,
     /// Whether people can sign in to the console through an OpenID provider.
     pub has_provider: Live<bool>,
     pub settings: quorumscale_settings::TailnetSettings,
-    /// What this replica has observed and could not replicate yet.
+    /// The events that this replica has observed but not yet replicated.
     pub journal: quorumscale_cluster::journal::Journal,
     /// The read-only console sessions that the socket started during an outage.
     pub outage_sessions: OutageSessions,
 }
 
-/// `policy.mode`: where this replica's policy is given.
+/// The source of this replica's policy (`policy.mode`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyMode {
-    /// Through the API.
+    /// The policy is set through the API.
     Database,
-    /// In a file on the replicas; the API refuses to change it.
+    /// The policy is read from a file, and the API refuses to change it.
     File,
 }
 
-/// The API without authentication: for the unix socket.
+/// Returns the API for the Unix socket, which requires no authentication.
 pub fn router(options: Options) -> Router {
     let names = axum::middleware::from_fn_with_state(options.cluster.id(), auth::trust_socket);
     let version =
@@ -128,7 +128,7 @@ pub fn authenticated(options: Options) -> Router {
         .merge(console::router(options.clone(), gate))
 }
 
-/// Where each version of the API is, and its operations.
+/// Returns the base path and the operations of each API version.
 fn versions() -> [(&'static str, Vec<Operation>); 2] {
     [(ROOT, operations()), (v2::ROOT, v2::operations())]
 }

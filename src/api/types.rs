@@ -1,6 +1,5 @@
-//! The REST API's objects (`/api/v1`), as Headscale shapes them: camelCase,
-//! 64-bit numbers as strings, times in RFC 3339, keys in alphabetical order.
-//! The server renders them; the command line reads and prints the same types.
+//! The JSON objects of the REST API (`/api/v1`), which the server and the CLI share. They follow Headscale's
+//! conventions: camelCase keys in alphabetical order, 64-bit numbers as strings, and RFC 3339 timestamps.
 
 use crate::rest::formats;
 use quorumscale_dns::DnsSettings;
@@ -40,9 +39,9 @@ pub struct PreAuthKey {
     pub ephemeral: bool,
     pub expiration: Option<String>,
     pub id: String,
-    /// In full in the answer to its creation, else `hskey-auth-PREFIX-***`.
+    /// The full key when it is created, and `hskey-auth-PREFIX-***` afterward.
     pub key: String,
-    /// Whether its nodes need no approval. Absent if false.
+    /// Whether the key's nodes skip approval. Absent if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub preapproved: bool,
     pub reusable: bool,
@@ -56,9 +55,9 @@ pub struct ApiKey {
     pub created_at: String,
     pub expiration: Option<String>,
     pub id: String,
-    /// When it last let somebody in, to the minute.
+    /// When the key was last used, to the minute.
     pub last_seen: Option<String>,
-    /// Whose key it is, in an administrator's words.
+    /// A free-form label for the key's owner.
     pub owner: String,
     /// `hskey-api-PREFIX-***`.
     pub prefix: String,
@@ -69,7 +68,7 @@ pub struct ApiKey {
     pub user: Option<String>,
 }
 
-/// A key as `/api/v2` has it, in Tailscale's shape: one for machines (`auth`), or an OAuth client (`client`).
+/// An auth key (`auth`) or OAuth client (`client`) in `/api/v2`, in Tailscale's format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TailnetKey {
@@ -79,13 +78,13 @@ pub struct TailnetKey {
     pub description: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires: Option<String>,
-    /// From its creation on.
+    /// The key's lifetime, measured from its creation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expiry_seconds: Option<u64>,
     pub id: String,
-    /// Whether it is good for nothing any more.
+    /// Whether the key is expired, revoked or used up.
     pub invalid: bool,
-    /// The secret, in the answer to its creation alone.
+    /// The secret, which is returned only when the key is created.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
     pub key_type: String,
@@ -95,34 +94,34 @@ pub struct TailnetKey {
     pub scopes: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,
-    /// Whose nodes it makes, or who made the OAuth client.
+    /// The user who owns the key's nodes, or who created the OAuth client.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user_id: Option<String>,
 }
 
-/// What a [`TailnetKey`] for machines lets its holder do.
+/// The capabilities of a [`TailnetKey`] that is an auth key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KeyCapabilities {
     pub devices: DeviceCapabilities,
 }
 
-/// As [`KeyCapabilities`], to devices.
+/// The device-related part of [`KeyCapabilities`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DeviceCapabilities {
     pub create: NewDevices,
 }
 
-/// The devices that a key makes.
+/// The properties of the devices that a key registers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NewDevices {
     pub ephemeral: bool,
-    /// Whether nobody has to let them in.
+    /// Whether the devices skip approval.
     pub preauthorized: bool,
     pub reusable: bool,
-    /// Go's clients send `null` for none.
+    /// Go clients send `null` for an empty list.
     #[serde(deserialize_with = "none_if_null")]
     pub tags: Vec<String>,
 }
@@ -131,40 +130,40 @@ fn none_if_null<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Vec<String>
     Option::deserialize(from).map(Option::unwrap_or_default)
 }
 
-/// Changes that people made, from the newest on.
+/// Audit log entries, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AuditList {
     pub records: Vec<AuditRecord>,
 }
 
-/// One change that somebody made.
+/// An entry in the audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AuditRecord {
-    /// A kind of thing and what was done to it, as in `user.create`.
+    /// The resource type and the operation, such as `user.create`.
     pub action: String,
-    /// Who: an API key, an operating system's user on a replica, a pre-authenticated key.
+    /// The actor, such as an API key, an operating system user on a replica, or an auth key.
     pub by: String,
-    /// What changed; may be empty.
+    /// The details of the change. May be empty.
     pub detail: String,
-    /// Where from: an IP address, or a socket.
+    /// The origin of the request: an IP address or a socket.
     pub from: String,
-    /// Ascends with time.
+    /// The entry's ID, which increases over time.
     pub id: String,
-    /// What it was done to.
+    /// The affected resource.
     pub subject: String,
     pub time: String,
 }
 
-/// Who is signed in to the console, or could be with a link.
+/// A console session or an unused sign-in link.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsoleSession {
     pub created_at: String,
     pub expiration: String,
     pub id: String,
-    /// Whether it is a link that nobody has used yet.
+    /// Whether this is an unused sign-in link.
     pub is_link: bool,
     /// Whether it is a read-only session that exists only on the responding replica. Absent if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -180,12 +179,12 @@ pub struct ConsoleSessions {
     pub sessions: Vec<ConsoleSession>,
 }
 
-/// A link that signs in to the console once.
+/// A single-use link for signing in to the console.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsoleLink {
     pub url: String,
-    /// The part of the URL that signs in.
+    /// The secret part of the URL.
     pub key: String,
     pub expiration: String,
     /// Present if the link starts a read-only outage session: why the cluster could not store a regular one.
@@ -228,49 +227,49 @@ pub struct ClusterEvent {
     pub replicated: bool,
 }
 
-/// What waits for an administrator's decision, the oldest first.
+/// The logins and SSH sessions that are awaiting approval, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PendingAuthList {
     pub pending: Vec<PendingAuth>,
 }
 
-/// A machine that wants to join, or an SSH session that the policy wants approved.
+/// A pending login, or an SSH session that the policy requires approval for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PendingAuth {
-    /// Where a login came from; empty for SSH sessions.
+    /// The source address of a login. Empty for SSH sessions.
     pub address: String,
     pub auth_id: String,
     pub client_version: String,
     pub created_at: String,
-    /// Where an SSH session goes to.
+    /// The destination of an SSH session.
     pub destination: String,
     pub expiration: String,
     /// `login` or `ssh`.
     pub kind: String,
-    /// Whom an SSH session logs in as.
+    /// The local user that an SSH session logs in as.
     pub local_user: String,
-    /// The machine that asks.
+    /// The name of the requesting node.
     pub name: String,
     pub os: String,
-    /// The tags that it asks for.
+    /// The tags that the node requested.
     pub tags: Vec<String>,
 }
 
-/// What changed since the event before.
+/// The changes since the previous event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ChangeEvent {
-    /// The position in the log up to which this replica has applied everything.
+    /// The last log index that this replica has applied.
     pub index: String,
-    /// `cluster`, `login`, `node`, `policy`, `settings`, `user`; none: the replica is there, and nothing changed.
+    /// Any of `cluster`, `login`, `node`, `policy`, `settings` and `user`. Empty in a keepalive event.
     pub kinds: Vec<String>,
-    /// The changed nodes; `null`: too many to name.
+    /// The IDs of the changed nodes, or `null` if there are too many to list.
     pub nodes: Option<Vec<String>>,
 }
 
-/// How nodes came in, as Headscale names it.
+/// Headscale's names for the node registration methods.
 pub const REGISTER_METHODS: [&str; 4] =
     ["REGISTER_METHOD_UNSPECIFIED", "REGISTER_METHOD_AUTH_KEY", "REGISTER_METHOD_CLI", "REGISTER_METHOD_OIDC"];
 
@@ -279,7 +278,7 @@ pub const REGISTER_METHODS: [&str; 4] =
 pub struct Node {
     pub approved_routes: Vec<String>,
     pub available_routes: Vec<String>,
-    /// Whether it has no access until an administrator approves it. Absent if false.
+    /// Whether the node is blocked until an administrator approves it. Absent if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub awaits_approval: bool,
     pub created_at: String,
@@ -290,14 +289,14 @@ pub struct Node {
     pub ip_addresses: Vec<String>,
     pub last_seen: Option<String>,
     pub machine_key: String,
-    /// The host name as the machine says it.
+    /// The host name that the node reports.
     pub name: String,
     pub node_key: String,
     pub online: bool,
     pub pre_auth_key: Option<PreAuthKey>,
     #[schemars(extend("enum" = REGISTER_METHODS))]
     pub register_method: String,
-    /// The routes that go through this node now: primary subnet routes, and exit routes.
+    /// The routes that the node currently serves: primary subnet routes and exit routes.
     pub subnet_routes: Vec<String>,
     pub tags: Vec<String>,
     pub user: Option<User>,
@@ -306,30 +305,30 @@ pub struct Node {
     pub wireguard: bool,
 }
 
-/// The policies that are kept, from the newest, which is in force.
+/// The stored policy versions, newest first. The first is the active one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PolicyHistory {
     pub versions: Vec<PolicyVersion>,
 }
 
-/// A policy that is or was in force, without its text.
+/// The metadata of a current or past policy version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PolicyVersion {
     pub author: String,
     pub bytes: String,
     pub in_force: bool,
-    /// The version whose text it put in force anew.
+    /// The earlier version that this one restored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restores: Option<String>,
-    /// What it changed, in a few words.
+    /// A short summary of the changes.
     pub summary: String,
     pub updated_at: String,
     pub version: String,
 }
 
-/// A policy with its text.
+/// A policy version, including its text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PolicyOfVersion {
@@ -339,89 +338,88 @@ pub struct PolicyOfVersion {
     pub version: String,
 }
 
-/// How two policies differ.
+/// The difference between two policy versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PolicyDiff {
     pub from: String,
     pub to: String,
-    /// Unified; empty: they are the same.
+    /// A unified diff, which is empty if the versions are identical.
     pub diff: String,
 }
 
-/// Who would gain and who would lose access with another policy than the one in force.
+/// The access that would be gained and lost by replacing the active policy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PolicyComparison {
-    /// Losses first, and of those the ones that concern most machines.
+    /// The changes, with losses first and those that affect the most nodes at the top.
     pub changes: Vec<AccessChange>,
-    /// How many more changes there are.
+    /// The number of changes that are not listed.
     pub more: usize,
-    /// How many machines lose something, and how many gain something.
+    /// The number of nodes that lose access.
     pub losing_machines: usize,
     pub gaining_machines: usize,
-    /// `false`: the policies are so large that only a part was compared.
+    /// False if the policies are too large to compare completely.
     pub complete: bool,
 }
 
-/// Machines that gain or lose something alike.
+/// A group of nodes that gain or lose the same access.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AccessChange {
     /// `lost` or `gained`.
     pub change: String,
-    /// Users, tags and groups as a policy names them; machines by their names.
+    /// Users, tags and groups in policy syntax, and nodes by name.
     pub sources: Vec<String>,
     pub destinations: Vec<String>,
     /// Ports as in a policy (`443`, `udp:53`), `ssh as root`, or an application's capability.
     pub access: String,
-    /// How many machines there are of each at the moment.
+    /// The number of nodes that currently match the sources.
     pub source_machines: usize,
     pub destination_machines: usize,
-    /// All of it as a sentence.
+    /// The change, described in a sentence.
     pub text: String,
 }
 
-/// What clients are told about DNS and relays, and where each value is from.
+/// The DNS and relay settings that clients receive, with the source of each value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NetworkSettings {
-    /// The replica that answered: others may have other files.
+    /// The responding replica. Other replicas may have different configuration files.
     pub answered_by: u64,
     pub settings: Vec<NetworkSetting>,
     pub relays: Vec<RelayRegion>,
-    /// Where the file of a replica contradicts the cluster, whose value is in force.
+    /// The settings for which a replica's file differs from the cluster. The cluster's value takes precedence.
     pub differences: Vec<SettingDifference>,
 }
 
-/// One value.
+/// A setting and its source.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NetworkSetting {
-    /// As the configuration file has it: `dns.nameservers.global`.
+    /// The configuration key, such as `dns.nameservers.global`.
     pub key: String,
     pub values: Vec<String>,
-    /// `cluster`, or `file`: the configuration file of the replica that answered.
+    /// `cluster`, or `file` for the responding replica's configuration file.
     pub from: String,
 }
 
-/// Relays of which a client uses one.
+/// A region of interchangeable relays.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RelayRegion {
     pub id: u32,
     pub code: String,
     pub name: String,
-    /// `cluster`: the relay of a replica; `file`: `derp.urls` or `derp.paths` in the configuration file of the replica
-    /// that answered.
+    /// `cluster` for a replica's built-in relay, or `file` for `derp.urls` or `derp.paths` on the responding replica.
     pub from: String,
-    /// The replica whose relay it is.
+    /// The replica that runs the relay.
     pub replica: Option<u64>,
     /// Host names or addresses, with a port.
     pub relays: Vec<String>,
 }
 
-/// What the configuration file of one replica says otherwise.
+/// A difference between a replica's configuration file and the cluster's settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SettingDifference {
@@ -429,21 +427,19 @@ pub struct SettingDifference {
     pub text: String,
 }
 
-/// What only the replica that answers knows of itself, and `GET /network` and `GET /cluster` tell: an extension of
-/// their requests.
+/// The replica-local state that `GET /network` and `GET /cluster` report. Passed as a request extension.
 #[derive(Clone)]
 pub struct LocalSettings {
     pub dns: watch::Receiver<Arc<DnsSettings>>,
     pub derp_map: watch::Receiver<Arc<DerpMap>>,
-    /// When the certificate ends that the main listener shows now.
+    /// Returns the expiry of the main listener's current certificate.
     pub certificate_end: Arc<dyn Fn() -> Option<Time> + Send + Sync>,
     pub messages: quorumscale_util::live::Live<quorumscale_client_messages::MessageSettings>,
-    /// Why CAs would not find this replica's name server.
+    /// The reason, if any, that certificate authorities cannot find this replica's name server.
     pub delegation_problem: watch::Receiver<Option<String>>,
 }
 
-/// An error, by RFC 9457 (`application/problem+json`), with what clients of
-/// Headscale up to 0.29 read beside it (`code`, `message`).
+/// An RFC 9457 error (`application/problem+json`). Clients of Headscale 0.29 and earlier read `code` and `message`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Problem {
@@ -460,38 +456,38 @@ pub struct Problem {
 #[serde(default)]
 pub struct ProblemDetail {
     pub message: String,
-    /// Where in the request: `body.name`, `query.limit`.
+    /// The location in the request, such as `body.name` or `query.limit`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub location: String,
-    /// What was there.
+    /// The invalid value.
     #[serde(skip_serializing_if = "serde_json::Value::is_null")]
     pub value: serde_json::Value,
 }
 
-/// An invitation of a new replica, as it is shown when it is made.
+/// A newly created invitation for a replica, including its token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NewInvitation {
     pub expiration: String,
     pub id: String,
-    /// The dead replica whose place the new one takes.
+    /// The dead replica that the new one replaces.
     pub replaces: Option<u64>,
-    /// What the new machine needs. Whoever has it can join.
+    /// The secret that the new replica joins with. Anyone who has it can join the cluster.
     pub token: String,
 }
 
-/// An invitation, as it is shown afterwards.
+/// An invitation, without its token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Invitation {
-    /// Where the replica is that accepted it.
+    /// The address of the replica that accepted the invitation.
     pub address: Option<String>,
     pub created: String,
     pub expiration: String,
     pub id: String,
-    /// The dead replica whose place the new one takes.
+    /// The dead replica that the new one replaces.
     pub replaces: Option<u64>,
-    /// The replica that accepted it.
+    /// The replica that accepted the invitation.
     pub replica: Option<u64>,
 }
 
@@ -501,23 +497,23 @@ pub struct InvitationList {
     pub invitations: Vec<Invitation>,
 }
 
-/// The answer to an operation that has nothing to tell: `{}`.
+/// An empty response: `{}`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct Empty {}
 
-/// What a release says about itself: `/version`, and `version -o json`.
+/// The build information in `/version` and `version -o json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct VersionInfo {
     pub version: String,
     pub commit: String,
     pub build_time: String,
-    /// The compiler; Headscale's key is kept.
+    /// The compiler. The field keeps Headscale's name for compatibility.
     pub go: CompilerInfo,
     pub dirty: bool,
 }
 
-/// The compiler and the platform, named as Go names platforms.
+/// The compiler and the platform, using Go's platform names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CompilerInfo {
@@ -526,18 +522,18 @@ pub struct CompilerInfo {
     pub arch: String,
 }
 
-/// The release of Headscale whose operations are all here.
+/// The Headscale release whose API is fully implemented.
 const HEADSCALE: &str = "0.29.2";
 
 impl VersionInfo {
-    /// What `/version` answers. Programs made for Headscale compare it with releases of Headscale
-    /// to know what they may use, so it starts with one: `0.29.2+quorumscale.0.3.0`.
+    /// Returns the response for `/version`. Headscale clients detect features by comparing versions, so the version
+    /// starts with a Headscale release: `0.29.2+quorumscale.0.3.0`.
     pub fn for_programs() -> Self {
         let own = Self::current();
         Self { version: format!("{HEADSCALE}+quorumscale.{}", own.version), ..own }
     }
 
-    /// This release.
+    /// Returns the information for this build.
     pub fn current() -> Self {
         let os = match std::env::consts::OS {
             "macos" => "darwin",
@@ -550,7 +546,7 @@ impl VersionInfo {
             other => other,
         };
         let built = Built::of_this_program();
-        // A build may set a variable to nothing.
+        // A build may set a variable to an empty string.
         let known = |text: Option<&str>| text.filter(|text| !text.is_empty()).unwrap_or("unknown").to_owned();
         let commit = known(built.commit);
         Self {
@@ -567,7 +563,7 @@ impl VersionInfo {
     }
 }
 
-/// `POST /import`. The content is as state has it, which is no promise to other programs.
+/// The body of `POST /import`. The content uses an internal format that may change between releases.
 #[derive(Clone, Debug, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ImportRequest {
@@ -582,19 +578,19 @@ pub struct ImportRequest {
     pub content: quorumscale_state::PackedImport,
 }
 
-/// The answer to [`ImportRequest`].
+/// The response to an [`ImportRequest`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ImportAnswer {
-    /// It was done now.
+    /// Whether this request applied the import.
     pub applied: bool,
-    /// The same was imported before, and nothing has changed.
+    /// Whether the same content was already imported, in which case nothing changed.
     pub repeated: bool,
-    /// What an operator should know, a sentence each.
+    /// Notes for the operator, one sentence each.
     pub notes: Vec<String>,
 }
 
-/// A private key as text, secret and all; `Debug` hides it.
+/// A private key that serializes in plain text. `Debug` redacts it.
 #[derive(Clone, Debug)]
 pub struct PrivateKeyText(pub quorumscale_tailcfg::PrivateKey);
 
@@ -611,7 +607,7 @@ impl<'de> Deserialize<'de> for PrivateKeyText {
     }
 }
 
-/// The DNS settings of the cluster, and those in the configuration file of the replica that answers.
+/// The DNS settings from the cluster and from the responding replica's configuration file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Dns {
@@ -624,14 +620,14 @@ pub struct Dns {
 #[serde(rename_all = "camelCase", default)]
 pub struct DnsRecord {
     pub name: String,
-    /// Whether the replicas' name servers answer it to everybody.
+    /// Whether the replicas' name servers serve the record publicly.
     pub public: bool,
     /// `cluster` or `file`.
     pub source: String,
     #[serde(rename = "type")]
     pub kind: String,
     pub value: String,
-    /// Why the record may not be found. Empty if it is.
+    /// The reason that the record may not resolve. Empty if there is no problem.
     pub warning: String,
 }
 
@@ -639,7 +635,7 @@ pub struct DnsRecord {
 #[serde(rename_all = "camelCase", default)]
 pub struct Nameserver {
     pub address: String,
-    /// The domain that it is used for. Empty: all domains.
+    /// The domain that the name server is used for. Empty for all domains.
     pub domain: String,
     /// `cluster` or `file`.
     pub source: String,
@@ -651,7 +647,7 @@ pub struct Reservations {
     pub reservations: Vec<Reservation>,
 }
 
-/// Addresses that new nodes do not get.
+/// A range of addresses that is not assigned to new nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Reservation {
@@ -660,11 +656,11 @@ pub struct Reservation {
     pub prefix: String,
 }
 
-/// A plain WireGuard peer, and what it has to know about the clients.
+/// A plain WireGuard peer, with the configuration that it needs to accept clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct WireguardConfig {
-    /// A `[Peer]` section for each client that sees it, as `wg addconf` takes them.
+    /// A `[Peer]` section for each client that can see the peer, in the format of `wg addconf`.
     pub config: String,
     pub dns: Vec<String>,
     pub jailed: bool,
@@ -687,10 +683,11 @@ pub struct UserRole {
     /// The groups at the identity provider, as policies name them.
     pub groups: Vec<String>,
     pub id: String,
-    /// If the identity provider refuses the user's token during a grace period: when they have to log in again.
+    /// The time by which the user must log in again. Set during the grace period after the provider rejects their
+    /// token.
     pub login_deadline: Option<String>,
     pub name: String,
-    /// When the provider last described the user; `null` without a refresh token.
+    /// When the user was last refreshed from the identity provider, or `null` without a refresh token.
     pub refreshed_at: Option<String>,
     /// `admin`, `network-admin`, `auditor` or `member`.
     pub role: String,

@@ -1,4 +1,4 @@
-//! Records of what is done to the cluster itself.
+//! Audits operations on the cluster itself.
 
 use super::admin_action;
 use crate::Options;
@@ -7,9 +7,9 @@ use crate::rest::request::WriteContext;
 use quorumscale_cluster::{RequestContext, Unavailable, WriteError};
 use quorumscale_state::{AdminAction, Command};
 
-/// Records what has no command of its own, as a change of the membership has none: that it
-/// begins, before it does, and then what became of it. What cannot be recorded is not begun,
-/// so that whatever happens to this replica meanwhile, the record says who asked for it.
+/// Audits an operation that has no command of its own, such as a membership change. One entry is written before the
+/// operation starts, and another with its outcome. The operation does not start unless the first entry is written, so
+/// the audit log names the caller even if this replica crashes.
 pub struct AdminActions<'a> {
     options: &'a Options,
     ctx: WriteContext,
@@ -19,7 +19,7 @@ pub struct AdminActions<'a> {
 }
 
 impl<'a> AdminActions<'a> {
-    /// `about` is what else is to be said of it, such as an address.
+    /// Records the start of an operation. `about` adds details, such as an address.
     pub async fn begin(
         options: &'a Options,
         ctx: WriteContext,
@@ -32,12 +32,12 @@ impl<'a> AdminActions<'a> {
         Ok(recorder)
     }
 
-    /// Says something else of it from now on.
+    /// Replaces the details for later entries.
     pub fn about(self, about: String) -> Self {
         Self { about, ..self }
     }
 
-    /// Records what became of it.
+    /// Records the outcome of the operation and passes it on.
     pub async fn end<T, E: std::fmt::Display>(self, result: Result<T, E>) -> Result<T, E> {
         let admin_action = match &result {
             Ok(_) => self.admin_action("done"),
@@ -47,16 +47,16 @@ impl<'a> AdminActions<'a> {
         result
     }
 
-    /// Records something that is done already, or that has to be possible also where nothing
-    /// can be recorded: then the log has it.
+    /// Records an operation that has already happened, or that must work even if the audit log cannot be written. Falls
+    /// back to the server log.
     pub async fn note(options: &Options, ctx: &WriteContext, admin_action: AdminAction) {
         if let Err(error) = write(options, ctx, admin_action.clone()).await {
             log(ctx, &admin_action, &error);
         }
     }
 
-    /// Records something that is done only if that is recorded. A cluster with members of a
-    /// release that has no record keeps none.
+    /// Records an operation that may proceed only if it is audited. The server log is enough while some replicas run a
+    /// release without an audit log.
     pub async fn must_note(options: &Options, ctx: &WriteContext, admin_action: AdminAction) -> Result<(), ApiError> {
         match write(options, ctx, admin_action.clone()).await {
             Ok(()) => Ok(()),
@@ -75,11 +75,11 @@ impl<'a> AdminActions<'a> {
 }
 
 async fn write(options: &Options, ctx: &WriteContext, admin_action: AdminAction) -> Result<(), WriteError> {
-    // Without a quorum nobody has to wait to hear that.
+    // Fail fast without a quorum.
     if !*options.cluster.quorum().borrow() {
         return Err(Unavailable::NoQuorum.into());
     }
-    // The request's own key would name several different writes.
+    // Drop the idempotency key, which would otherwise be shared by several different writes.
     let asked = RequestContext { idempotency_key: None, ..ctx.0.clone() };
     options.cluster.write_once(asked, Command::Note(admin_action)).await.map(drop)
 }

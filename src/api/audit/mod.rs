@@ -1,4 +1,4 @@
-//! Who changed what.
+//! The audit log.
 
 pub mod admin_actions;
 
@@ -13,12 +13,12 @@ use quorumscale_state::{AdminAction, AuditRecord, Time, shown_part};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// How many records an answer has unless told otherwise.
+/// The default number of entries in a response.
 const DEFAULT_LIMIT: u64 = 100;
-/// How many records an answer has at most: some hundred kilobytes.
+/// The maximum number of entries in a response, which amounts to a few hundred kilobytes.
 const MAX_LIMIT: u64 = 1000;
 
-/// The record of changes.
+/// Returns the operations on the audit log.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/audit", "listChanges", "Shows who changed what", list)
@@ -29,24 +29,24 @@ pub fn operations() -> Vec<Operation> {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct AuditQuery {
-    /// A text that is in who did it; upper and lower case are the same.
+    /// Filters by a case-insensitive substring of the actor.
     by: String,
-    /// A text that is in where it was done from.
+    /// Filters by a substring of the request's origin.
     from: String,
-    /// A text that is in what was done, as `user.create`.
+    /// Filters by a substring of the action, such as `user.create`.
     action: String,
-    /// A text that is in what it was done to.
+    /// Filters by a substring of the affected resource.
     subject: String,
-    /// Not before this time.
+    /// Returns only entries at or after this time.
     #[schemars(with = "formats::Time")]
     since: String,
-    /// Before this time.
+    /// Returns only entries before this time.
     #[schemars(with = "formats::Time")]
     until: String,
-    /// Records with a smaller id.
+    /// Returns only entries with an ID lower than this one.
     #[schemars(with = "formats::IdOrEmpty")]
     before: String,
-    /// How many records at most, 1 to 1000; 100 unless given.
+    /// The maximum number of entries, from 1 to 1000. The default is 100.
     #[schemars(with = "formats::Limit")]
     limit: String,
 }
@@ -57,7 +57,7 @@ async fn list(ReadState(view): ReadState, Query(asked): Query<AuditQuery>) -> Re
     Ok(Json(types::AuditList { records: records.collect() }))
 }
 
-/// Which records are asked for.
+/// The parsed filters of a request.
 struct Filter {
     by: String,
     from: String,
@@ -95,7 +95,7 @@ impl Filter {
     }
 }
 
-/// Returns the prefix of a key that is given as lists show it, `hskey-api-PREFIX-***`, because entries have only that part.
+/// Extracts the prefix from a masked key (`hskey-api-PREFIX-***`), because audit entries contain only the prefix.
 fn bare_prefix(actor: &str) -> &str {
     let starts = [crate::keys::apikeys::KEY_START, crate::keys::preauthkeys::KEY_START];
     starts.iter().find_map(|start| actor.strip_prefix(start)).map_or(actor, shown_part)
@@ -135,7 +135,7 @@ fn shown(record: &AuditRecord) -> types::AuditRecord {
     }
 }
 
-/// What was done to the cluster itself, for the record.
+/// Builds the audit entry for an operation on the cluster itself.
 pub fn admin_action(action: &str, subject: impl Into<String>, detail: impl Into<String>) -> AdminAction {
     AdminAction { action: action.into(), subject: subject.into(), detail: detail.into() }
 }

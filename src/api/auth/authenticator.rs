@@ -28,7 +28,7 @@ const FRESH: Duration = Duration::from_secs(1);
 /// No replica accepts a credential this long after its revocation: [`FRESH`], plus a margin for clock drift.
 pub const REVOKED_EVERYWHERE: Duration = Duration::from_millis(1250);
 
-/// Verifies credentials.
+/// Verifies credentials against the replicated state.
 #[derive(Clone)]
 pub struct Authenticator {
     cluster: Cluster,

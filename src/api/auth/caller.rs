@@ -48,7 +48,8 @@ impl Caller {
         Ok(Self::with_key(&key, &authority))
     }
 
-    /// A regular session takes precedence, so that it is in use again as soon as it can be verified.
+    /// Authenticates a browser by its cookies. A regular session takes precedence over an outage session, so that it
+    /// resumes as soon as it can be verified.
     async fn of_browser(
         request: &mut Parts,
         authenticator: &Authenticator,

@@ -15,7 +15,7 @@ pub struct PresentedKey {
 }
 
 impl PresentedKey {
-    /// Returns `None` if the text does not have the form of a key.
+    /// Parses an API key. Returns `None` if the text is malformed.
     pub fn parse(text: &str) -> Option<Self> {
         let (prefix, secret) = match text.strip_prefix(crate::keys::apikeys::KEY_START) {
             Some(rest) => key_parts(rest)?,
@@ -25,23 +25,23 @@ impl PresentedKey {
     }
 }
 
-/// What an OAuth client's secret starts with.
+/// The prefix of an OAuth client secret.
 pub const CLIENT_START: &str = "hskey-client-";
 
-/// What it may start with instead: Tailscale's clients exchange such a secret for a key by themselves when they are given it
-/// as one (`TS_AUTHKEY`, `--auth-key`), and take any other text for a key.
+/// An alternative prefix. Tailscale clients automatically exchange a secret with this prefix for an auth key when it is
+/// passed in `TS_AUTHKEY` or `--auth-key`. They treat any other value as an auth key.
 const TAILSCALE_CLIENT_START: &str = "tskey-client-";
 
-/// An OAuth client's secret as a request carries it: `hskey-client-ID-SECRET`, so that whoever has it needs no id.
+/// An OAuth client secret from a request. It embeds the client ID: `hskey-client-ID-SECRET`.
 pub struct ClientSecret {
     pub id: String,
     pub(super) hash: SecretHash,
-    /// As [`PresentedKey::secret`].
+    /// See [`PresentedKey::secret`].
     pub(super) secret: Sensitive<String>,
 }
 
 impl ClientSecret {
-    /// Tailscale's tools may put `?` and attributes behind it.
+    /// Parses a client secret, ignoring the `?` and attributes that Tailscale's tools may append.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.split_once('?').map_or(text, |(secret, _)| secret);
         let rest = text.strip_prefix(CLIENT_START).or_else(|| text.strip_prefix(TAILSCALE_CLIENT_START))?;
@@ -50,8 +50,8 @@ impl ClientSecret {
     }
 }
 
-/// The text of a request's key: `Authorization: Bearer hskey-api-PREFIX-SECRET`, or as the name of
-/// the basic scheme, which is how Tailscale's clients send keys.
+/// Returns the credential in the `Authorization` header: either a bearer token, or the Basic authentication user name,
+/// which is how Tailscale's API clients send keys.
 pub fn presented(headers: &HeaderMap) -> Option<Sensitive<String>> {
     let (scheme, text) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let text = text.trim();
@@ -61,7 +61,7 @@ pub fn presented(headers: &HeaderMap) -> Option<Sensitive<String>> {
     basic(headers).map(|(name, _)| name)
 }
 
-/// Name and password of the basic scheme.
+/// Returns the Basic authentication user name and password.
 pub fn basic(headers: &HeaderMap) -> Option<(Sensitive<String>, Sensitive<String>)> {
     let (scheme, text) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let decoded = Sensitive::new(base64::engine::general_purpose::STANDARD.decode(text.trim()).ok()?);
@@ -70,7 +70,7 @@ pub fn basic(headers: &HeaderMap) -> Option<(Sensitive<String>, Sensitive<String
     is_basic.then(|| (Sensitive::new(name.to_owned()), Sensitive::new(password.to_owned())))
 }
 
-/// The lengths of the two parts of keys that Headscale made before 0.28: `PREFIX.SECRET`.
+/// The lengths of the two parts of a `PREFIX.SECRET` key, which Headscale issued before 0.28.
 const OLD_FORM: (usize, usize) = (7, 32);
 
 /// Returns the secret in a request's session cookie.

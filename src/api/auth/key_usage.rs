@@ -1,4 +1,4 @@
-//! When API keys were used last: to the minute, and without a write for each request.
+//! Tracks when each API key was last used, with one-minute precision to avoid a write per request.
 
 use crate::rest::task;
 use quorumscale_cluster::Cluster;
@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// How long uses are gathered: one command tells of all of them.
+/// How long uses are collected before they are written in a single command.
 const BATCH_DELAY: Duration = Duration::from_secs(1);
 
-/// What this replica has told the cluster, and is about to.
+/// The key uses that this replica has reported to the cluster or is about to report.
 #[derive(Clone)]
 pub struct KeyUsage {
     cluster: Cluster,
@@ -19,18 +19,17 @@ pub struct KeyUsage {
 
 #[derive(Default)]
 struct UsageRecord {
-    /// The last minute of each key that was told. As many as there are keys.
+    /// The last minute recorded for each key. Bounded by the number of keys.
     told: BTreeMap<ApiKeyId, i64>,
     untold: BTreeSet<ApiKeyId>,
 }
 
 impl KeyUsage {
-    /// Uses of this cluster's keys.
     pub fn new(cluster: Cluster) -> Self {
         Self { cluster, noted: Arc::default() }
     }
 
-    /// A key let somebody in. Costs next to nothing within the same minute.
+    /// Records a use of a key. Further uses within the same minute cause no write.
     pub fn note(&self, key: &ApiKey, now: Time) {
         let minute = now.0.div_euclid(60_000);
         let is_first = {

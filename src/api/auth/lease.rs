@@ -23,7 +23,7 @@ pub enum Credential {
     Outage(OutageSessions, String),
 }
 
-/// The right of a request to continue.
+/// Allows a request to continue while its credential is valid.
 #[derive(Clone)]
 pub struct Lease {
     cluster: Cluster,
@@ -33,9 +33,9 @@ pub struct Lease {
 /// How a body ends when its lease does.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
-    /// With an error, so that the partial body is not taken for a complete one.
+    /// Fails with an error, so that a partial body is not mistaken for a complete one.
     Abort,
-    /// Normally: an event stream has no complete form, and its reader reconnects.
+    /// Closes cleanly. Used for event streams, which have no natural end and whose clients reconnect.
     Close,
 }
 

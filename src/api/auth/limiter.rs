@@ -23,7 +23,8 @@ struct FailureLimiters {
     keys: Arc<FailureLimiter>,
 }
 
-/// What the address of a request may still try: an extension of it, for who finds its key elsewhere than in its head.
+/// The remaining authentication attempts of a request's source address. Added as a request extension for handlers that
+/// read the credential from the body.
 #[derive(Clone)]
 pub struct AuthAttempts {
     keys: Arc<FailureLimiter>,
@@ -31,7 +32,8 @@ pub struct AuthAttempts {
 }
 
 impl AuthAttempts {
-    /// The answer to a request with a key, unless the key is not known here and too many of this address were wrong.
+    /// Awaits the response and counts an authentication failure against the address. Returns 429 instead if the
+    /// credential is unknown to this replica and the address is over its limit.
     pub async fn count(&self, is_known: bool, answer: impl Future<Output = Response>) -> Response {
         if !is_known && let Some(wait) = self.keys.wait(self.source) {
             return later(wait);
@@ -46,9 +48,8 @@ impl AuthAttempts {
     }
 }
 
-/// Wraps the API of the network ([`crate::authenticated`]). A key that this replica knows is
-/// always heard; of an address that failed too often no other is, since each costs a
-/// question to the leader.
+/// Adds rate limiting to the network API ([`crate::authenticated`]). Keys known to this replica are never limited.
+/// Other keys each cost a request to the leader, so they are rejected once their address has failed too often.
 pub fn limited(api: Router, cluster: Cluster, limits: Limits) -> Router {
     let failures = FailureLimiters { cluster, keys: Arc::new(FailureLimiter::new(limits.failed_keys_per_minute)) };
     api.layer(axum::middleware::from_fn_with_state(failures, count))
@@ -58,7 +59,7 @@ async fn count(State(failures): State<FailureLimiters>, mut request: Request, ne
     let ip = request.extensions().get::<ClientIp>().map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |client| client.0);
     let trials = AuthAttempts { keys: failures.keys, source: SourceNetwork::of(ip) };
     request.extensions_mut().insert(trials.clone());
-    // There the key may be in the body.
+    // These endpoints count their own attempts, because the credential may be in the body.
     let counts_itself = [oauth::PATH, console::SIGN_IN_PATH].contains(&request.uri().path());
     match is_known(&failures.cluster, request.headers()).filter(|_| !counts_itself) {
         Some(is_known) => trials.count(is_known, next.run(request)).await,
@@ -66,8 +67,8 @@ async fn count(State(failures): State<FailureLimiters>, mut request: Request, ne
     }
 }
 
-/// Whether this replica knows a key with the prefix of the request's, or the client of its token;
-/// `None`: it has no key. One that was imported is not known until it was used: each guess at it is a slow check.
+/// Returns whether this replica has the request's API key, session or OAuth client, or `None` if the request has no
+/// credential. An imported key counts as unknown until its first use, because each guess requires a slow hash.
 fn is_known(cluster: &Cluster, headers: &HeaderMap) -> Option<bool> {
     if !headers.contains_key(header::AUTHORIZATION) {
         return console::is_known(&cluster.view(), headers);

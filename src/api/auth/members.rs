@@ -53,7 +53,7 @@ impl MemberGate {
     }
 }
 
-/// A deleted node passes, so that the retry of a deletion gets the original response.
+/// Checks that the member owns a node. A deleted node passes, so that a retried deletion gets the original response.
 fn check_owner(view: &State, member: UserId, id: NodeId) -> Result<(), ApiError> {
     match view.node(id) {
         Some(node) if node.owner == Owner::User(member) => Ok(()),

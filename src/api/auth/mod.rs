@@ -147,8 +147,8 @@ fn identify(extensions: &mut Extensions, principal: Principal, origin: Origin) {
     extensions.insert(origin);
 }
 
-/// Only the handlers of `/api/v1` restrict members to their own resources, and only those of `/api/v2` check the tags of
-/// a token.
+/// Rejects tokens on `/api/v1` and members on `/api/v2`. Only the `/api/v1` handlers restrict members to their own
+/// resources, and only the `/api/v2` handlers check a token's tags.
 fn check_version(principal: &Principal, path: &str) -> Result<(), ApiError> {
     match (principal, path.starts_with(v2::ROOT)) {
         (Principal::Program(_), false) => Err(ApiError::forbidden("OAuth tokens are for /api/v2: use an API key")),

@@ -21,7 +21,7 @@ pub const COOKIE: &str = "quorumscale_outage";
 
 pub const SESSION_LIFETIME: Duration = Duration::from_secs(60 * 60);
 
-/// The number of sessions and unused links. One more replaces the oldest.
+/// The maximum number of sessions and unused links. Adding another evicts the oldest.
 const MAX_SESSIONS: usize = 16;
 
 /// The outage sessions and links of this replica. Clones share them.

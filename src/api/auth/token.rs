@@ -1,8 +1,8 @@
-//! OAuth tokens: what programs show to the API, for an hour each.
+//! OAuth access tokens, which are valid for an hour.
 //!
-//! A token says itself whose it is, what it is for and until when, with a code that only this cluster's replicas can
-//! make. So every replica knows a token at once, nothing is written when one is given or deleted at its end, and no
-//! number of them fills the state. It is good as long as its client is there.
+//! A token is self-contained: it holds its client ID, permissions and expiry, and a MAC that only this cluster's
+//! replicas can compute. Every replica can therefore verify it immediately, and tokens need no writes and take up no
+//! space in the replicated state. Deleting a client invalidates its tokens.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
@@ -13,30 +13,30 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// What a token's text starts with, as in Headscale.
+/// The prefix of a token, as in Headscale.
 pub const START: &str = "hskey-oauthtok-";
 
-/// How long a token is good: an hour, as Tailscale's are.
+/// How long a token is valid, as in Tailscale.
 pub const LIFETIME: Duration = Duration::from_secs(60 * 60);
 
-/// What the codes are for, among all that is derived from the cluster's secret.
+/// The domain separation label for deriving MACs from the cluster secret.
 const LABEL: &str = "oauth token";
 
-/// What a token says.
+/// The claims of a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
-    /// The id of its client.
+    /// The ID of the OAuth client.
     pub client: String,
     pub until: Time,
-    /// `None`: all that the client has.
+    /// `None` grants all of the client's scopes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scopes: Option<BTreeSet<Scope>>,
-    /// `None`: all that the client has.
+    /// `None` grants all of the client's tags.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tags: Option<BTreeSet<Tag>>,
 }
 
-/// What a token lets its holder do.
+/// The effective scopes and tags of a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
     pub scopes: BTreeSet<Scope>,
@@ -44,14 +44,14 @@ pub struct Grant {
 }
 
 impl Token {
-    /// The text that its holder sends: what it says, `.`, and the code.
+    /// Encodes the token as its claims and MAC, separated by a period.
     pub fn write(&self, cluster: &Cluster) -> Sensitive<String> {
         let said = BASE64.encode(serde_json::to_vec(self).expect("texts and numbers can be JSON"));
         let code = BASE64.encode(*code(cluster, &said));
         Sensitive::new(format!("{START}{said}.{code}"))
     }
 
-    /// `None`: no replica of this cluster made it.
+    /// Decodes a token. Returns `None` unless this cluster issued it.
     pub fn read(cluster: &Cluster, text: &str) -> Option<Self> {
         let (said, shown) = text.strip_prefix(START)?.split_once('.')?;
         let shown: [u8; 32] = BASE64.decode(shown).ok()?.try_into().ok()?;
@@ -61,7 +61,7 @@ impl Token {
         serde_json::from_slice(&BASE64.decode(said).ok()?).ok()
     }
 
-    /// What it lets its holder do; `client` is its client.
+    /// Returns the token's effective permissions. `client` must be the client that it was issued to.
     pub fn grant(self, client: &OauthClient) -> Grant {
         Grant {
             scopes: self.scopes.unwrap_or_else(|| client.scopes.clone()),

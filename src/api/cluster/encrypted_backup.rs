@@ -1,4 +1,4 @@
-//! A backup as a file that can be restored as it is: for browsers, which cannot encrypt it.
+//! Serves an encrypted backup file that is ready to restore, for browsers, which cannot encrypt it themselves.
 
 use crate::Options;
 use crate::audit::admin_action;
@@ -26,15 +26,15 @@ use tokio_stream::wrappers::ReceiverStream;
 
 const ACTION: &str = "taking a backup";
 
-/// A shorter one is guessed, however dear each guess is made.
+/// The minimum passphrase length. A shorter one can be brute-forced however slow the key derivation is.
 const SHORTEST: usize = 8;
 
-/// Bytes of one part of the answer.
+/// The size of a response chunk, in bytes.
 const PART: usize = 64 << 10;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct NewBackup {
-    /// What the file opens with: at least 8 characters.
+    /// The passphrase that encrypts the file. Must be at least 8 characters long.
     #[schemars(with = "formats::Passphrase")]
     passphrase: String,
 }
@@ -63,7 +63,8 @@ pub(super) async fn take(
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response())
 }
 
-/// The file is deleted as soon as it is open, so that nothing is left whatever happens to the answer.
+/// Writes the backup to a temporary file and returns it opened. The file is unlinked right away, so nothing is left
+/// behind if the response is interrupted.
 fn write(mut parts: mpsc::Receiver<io::Result<Bytes>>, key: EncryptionKey) -> Result<File, FileError> {
     let path = Temporary(std::env::temp_dir().join(format!("quorumscale-backup-{:032x}", rand::random::<u128>())));
     let io_error = |source| FileError::Io { path: path.0.clone(), source };
@@ -90,7 +91,7 @@ struct Temporary(PathBuf);
 
 impl Drop for Temporary {
     fn drop(&mut self) {
-        // Where it was never finished, there is none.
+        // The file does not exist if the backup was never finished.
         let _ = std::fs::remove_file(&self.0);
     }
 }
@@ -104,7 +105,7 @@ fn send(mut file: File, parts: &mpsc::Sender<io::Result<Bytes>>) {
             Err(error) => Err(error),
         };
         let is_over = part.is_err();
-        // A reader that is gone needs no more.
+        // Stop early if the client has disconnected.
         if parts.blocking_send(part).is_err() || is_over {
             return;
         }

@@ -1,4 +1,4 @@
-//! Whether the cluster can answer.
+//! The health check.
 
 use crate::Options;
 use crate::rest::operation::Operation;
@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::sync::Arc;
 
-/// The health check.
+/// Returns the health check operation.
 pub fn operations() -> Vec<Operation> {
     vec![Operation::get("/health", "health", "Says whether the cluster can answer", health)]
 }
@@ -20,7 +20,7 @@ struct HealthAnswer {
     database_connectivity: bool,
 }
 
-/// Asks the leader, so that a replica that has lost touch does not call itself healthy.
+/// Performs a linearizable read, so that a partitioned replica does not report itself as healthy.
 async fn health(State(options): State<Arc<Options>>) -> Result<Json<HealthAnswer>, ApiError> {
     options.cluster.linearizable().await?;
     Ok(Json(HealthAnswer { database_connectivity: true }))

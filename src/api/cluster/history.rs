@@ -43,7 +43,7 @@ pub(super) async fn list(
     let has_quorum = *cluster.quorum().borrow();
     let is_current =
         has_quorum && matches!(tokio::time::timeout(CONFIRMATION_TIMEOUT, cluster.linearizable()).await, Ok(Ok(_)));
-    // Read in this order, an event that is being replicated is in at least one of the two.
+    // Reading in this order ensures that an event that is being replicated appears in at least one of the two.
     let (local, view) = (journal.backlog().all_events(), cluster.view());
     let mut events = newest_first(&view.cluster_history(), &local);
     let faults = events.iter().filter(|event| event.ongoing).cloned().collect();

@@ -1,4 +1,4 @@
-//! Invitations for machines that are to become replicas.
+//! Invitations that let new replicas join the cluster.
 
 use crate::rest::body::OptionalBody;
 use crate::rest::formats;
@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// The operations on invitations.
+/// Returns the operations on invitations.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/cluster/invitation", "createInvitation", "Invites one more machine", create).more(
@@ -33,7 +33,7 @@ struct CreateInvitation {
     /// The dead replica that the new one replaces. The default is an unreachable voter, if there is one.
     #[schemars(with = "formats::IdOrEmpty")]
     replaces: Option<String>,
-    /// Whether dead replicas keep their places.
+    /// Adds a replica without replacing a dead one.
     one_more: bool,
 }
 

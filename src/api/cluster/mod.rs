@@ -1,4 +1,4 @@
-//! The cluster itself: who is well, who belongs to it, who leads.
+//! Cluster health, membership and leadership.
 
 mod encrypted_backup;
 pub mod health;
@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The operations on the cluster. What the cluster refuses is 409 with the reason.
+/// Returns the operations on the cluster. A change that the cluster refuses returns 409 with the reason.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/cluster", "getCluster", "Shows the replicas, and how many more may fail", status)
@@ -62,17 +62,17 @@ pub fn operations() -> Vec<Operation> {
 
 #[derive(Deserialize, JsonSchema)]
 struct AddMember {
-    /// Its `cluster.id`.
+    /// The replica's `cluster.id`.
     #[schemars(with = "formats::Id")]
     id: String,
-    /// Where its peers reach it, as a host and a port.
+    /// The host and port at which other replicas reach it.
     address: String,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct TransferLeader {
-    /// The replica that is to lead.
+    /// The replica to transfer leadership to.
     #[schemars(with = "formats::IdOrEmpty")]
     id: Option<String>,
 }
@@ -82,23 +82,23 @@ struct LeaderAnswer {
     leader: u64,
 }
 
-/// The cluster's state, and what an administrator wants to know of the replica that answers.
+/// The status of the cluster, with details about the responding replica.
 #[derive(JsonSchema, Serialize)]
 struct ClusterAnswer {
     #[serde(flatten)]
     status: ClusterStatus,
-    /// The URL that clients are given.
+    /// The server URL that clients use.
     server_url: String,
     /// Whether clients and browsers reach this replica over TLS.
     has_tls: bool,
-    /// When the certificate for that ends (RFC 3339), if it is known.
+    /// When the TLS certificate expires (RFC 3339), if known.
     certificate_end: Option<String>,
-    /// How many machines there are, and how many of them are online.
+    /// The total number of nodes.
     nodes: usize,
     nodes_online: usize,
-    /// How many machines and SSH sessions wait for a decision.
+    /// The number of nodes and SSH sessions awaiting approval.
     pending: usize,
-    /// Where browsers reach each replica by itself; none that they only reach by the name that all share.
+    /// The direct URL of each replica. Omits replicas that browsers can reach only through the shared name.
     urls: Vec<ReplicaUrl>,
 }
 
@@ -137,7 +137,8 @@ async fn status(
     })
 }
 
-/// The URL of one replica, by the one that clients are given. A certificate for a name is good for no address.
+/// Derives a replica's direct URL from the shared server URL. Returns `None` for an HTTPS URL with a host name, because
+/// its certificate is not valid for an IP address.
 pub(super) fn own_url(shared: &Uri, replica: &Replica) -> Option<ReplicaUrl> {
     let (scheme, host) = (shared.scheme_str()?, shared.host()?);
     let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
@@ -182,15 +183,15 @@ async fn remove(
     let recorder = AdminActions::begin(&options, ctx, "replica.remove", format!("replica {id}"), "").await?;
     let removed = options.cluster.remove(id).await;
     match removed {
-        // It can record nothing any more.
+        // A replica that has removed itself can no longer write to the audit log.
         Ok(_) if id == options.cluster.id() => {}
         other => drop(recorder.end(other).await?),
     }
     Ok(Json(types::Empty {}))
 }
 
-/// A leader whose disk takes no writes has to be able to hand over: what it cannot record
-/// before, its successor records after.
+/// Transfers leadership. The transfer is audited afterward, under the new leader, because a leader that cannot write to
+/// its disk must still be able to step down.
 async fn lead(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
@@ -209,8 +210,8 @@ async fn rotate(State(options): State<Arc<Options>>, ctx: WriteContext) -> Resul
     Ok(Json(recorder.about(format!("to {secret}")).end(rotated).await?))
 }
 
-/// Whoever has a backup has the server's keys, so that taking one is recorded first. Where
-/// that cannot be (no quorum, no room on a disk) only `?stale=true` gives one, and the log tells of it.
+/// Streams a backup. It contains the server's keys, so the download is audited first. If that fails (no quorum, or a
+/// full disk), the request needs `?stale=true` and is recorded in the server log instead.
 async fn backup(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,

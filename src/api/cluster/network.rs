@@ -1,4 +1,4 @@
-//! What clients are told about DNS and relays, and where it is from.
+//! Reports the DNS and relay settings that clients receive, and the source of each.
 
 use crate::Options;
 use crate::openapi::{Describe, Draft};

@@ -34,13 +34,13 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Where a browser signs in; it has nothing to show before.
+/// The sign-in endpoint, which requires no prior authentication.
 pub const SIGN_IN_PATH: &str = "/api/v1/console/signin";
 
-/// What the text of a session and of a link starts with.
+/// The prefix of session and link secrets.
 pub const SESSION_START: &str = "hskey-console-";
 
-/// The cookie that has a session's text.
+/// The name of the session cookie.
 pub const COOKIE: &str = "quorumscale_session";
 
 /// How long a browser stays signed in.
@@ -49,10 +49,10 @@ pub const SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
 /// How long a link can be used.
 const LINK_LIFETIME: Duration = Duration::from_secs(5 * 60);
 
-/// The largest body of a sign-in, in bytes: one key.
+/// The maximum size of a sign-in request body, in bytes. It holds a single key.
 const MAX_SIGN_IN: usize = 1 << 10;
 
-/// The operations on sessions.
+/// Returns the operations on console sessions.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/console/session", "getConsoleSession", "Shows the session that asks", current)
@@ -69,7 +69,7 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// What needs neither a key nor a session.
+/// Returns the routes that require no authentication.
 pub fn router(options: Options, authenticator: Authenticator) -> Router {
     Router::new().route(SIGN_IN_PATH, post(sign_in).get(ways_to_sign_in)).with_state((Arc::new(options), authenticator))
 }
@@ -152,7 +152,7 @@ struct NewLink {
     /// `admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.
     #[schemars(with = "formats::Role")]
     role: String,
-    /// Who signs in, for the audit log; whoever asks unless given.
+    /// The name that the audit log shows for the session. Defaults to the caller.
     #[schemars(with = "formats::KeyOwner")]
     owner: String,
 }
@@ -242,12 +242,12 @@ struct SignIn {
     key: String,
 }
 
-/// What the sign-in page can offer beside a key.
+/// The sign-in methods that are available in addition to an API key.
 #[derive(Serialize)]
 struct WaysToSignIn {
     /// Whether `/console/login` leads to an OpenID provider.
     provider: bool,
-    /// Without a quorum, only a link from the socket signs in. `/readyz` reveals the same.
+    /// Without a quorum, only a link from the socket can sign in. `/readyz` already exposes this value.
     quorum: bool,
 }
 
@@ -256,7 +256,7 @@ async fn ways_to_sign_in(State((options, _)): State<(Arc<Options>, Authenticator
     Json(WaysToSignIn { provider: options.has_provider.get(), quorum })
 }
 
-/// Begins a session with a link's key or an API key. Wrong ones count against the address, as elsewhere.
+/// Starts a session from a sign-in link or an API key. Failures count toward the address's rate limit.
 async fn sign_in(
     State((options, authenticator)): State<(Arc<Options>, Authenticator)>,
     attempts: Option<Extension<AuthAttempts>>,
@@ -287,7 +287,7 @@ struct SignedIn {
 
 impl SignedIn {
     fn response(self, headers: &HeaderMap) -> Response {
-        // Behind a proxy with TLS this server speaks plain HTTP.
+        // Behind a TLS-terminating proxy, this server uses plain HTTP.
         let has_tls = self.has_tls || headers.get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");
         let secure = if has_tls { "; Secure" } else { "" };
         let cookie = format!(
@@ -357,7 +357,7 @@ fn not_a_key() -> ApiError {
     )
 }
 
-/// Whether this replica knows the session of a request's cookie; `None`: there is none.
+/// Returns whether this replica has the session in the request's cookie, or `None` if there is no cookie.
 pub fn is_known(view: &View, headers: &HeaderMap) -> Option<bool> {
     let text = key_in_cookie(headers)?;
     let id = text.strip_prefix(SESSION_START).and_then(key_parts).map(|(id, _)| id);

@@ -68,7 +68,8 @@ pub(super) async fn end(options: &Options, origin: Origin, id: &str) -> bool {
     true
 }
 
-/// The audit log dates an entry by its write, so the detail has the real time.
+/// Audits an outage session. The entry is timestamped when it is eventually written, so its detail holds the actual
+/// time.
 async fn audit(options: &Options, origin: Origin, action: &str, session: &ConsoleSession) {
     let subject = format!("outage session {} ({})", session.id, session.owner);
     let detail = format!("read-only on replica {}, at {}", options.cluster.id(), Time::now());

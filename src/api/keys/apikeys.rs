@@ -1,4 +1,4 @@
-//! API keys: what lets administrators in over the network.
+//! API keys, which authenticate administrators over the network.
 
 use super::secret::NewKey;
 use crate::auth::{Principal, REVOKED_EVERYWHERE};
@@ -18,14 +18,14 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a key's text starts with.
+/// The prefix of an API key.
 pub const KEY_START: &str = "hskey-api-";
 
-/// How long a key lives whose creation names no `expiration`: 90 days, as the
-/// command line's default is. (Headscale's API makes such keys expired.)
+/// The lifetime of a key that is created without an `expiration`, matching the CLI's default. Headscale's API creates
+/// such keys already expired.
 pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
-/// The operations on API keys.
+/// Returns the operations on API keys.
 pub fn operations() -> Vec<Operation> {
     const REVOKED: &str = "From the answer on, no replica accepts it.";
     vec![
@@ -54,18 +54,18 @@ struct ApiKeysAnswer {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct CreateKey {
-    /// Until when it is good; 90 days from now unless given.
+    /// When the key expires. The default is 90 days from now.
     #[schemars(with = "formats::Time")]
     expiration: Option<jiff::Timestamp>,
     /// `admin` (the default), `network-admin` or `auditor`. `read-only` is an alias of `auditor`.
     #[schemars(with = "formats::Role")]
     role: String,
-    /// Whose key it is, for the record of changes.
+    /// The owner of the key, as shown in the audit log.
     #[schemars(with = "formats::KeyOwner")]
     owner: String,
 }
 
-/// The longest owner of a key, in characters: a name, an address, a team.
+/// The maximum length of an owner label, such as a name, email address or team, in characters.
 const MAX_OWNER: usize = 64;
 
 /// Parses the role of a new API key or sign-in link, which is admin by default.
@@ -79,7 +79,7 @@ pub fn checked_role(text: &str) -> Result<Role, ApiError> {
     }
 }
 
-/// The owner of a key or session, as a request names it.
+/// Validates and trims the owner label of a key or session.
 pub fn checked_owner(owner: &str) -> Result<String, ApiError> {
     if owner.chars().count() > MAX_OWNER || owner.chars().any(char::is_control) {
         let expected = format!("expected at most {MAX_OWNER} characters on one line");
@@ -101,9 +101,9 @@ fn wrong(name: &str, why: impl std::fmt::Display, got: &str) -> ApiError {
     "else" = {"required": ["id"], "properties": {"id": formats::nonzero_id()}},
 ))]
 struct WhichKey {
-    /// The key's prefix, also as it is listed, or the whole key.
+    /// The key's prefix, the masked key as it is listed, or the full key.
     prefix: String,
-    /// Instead of the prefix: the key's id.
+    /// The key's ID, as an alternative to the prefix.
     #[schemars(with = "formats::IdOrEmpty")]
     id: String,
 }
@@ -111,7 +111,7 @@ struct WhichKey {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct KeyId {
-    /// The key's id.
+    /// The key's ID.
     #[schemars(with = "formats::Id", length(min = 1))]
     id: String,
 }
@@ -188,8 +188,7 @@ async fn delete_key(options: &Options, ctx: WriteContext, id: ApiKeyId) -> Resul
     Ok(Json(types::Empty {}))
 }
 
-/// The key that is named by its id, or by its prefix in any form that the API
-/// or the command line shows.
+/// Finds a key by ID, or by its prefix in any form that the API or the CLI displays.
 async fn find(options: &Options, by_id: &str, prefix: &str) -> Result<ApiKeyId, ApiError> {
     let number = if by_id.is_empty() { ApiKeyId(0) } else { id("invalid api key id", by_id)? };
     match (number.0 != 0, !prefix.is_empty()) {

@@ -1,4 +1,4 @@
-//! Pre-authenticated keys: with one, a client joins without anybody's decision.
+//! Auth keys, which register nodes without an interactive login.
 
 use super::secret::NewKey;
 use crate::auth::{self, Permission, Principal, members};
@@ -22,14 +22,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a key's text starts with.
+/// The prefix of an auth key.
 pub const KEY_START: &str = "hskey-auth-";
 
-/// How long a key lives whose creation names no `expiration`: an hour, as the
-/// command line's default is. (Headscale's API makes such keys expired.)
+/// The lifetime of a key that is created without an `expiration`, matching the CLI's default. Headscale's API creates
+/// such keys already expired.
 pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(60 * 60);
 
-/// The operations on pre-authenticated keys.
+/// Returns the operations on auth keys.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/preauthkey", "listPreAuthKeys", "Lists pre-authenticated keys", list)
@@ -62,19 +62,19 @@ struct PreAuthKeysAnswer {
     "else" = {"required": ["user"], "properties": {"user": formats::nonzero_id()}},
 ))]
 struct CreateKey {
-    /// The id of the user to whom its nodes will belong; beside tags, of who makes the key.
+    /// The ID of the user who will own the key's nodes. For a tagged key, the ID of its creator.
     #[schemars(with = "formats::IdOrEmpty")]
     user: String,
-    /// Whether more than one machine may join with it.
+    /// Whether the key can register more than one node.
     reusable: bool,
-    /// Whether its nodes are deleted some time after they went offline.
+    /// Whether the key's nodes are deleted automatically after they go offline.
     ephemeral: bool,
-    /// Whether its nodes need no approval where `devices.approval` is set.
+    /// Whether the key's nodes skip approval when `devices.approval` is set.
     preapproved: bool,
-    /// Until when machines may join with it; an hour from now unless given.
+    /// When the key expires. The default is one hour from now.
     #[schemars(with = "formats::Time")]
     expiration: Option<jiff::Timestamp>,
-    /// The tags that its nodes will have.
+    /// The tags to assign to the key's nodes.
     #[schemars(with = "Vec<formats::Tag>")]
     acl_tags: Vec<String>,
 }
@@ -82,12 +82,12 @@ struct CreateKey {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct WhichKey {
-    /// The key's id.
+    /// The key's ID.
     #[schemars(with = "formats::IdOrEmpty")]
     id: String,
-    /// Instead of the id, for older programs: the key, in full or as it is listed.
+    /// The full or masked key, which older clients send instead of the ID.
     key: String,
-    /// Not looked at; older programs name the key's user.
+    /// Ignored. Older clients send the key's user.
     #[serde(rename = "user")]
     _user: String,
 }
@@ -95,7 +95,7 @@ struct WhichKey {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct KeyId {
-    /// The key's id.
+    /// The key's ID.
     #[schemars(with = "formats::IdOrEmpty")]
     id: String,
 }
@@ -133,7 +133,7 @@ async fn create(
             preapproved: body.preapproved,
         };
         match NewKey::create(&options.cluster, KEY_START, ctx.clone(), command).await {
-            // While replicas are upgraded, a key without its creator is better than none.
+            // During a rolling upgrade, omit the creator rather than fail the request.
             Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if creator.is_some() => creator = None,
             created => break created,
         }
@@ -148,8 +148,8 @@ async fn create(
     }
 }
 
-/// Whom the key's nodes will belong to: its tags, else its user. A user that is
-/// named beside tags is who made the key, and must exist too.
+/// Returns the owner of the key's nodes (its tags, or else its user) and the key's creator. A user given along with
+/// tags is the creator, and must exist.
 fn owner(view: &View, action: &str, body: &CreateKey) -> Result<(Owner, Option<UserId>), ApiError> {
     let user = match body.user.as_str() {
         "" => UserId(0),
@@ -171,7 +171,8 @@ fn owner(view: &View, action: &str, body: &CreateKey) -> Result<(Owner, Option<U
     }
 }
 
-/// Headscale since 0.28 does not look at the filter; programs for older ones add up what they get for each user.
+/// Lists auth keys. Headscale has ignored the user filter since 0.28, but clients written for earlier versions
+/// concatenate the results for each user, so it is applied here.
 async fn list(
     principal: Principal,
     Query(filter): Query<UserParam>,
@@ -225,13 +226,13 @@ async fn destroy(
     Ok(Json(types::Empty {}))
 }
 
-/// The id of the key with this text, in full or as it is listed; 0 if there is none.
+/// Returns the ID of a full or masked key, or 0 if there is no such key.
 fn id_of(view: &View, key: &str) -> AuthKeyId {
     let prefix = key.strip_prefix(KEY_START).map_or("", shown_part);
     view.pre_auth_key_by_prefix(prefix).map_or(AuthKeyId(0), |key| key.id)
 }
 
-/// No id is 0, which no key has: the same answer as for any unknown id.
+/// Parses a key ID. An empty string becomes 0, which no key has, so it is handled like any other unknown ID.
 fn key_id(text: &str) -> Result<AuthKeyId, ApiError> {
     if text.is_empty() { Ok(AuthKeyId(0)) } else { id("invalid pre-auth key id", text) }
 }

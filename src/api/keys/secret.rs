@@ -17,8 +17,8 @@ pub struct NewKey {
     pub prefix: String,
     /// 64 hex digits.
     secret: Sensitive<String>,
-    /// For a retry, the lifetime that the first request gave the key. A default that depends on the current time has to
-    /// be replaced by it, or the retry would be another command.
+    /// On a retry, the lifetime from the original request. It must replace any default that depends on the current
+    /// time, or the retry would produce a different command.
     pub original: Option<Lifetime>,
 }
 
@@ -95,8 +95,8 @@ fn created_key(done: &Done) -> Option<(&str, Option<Lifetime>)> {
     }
 }
 
-/// Randomness for a command: derived for a request with an `Idempotency-Key`, so
-/// that its repetition is the same command.
+/// Returns a random seed for a command. With an `Idempotency-Key`, the seed is derived from the key, so that a retry
+/// produces the same command.
 pub fn seed(cluster: &Cluster, label: &str, ctx: &WriteContext) -> u64 {
     match &ctx.0.idempotency_key {
         None => rand::random(),

@@ -16,10 +16,10 @@ use serde::Deserialize;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// In characters.
+/// The maximum length of a reservation's comment, in characters.
 const MAX_COMMENT: usize = 200;
 
-/// The operations on addresses.
+/// Returns the operations on addresses.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/node/{nodeId}/ip", "setNodeAddresses", "Changes a node's addresses", assign),
@@ -32,17 +32,17 @@ pub fn operations() -> Vec<Operation> {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Addresses {
-    /// The new IPv4 address; unchanged unless given.
+    /// The new IPv4 address. Omit it to keep the current one.
     ipv4: String,
-    /// The new IPv6 address; unchanged unless given.
+    /// The new IPv6 address. Omit it to keep the current one.
     ipv6: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct NewReservation {
-    /// A prefix, or one address.
+    /// A CIDR prefix or a single address.
     prefix: String,
-    /// What it is for.
+    /// The purpose of the reservation.
     #[serde(default)]
     comment: String,
 }
@@ -50,7 +50,7 @@ struct NewReservation {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct WhichReservation {
-    /// A prefix, or one address.
+    /// A CIDR prefix or a single address.
     #[schemars(length(min = 1))]
     prefix: String,
 }

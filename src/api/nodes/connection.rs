@@ -1,4 +1,4 @@
-//! How a node is connected.
+//! Reports a node's connection details.
 
 use crate::Options;
 use crate::rest::problem::ApiError;
@@ -14,20 +14,20 @@ use std::sync::Arc;
 
 #[derive(JsonSchema, Serialize)]
 pub struct NodeConnection {
-    /// The replicas to which it is connected now.
+    /// The replicas that the node is currently connected to.
     replicas: BTreeSet<u64>,
-    /// The relay through which others reach it at first; `null`: it has reported none yet.
+    /// The node's home relay, or `null` if it has not reported one.
     relay: Option<HomeRelay>,
-    /// Where its peers try to reach it directly.
+    /// The endpoints that peers try for a direct connection.
     endpoints: Vec<String>,
-    /// What its client shows to its user.
+    /// The messages that the client displays to its user.
     messages: Vec<String>,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct HomeRelay {
     region: u32,
-    /// Empty if this replica knows no such region.
+    /// The name of the region. Empty if the region is unknown to this replica.
     name: String,
 }
 
@@ -52,7 +52,7 @@ pub async fn show(
     }))
 }
 
-/// The name of a region of a replica's own relay, or of one in the map of other relays.
+/// Looks up a region's name among the built-in relays, and then in the external DERP map.
 fn region_name(view: &State, local: Option<&LocalSettings>, region: u32) -> String {
     let own = view.replicas().filter_map(|replica| replica.relay.as_ref()).find(|relay| relay.region_id == region);
     let elsewhere = || Some(local?.derp_map.borrow().regions.get(&region)?.region_name.clone());

@@ -1,4 +1,4 @@
-//! Pending logins: somebody decides what becomes of a machine that asked.
+//! Registers, approves and rejects pending logins.
 
 use super::NodeAnswer;
 use super::routes;
@@ -27,10 +27,10 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a login that `debug/node` makes waits: as long as a real one.
+/// The lifetime of a login that `debug/node` creates, which matches that of a real one.
 const DEBUG_LOGIN_LIFETIME: Duration = Duration::from_secs(15 * 60);
 
-/// The operations on pending logins.
+/// Returns the operations on pending logins.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/auth/register", "authRegister", "Lets a machine join that waits for it", auth_register)
@@ -47,22 +47,22 @@ pub fn operations() -> Vec<Operation> {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Register {
-    /// The name of the user who answers for it.
+    /// The name of the user to register the node for.
     #[schemars(length(min = 1))]
     user: String,
-    /// The last part of the address that the machine shows.
+    /// The last path segment of the node's login URL.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     auth_id: String,
 }
 
-/// The older form.
+/// The parameters of the legacy registration endpoint.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct RegisterByKey {
-    /// The name of the user who answers for it.
+    /// The name of the user to register the node for.
     #[schemars(length(min = 1))]
     user: String,
-    /// The last part of the address that the machine shows.
+    /// The last path segment of the node's login URL.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     key: String,
 }
@@ -70,7 +70,7 @@ struct RegisterByKey {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Decide {
-    /// The last part of the address that the machine shows.
+    /// The last path segment of the node's login URL.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     auth_id: String,
 }
@@ -84,7 +84,7 @@ async fn auth_register(
     register(&options, &principal, ctx, &body.user, &body.auth_id).await
 }
 
-/// The older form, which the registration page shows; its arguments are in the query.
+/// Handles the legacy endpoint, which takes query parameters. The registration page shows this form.
 async fn node_register(
     State(options): State<Arc<Options>>,
     principal: Principal,
@@ -137,8 +137,8 @@ async fn register(
     }
 }
 
-/// Whom a node will belong to: the tags that its client asked for, all of which the user
-/// must be allowed to give, or the user.
+/// Returns the owner of a new node: the tags that it requested, or else the user. The user must own every requested
+/// tag.
 pub fn owner_of_login(policy: &PolicyView, view: &View, user: UserId, login: &PendingLogin) -> Result<Owner, Refused> {
     let mut tags = BTreeSet::new();
     let mut refused = Vec::new();
@@ -172,7 +172,7 @@ async fn reject(
     decide(&options, author, ctx, &body.auth_id, false).await
 }
 
-/// About an SSH session, or about a login.
+/// Approves or rejects a pending SSH session or login.
 async fn decide(
     options: &Options,
     author: RequestAuthor,
@@ -201,18 +201,18 @@ struct DebugCreate {
     /// The name of a user.
     #[schemars(length(min = 1))]
     user: String,
-    /// The id that the login will have.
+    /// The ID to assign to the login.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     key: String,
-    /// The machine's name.
+    /// The node's name.
     name: String,
-    /// The routes that it offers.
+    /// The routes that the node advertises.
     #[schemars(with = "Vec<formats::Prefix>")]
     routes: Vec<String>,
 }
 
-/// A login as if a machine had asked, for trying things out: it has keys that
-/// nobody holds. The answer shows what `auth register` would make of it.
+/// Creates a fake pending login with throwaway keys, for testing. The response previews the node that `auth register`
+/// would create.
 async fn debug_create(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,

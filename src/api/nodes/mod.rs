@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The operations on nodes.
+/// Returns the operations on nodes.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/node", "listNodes", "Lists nodes", list)
@@ -63,19 +63,18 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// A node with its tags under the names that they had up to Headscale 0.27, where older programs
-/// look for them.
+/// A node, including the legacy tag fields that clients of Headscale 0.27 and earlier read.
 #[derive(JsonSchema, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Node")]
 pub struct ShownNode {
     #[serde(flatten)]
     node: types::Node,
-    /// For older programs: the same as `tags`.
+    /// The same as `tags`. Kept for older clients.
     forced_tags: Vec<String>,
-    /// For older programs: always empty.
+    /// Always empty. Kept for older clients.
     valid_tags: Vec<String>,
-    /// For older programs: always empty.
+    /// Always empty. Kept for older clients.
     invalid_tags: Vec<String>,
 }
 
@@ -85,14 +84,14 @@ impl From<types::Node> for ShownNode {
     }
 }
 
-/// An answer with one node.
+/// A response that contains one node.
 #[derive(JsonSchema, Serialize)]
 pub struct NodeAnswer {
     pub node: ShownNode,
 }
 
 impl NodeAnswer {
-    /// The node, if it is (still) there.
+    /// Returns the response for a node, or 404 if it does not exist.
     pub fn of(view: &View, id: NodeId) -> Result<Json<Self>, ApiError> {
         let node = view.node(id).ok_or_else(|| ApiError::not_found("node not found"))?;
         Ok(Json(Self { node: render::node(view, node).into() }))
@@ -116,17 +115,17 @@ struct BackfillAnswer {
     "then" = {"properties": {"expiry": {"type": "null"}}},
 ))]
 struct ExpireNode {
-    /// Until when.
+    /// When the node key expires.
     #[schemars(with = "formats::Time")]
     expiry: Option<jiff::Timestamp>,
-    /// For good; `expiry` cannot be given then.
+    /// Disables key expiry. Cannot be combined with `expiry`.
     disable_expiry: bool,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct SetTags {
-    /// All tags that it has from now on.
+    /// The tags that replace the node's current tags.
     #[schemars(with = "Vec<formats::Tag>", length(min = 1))]
     pub tags: Vec<String>,
 }
@@ -134,7 +133,7 @@ pub struct SetTags {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct SetRoutes {
-    /// All routes of the node that others may use from now on.
+    /// The routes that replace the node's currently approved routes.
     #[schemars(with = "Vec<formats::Prefix>")]
     routes: Vec<String>,
 }
@@ -142,12 +141,12 @@ pub struct SetRoutes {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Confirmation {
-    /// Has to be true.
+    /// Must be true.
     #[schemars(extend("const" = true))]
     confirmed: bool,
 }
 
-/// All nodes, or a user's own; `tagged-devices` names the tagged ones.
+/// Lists all nodes, or those of one user. The user `tagged-devices` selects tagged nodes.
 async fn list(
     principal: Principal,
     Query(filter): Query<UserParam>,
@@ -196,7 +195,8 @@ pub async fn destroy(
     }
 }
 
-/// With neither body nor query: now. Headscale 0.29 has the same properties in the query.
+/// Sets a node's key expiry, which defaults to now. Also accepts the fields as query parameters, as Headscale 0.29
+/// does.
 async fn expire(
     State(options): State<Arc<Options>>,
     principal: Principal,
@@ -228,7 +228,7 @@ async fn expire(
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Approval {
-    /// Takes the access away until the next approval.
+    /// Revokes the node's access until it is approved again.
     revoke: bool,
 }
 
@@ -253,7 +253,7 @@ pub async fn rename(
     write(&options, ctx, "renaming node", id, command).await
 }
 
-/// Replaces the tags. An administrator may give any tag that the policy defines.
+/// Replaces a node's tags. An administrator may assign any tag that the policy defines.
 pub async fn set_tags(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
@@ -287,7 +287,7 @@ pub async fn set_tags(
     NodeAnswer::of(&options.cluster.view(), id)
 }
 
-/// Replaces the approved set; an exit route of one family stands for both.
+/// Replaces a node's approved routes. Approving an exit route for one address family approves both.
 pub async fn approve_routes(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
@@ -333,7 +333,7 @@ pub async fn write(
     NodeAnswer::of(&options.cluster.view(), id)
 }
 
-/// Some operations say `node not found` and nothing else.
+/// Converts a write error for the operations that report a bare `node not found`.
 fn without_action(action: &str, error: WriteError) -> ApiError {
     match error {
         WriteError::Refused(Refused::NodeNotFound) => ApiError::not_found("node not found"),
@@ -341,7 +341,7 @@ fn without_action(action: &str, error: WriteError) -> ApiError {
     }
 }
 
-/// A node's id in a path; the fault in Headscale's words.
+/// Parses a node ID from a path, with the same error message as Headscale.
 pub fn node_id(text: &str) -> Result<NodeId, ApiError> {
     crate::rest::request::read_id(text)
         .map_err(|reason| ApiError::bad_request(format!("type mismatch, parameter: node_id, error: {reason}")))

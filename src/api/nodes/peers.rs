@@ -1,4 +1,4 @@
-//! Which nodes reach a node, and which it reaches.
+//! Lists a node's peers and the ports that are open in each direction.
 
 use super::node_id;
 use crate::Options;
@@ -11,12 +11,12 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::sync::Arc;
 
-/// People read this list. For other peers there is `policy explain`.
+/// Keeps the list readable. `policy explain` covers the remaining peers.
 const MAX_LISTED: usize = 100;
 
 #[derive(JsonSchema, Serialize)]
 pub struct NodePeers {
-    /// The first 100 by id.
+    /// The first 100 peers, ordered by ID.
     peers: Vec<PeerAccess>,
     total: usize,
 }
@@ -25,15 +25,15 @@ pub struct NodePeers {
 struct PeerAccess {
     id: String,
     name: String,
-    /// From the peer to the node.
+    /// The ports that the peer can reach on the node.
     inbound: Vec<OpenPorts>,
-    /// From the node to the peer.
+    /// The ports that the node can reach on the peer.
     outbound: Vec<OpenPorts>,
 }
 
 #[derive(JsonSchema, Serialize)]
 struct OpenPorts {
-    /// The number of an IP protocol; `null`: TCP, UDP and ICMP.
+    /// The IP protocol number, or `null` for TCP, UDP and ICMP.
     protocol: Option<u8>,
     first: u16,
     last: u16,

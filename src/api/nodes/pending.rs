@@ -1,4 +1,4 @@
-//! What waits for an administrator's decision.
+//! Lists the logins and SSH sessions that are awaiting approval.
 
 use crate::auth::{Permission, Principal};
 use crate::rest::formats;
@@ -12,7 +12,8 @@ use quorumscale_state::{AuthId, LoginDecision, NodeId, SshVerdict, State as View
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// The operation. An id is enough to ask for a login's page, so it is for those who may decide.
+/// Returns the list operation. An auth ID is enough to open a login page, so listing requires permission to register
+/// nodes.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/auth", "listPendingAuth", "Lists logins and SSH sessions that wait for a decision", list)
@@ -24,7 +25,7 @@ pub fn operations() -> Vec<Operation> {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Filter {
-    /// Only this one: the last part of the address that it shows.
+    /// Returns only the entry with this ID, which is the last path segment of its login URL.
     #[schemars(with = "formats::AuthId")]
     auth_id: Option<String>,
 }
@@ -36,7 +37,7 @@ async fn list(
 ) -> Result<Json<types::PendingAuthList>, ApiError> {
     let wanted = auth_id.map(|text| text.parse::<AuthId>()).transpose();
     let wanted = wanted.map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;
-    // A new machine is nobody's yet: a member may see it who has the link that it shows.
+    // A new node has no owner yet, so a member can see it only by presenting the ID from its login URL.
     let sees_all = principal.member().is_none();
     let is_wanted = |id: &AuthId| wanted.as_ref().map_or(sees_all, |wanted| wanted == id);
     let now = Time::now().max(view.clock());
@@ -54,7 +55,7 @@ async fn list(
         ..types::PendingAuth::default()
     });
     let checks = view.ssh_checks().filter(|check| check.verdict == SshVerdict::Waiting && now < check.deadline);
-    // A member lets a session through by logging in anew at the provider, on the page that it shows.
+    // Members approve an SSH session by reauthenticating with the identity provider at the URL that it prints.
     let checks = checks.filter(|check| sees_all && is_wanted(&check.id)).map(|check| types::PendingAuth {
         auth_id: check.id.to_string(),
         kind: "ssh".into(),

@@ -1,10 +1,10 @@
-//! Reads routes that an administrator approves.
+//! Parses the routes that an administrator approves.
 
 use ipnet::IpNet;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// A text is no route; where Go has words for it, they are Go's.
+/// An invalid route. The messages match Go's where an equivalent exists.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RouteError {
     #[error("netip.ParsePrefix({0:?}): no '/'")]
@@ -15,13 +15,13 @@ pub enum RouteError {
     Bits(String, String),
     #[error("netip.ParsePrefix({0:?}): prefix length out of range")]
     Range(String),
-    /// Clients refuse to announce such a route, so approving it would never do anything.
+    /// Clients refuse to advertise such a route, so approving it would have no effect.
     #[error("{0} has non-address bits set: did you mean {1}?")]
     HostBits(String, IpNet),
 }
 
-/// The routes as a set; `0.0.0.0/0` and `::/0` come together, since clients
-/// take a node as an exit node only with both.
+/// Parses a set of routes. Either of `0.0.0.0/0` and `::/0` implies the other, because clients require both of an exit
+/// node.
 pub fn parse(texts: &[String]) -> Result<BTreeSet<IpNet>, RouteError> {
     let mut routes = BTreeSet::new();
     for text in texts {

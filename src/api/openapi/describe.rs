@@ -1,4 +1,4 @@
-//! What the parts of an operation's signature tell of it.
+//! Derives an operation's OpenAPI description from its handler's signature.
 
 use crate::Options;
 use crate::auth::CurrentSession;
@@ -16,21 +16,21 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A part of an operation's signature: what it reads of the request, or what it answers.
+/// An extractor or response type that contributes to an operation's description.
 pub trait Describe {
-    /// Adds what it knows.
+    /// Adds this type's parameters, schemas and errors to the draft.
     fn describe(draft: &mut Draft);
 }
 
-/// What is known of an operation so far.
+/// An operation's description while it is being built.
 pub struct Draft<'g> {
     pub schemas: &'g mut SchemaGenerator,
     pub parameters: Vec<Value>,
     pub body: Option<Value>,
     pub body_is_required: bool,
-    /// The content of a good answer: its media type, and its schema.
+    /// The media type and schema of a successful response.
     pub answer: (&'static str, Value),
-    /// The statuses of errors that it may answer.
+    /// The error statuses that the operation can return.
     pub errors: BTreeSet<u16>,
 }
 
@@ -42,7 +42,7 @@ impl Describe for RequestAuthor {
     fn describe(_: &mut Draft) {}
 }
 
-/// A console session has its cookie, which the description of sign-in tells of.
+/// Adds no parameter, because the session cookie is documented under sign-in.
 impl Describe for Option<Extension<CurrentSession>> {
     fn describe(draft: &mut Draft) {
         draft.errors.insert(404);
@@ -57,17 +57,17 @@ impl<T> Describe for LegacyParams<T> {
     fn describe(_: &mut Draft) {}
 }
 
-/// [`ReadState`] has it, too.
+/// Adds nothing, because [`ReadState`] documents the parameter.
 impl Describe for AllowStale {
     fn describe(_: &mut Draft) {}
 }
 
-/// Of a body that is read by other means, as Tailscale's operations do, which are not described.
+/// Adds nothing. Raw requests are used by Tailscale's operations, which the document omits.
 impl Describe for Request {
     fn describe(_: &mut Draft) {}
 }
 
-/// The path itself has the names.
+/// Adds only errors. The parameter names come from the path template.
 impl<T> Describe for Path<T> {
     fn describe(draft: &mut Draft) {
         draft.errors.extend([400, 404]);

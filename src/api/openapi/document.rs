@@ -1,4 +1,4 @@
-//! The whole description.
+//! Assembles the OpenAPI document.
 
 use super::describe::{Draft, in_url};
 use crate::ROOT;
@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 const ABOUT: &str = "Headscale's operations, and those of a cluster. Every replica answers all of them. Errors are \
     `application/problem+json`, with `code` and `message` for clients of Headscale 0.29.";
 
-/// OpenAPI 3.1 of these operations.
+/// Builds an OpenAPI 3.1 document for the operations.
 pub fn write(operations: &[Operation]) -> Value {
     let mut schemas = SchemaSettings::draft2020_12()
         .for_serialize()
@@ -63,7 +63,7 @@ fn describe(
         body: None,
         body_is_required: false,
         answer: ("", Value::Null),
-        // No key, too many wrong ones, no quorum.
+        // Any operation can fail on authentication, rate limiting or a lost quorum.
         errors: BTreeSet::from([401, 429, 503]),
     };
     if operation.permissions.iter().all(|permission| permission.least_role() > Role::Auditor) {
@@ -101,7 +101,7 @@ fn describe(
     described
 }
 
-/// The group of a path, by Headscale's names.
+/// Returns the OpenAPI tag of a path, using Headscale's names.
 fn tag(path: &str) -> &'static str {
     match path.split('/').nth(1).unwrap_or_default() {
         "user" => "Users",
@@ -116,7 +116,7 @@ fn tag(path: &str) -> &'static str {
     }
 }
 
-/// What a path has in braces: names and prefixes, else ids.
+/// Returns the parameters of a path template. All except names and prefixes are IDs.
 fn path_parameters(path: &str) -> Vec<Value> {
     let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
     let schema = |name: &str| match name {
@@ -128,8 +128,8 @@ fn path_parameters(path: &str) -> Vec<Value> {
     names.map(|name| json!({"name": name, "in": "path", "required": true, "schema": in_url(&schema(name))})).collect()
 }
 
-/// Says what the names of properties say: `createdAt` is a time, `id` a number of 64 bits.
-/// Defaults are what this program's own command line assumes, not a promise.
+/// Infers formats from property names: `createdAt` is a timestamp, and `id` is a 64-bit integer. Also removes defaults,
+/// which exist for our CLI and are not part of the API contract.
 fn tidy(schema: &mut Schema) {
     schema.remove("default");
     let Some(Value::Object(properties)) = schema.get_mut("properties") else { return };

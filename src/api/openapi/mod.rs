@@ -1,13 +1,12 @@
-//! The API's description, OpenAPI 3.1, made from the operations themselves: their paths,
-//! their functions' signatures, and the schemas derived from their request and response types.
+//! The OpenAPI 3.1 document, generated from the operations' paths, handler signatures, and request and response types.
 //!
-//! | Path | What |
+//! | Path | Contents |
 //! |---|---|
-//! | `/api/v1/openapi.json`, `/api/v1/openapi.yaml` | the description |
-//! | `/api/v1/docs` | the same as a page |
-//! | `/swagger`, `/swagger/v1/openapiv2.json` | where Headscale 0.29 had them; they lead to the others |
+//! | `/api/v1/openapi.json`, `/api/v1/openapi.yaml` | the document |
+//! | `/api/v1/docs` | the document as an HTML page |
+//! | `/swagger`, `/swagger/v1/openapiv2.json` | redirects from the paths that Headscale 0.29 used |
 //!
-//! Nobody needs a key for these.
+//! These paths require no authentication.
 
 mod describe;
 mod document;
@@ -24,12 +23,12 @@ use axum::routing::get;
 use serde_json::Value;
 use std::sync::LazyLock;
 
-/// The description of these operations.
+/// Returns the OpenAPI document for the operations.
 pub fn document(operations: &[Operation]) -> Value {
     document::write(operations)
 }
 
-/// Serves it, in all forms.
+/// Returns the routes that serve the document in each format.
 pub fn router() -> Router {
     static DOCUMENT: LazyLock<Value> = LazyLock::new(|| document(&crate::operations()));
     static JSON: LazyLock<String> = LazyLock::new(|| DOCUMENT.to_string());

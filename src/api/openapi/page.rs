@@ -1,11 +1,11 @@
-//! The description for people: a page that needs nothing from elsewhere.
+//! Renders the OpenAPI document as a self-contained HTML page.
 
 use quorumscale_web::{Page, escape};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// All operations by group.
+/// Renders all operations, grouped by tag.
 pub fn page(document: &Value) -> Page {
     let mut groups: BTreeMap<&str, String> = BTreeMap::new();
     for (path, methods) in document["paths"].as_object().into_iter().flatten() {

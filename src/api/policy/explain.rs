@@ -1,6 +1,6 @@
-//! Questions about the policy: do its tests pass, who gains and loses access with it, and why does it say what it says.
+//! Runs policy tests, compares policies, and explains access decisions.
 //!
-//! They read, but are `POST`s: a policy that is not in force may come along.
+//! These operations are read-only, but use `POST` because the request may include a policy to evaluate.
 
 use super::workers::READS;
 use super::{examine, refused};
@@ -18,7 +18,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// The operations; explanations are an [`Explanation`].
+/// Returns the test, comparison and explanation operations. The last of these respond with an [`Explanation`].
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/policy/test", "testPolicy", "Runs the policy's tests", test)
@@ -39,7 +39,7 @@ pub fn operations() -> Vec<Operation> {
 
 #[derive(Deserialize, JsonSchema)]
 struct Test {
-    /// A text to ask instead of the policy in force.
+    /// A policy to evaluate instead of the active one.
     #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
 }
@@ -51,7 +51,7 @@ async fn test(ReadState(view): ReadState, OptionalBody(body): OptionalBody<Test>
 
 #[derive(Deserialize, JsonSchema)]
 struct Proposed {
-    /// The text that would be put in force.
+    /// The proposed policy.
     #[schemars(with = "formats::Policy")]
     policy: String,
 }
@@ -85,14 +85,14 @@ async fn compare(
 
 #[derive(Deserialize, JsonSchema)]
 struct Access {
-    /// Who, as in a policy: a user, a tag, a node, an address.
+    /// The source, in policy syntax: a user, tag, node or address.
     source: String,
-    /// To whom and to which port: `server:443`.
+    /// The destination and port, such as `server:443`.
     destination: String,
-    /// `tcp` unless given.
+    /// The protocol. The default is `tcp`.
     #[serde(default)]
     protocol: String,
-    /// A text to ask instead of the policy in force.
+    /// A policy to evaluate instead of the active one.
     #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
 }
@@ -104,11 +104,11 @@ async fn access(ReadState(view): ReadState, Body(body): Body<Access>) -> Result<
 
 #[derive(Deserialize, JsonSchema)]
 struct Ssh {
-    /// Who, as in a policy: a user, a tag, a node, an address.
+    /// The source, in policy syntax: a user, tag, node or address.
     source: String,
-    /// As whom and where: `root@server`.
+    /// The SSH user and destination, such as `root@server`.
     destination: String,
-    /// A text to ask instead of the policy in force.
+    /// A policy to evaluate instead of the active one.
     #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
 }
@@ -120,11 +120,11 @@ async fn ssh(ReadState(view): ReadState, Body(body): Body<Ssh>) -> Result<Json<E
 
 #[derive(Deserialize, JsonSchema)]
 struct Route {
-    /// The route: `10.0.0.0/8`.
+    /// The route, such as `10.0.0.0/8`.
     prefix: String,
-    /// The node that offers it, by name or id.
+    /// The name or ID of the node that advertises the route.
     node: String,
-    /// A text to ask instead of the policy in force.
+    /// A policy to evaluate instead of the active one.
     #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
 }
@@ -139,9 +139,9 @@ struct Tag {
     /// The tag.
     #[schemars(with = "formats::Tag")]
     tag: String,
-    /// By name, e-mail address or id.
+    /// The user's name, email address or ID.
     user: String,
-    /// A text to ask instead of the policy in force.
+    /// A policy to evaluate instead of the active one.
     #[schemars(with = "Option<formats::Policy>")]
     policy: Option<String>,
 }
@@ -156,12 +156,12 @@ async fn answer(view: Arc<View>, policy: Option<String>, question: Question) -> 
     match READS.run(view, move |view, budget| explain_within(&text(view, policy), view, &question, budget)).await? {
         Ok(explanation) => Ok(Json(explanation)),
         Err(ExplainError::Policy(error)) => Err(refused(ACTION, &error)),
-        // It names something that is not there.
+        // The request refers to something that does not exist.
         Err(error @ ExplainError::Question(_)) => Err(ApiError::not_found(ACTION).because(error)),
     }
 }
 
-/// What is asked about; no policy at all allows everything, as an empty one does.
+/// Returns the given policy, or else the active one. A missing policy is treated as empty, which allows all traffic.
 fn text(view: &View, given: Option<String>) -> String {
     given.unwrap_or_else(|| view.policy().map_or_else(String::new, |policy| policy.text.clone()))
 }

@@ -1,4 +1,4 @@
-//! Earlier policies: which there are, how they differ, and the way back to one.
+//! Lists, compares and restores policy versions.
 
 use super::workers::READS;
 use super::{examine_for_write, refuse_in_file_mode, refused};
@@ -18,10 +18,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long the search for a short difference may take; after that a longer one is shown.
+/// How long to search for a minimal diff before settling for a longer one.
 const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The operations on earlier policies.
+/// Returns the operations on the policy history.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/policy/history", "listPolicies", "Lists the policies that are kept", history)
@@ -35,16 +35,16 @@ pub fn operations() -> Vec<Operation> {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Versions {
-    /// The older version; the one before `to` unless given.
+    /// The older version. Defaults to the version before `to`.
     #[schemars(with = "formats::IdOrEmpty")]
     from: String,
-    /// The newer version; the one in force unless given.
+    /// The newer version. Defaults to the active version.
     #[schemars(with = "formats::IdOrEmpty")]
     to: String,
 }
 
 async fn history(ReadState(view): ReadState) -> Result<Json<types::PolicyHistory>, ApiError> {
-    // The summaries read every text that is kept.
+    // Computing the summaries reads every stored version.
     READS.run(view, |view, _| versions(view)).await.map(Json)
 }
 
@@ -84,7 +84,7 @@ async fn diff(
 
 #[derive(Deserialize, JsonSchema)]
 struct Rollback {
-    /// Which one.
+    /// The version to restore.
     #[schemars(with = "formats::Id")]
     version: String,
 }
@@ -146,7 +146,7 @@ fn with_text(policy: &Arc<PolicyText>) -> types::PolicyOfVersion {
     }
 }
 
-/// What it changed, in a few words.
+/// Summarizes the changes in a policy version.
 fn summary(policy: &PolicyText, before: Option<&Arc<PolicyText>>) -> String {
     let restores = policy.restores.map_or_else(String::new, |version| format!("restores version {version}, "));
     let changed = match before {
@@ -160,7 +160,7 @@ fn summary(policy: &PolicyText, before: Option<&Arc<PolicyText>>) -> String {
     restores + &changed
 }
 
-/// How many lines the new text has that the old one has not, and the other way round.
+/// Returns the numbers of added and removed lines, ignoring their order.
 fn changed_lines(old: &str, new: &str) -> (usize, usize) {
     let mut lines: HashMap<&str, i64> = HashMap::new();
     new.lines().for_each(|line| *lines.entry(line).or_default() += 1);
@@ -170,7 +170,7 @@ fn changed_lines(old: &str, new: &str) -> (usize, usize) {
     (added.unsigned_abs() as usize, removed.unsigned_abs() as usize)
 }
 
-/// Empty: they are the same.
+/// Returns a unified diff, which is empty if the policies are identical.
 fn unified(old: &PolicyText, new: &PolicyText) -> String {
     let diff = similar::TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(&*old.text, &*new.text);
     let (from, to) = (format!("version {}", old.version), format!("version {}", new.version));

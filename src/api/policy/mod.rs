@@ -1,4 +1,4 @@
-//! The policy.
+//! Reads, validates and sets the policy.
 
 pub mod explain;
 pub mod history;
@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use workers::{READS, WRITES};
 
-/// The operations on the policy.
+/// Returns the operations on the policy.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/policy", "getPolicy", "Shows the policy in force", show),
@@ -41,7 +41,7 @@ struct PolicyAnswer {
 impl PolicyAnswer {
     fn of(view: &View) -> Result<Json<Self>, ApiError> {
         let policy = view.policy().ok_or_else(|| {
-            // Headscale's words, by which programs know it; its status is 500, as if the server had failed.
+            // Clients match on Headscale's message, so keep it. Headscale itself returns it with status 500.
             ApiError::not_found("loading ACL from database").because("acl policy not found")
         })?;
         Ok(Json(Self { policy: policy.text.clone(), updated_at: policy.updated.to_string() }))
@@ -51,12 +51,12 @@ impl PolicyAnswer {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct PolicyBody {
-    /// The text, as HuJSON.
+    /// The policy in HuJSON format.
     #[schemars(with = "formats::Policy")]
     policy: String,
 }
 
-/// The policy in force, also where it came from a file.
+/// Returns the active policy, even if it was loaded from a file.
 async fn show(ReadState(view): ReadState) -> Result<Json<PolicyAnswer>, ApiError> {
     PolicyAnswer::of(&view)
 }
@@ -78,16 +78,16 @@ async fn set(
     PolicyAnswer::of(&options.cluster.view())
 }
 
-/// Looks at a text as [`set`] would.
+/// Validates a policy as [`set`] does, without applying it.
 async fn check(ReadState(view): ReadState, Body(body): Body<PolicyBody>) -> Result<Json<types::Empty>, ApiError> {
     match READS.run(view, move |view, budget| examine(view, &body.policy, budget)).await? {
         Ok(()) => Ok(Json(types::Empty {})),
-        // Headscale says it twice.
+        // Headscale repeats the error in both the detail and the cause.
         Err(error) => Err(refused(error.to_string(), &error)),
     }
 }
 
-/// In Headscale's words, and what to do instead.
+/// Refuses a policy change in file mode, with Headscale's message and a hint.
 pub fn refuse_in_file_mode(options: &Options) -> Result<(), ApiError> {
     const DISABLED: &str = "update is disabled for modes other than 'database'";
     match options.policy_mode {
@@ -98,13 +98,15 @@ pub fn refuse_in_file_mode(options: &Options) -> Result<(), ApiError> {
     }
 }
 
-/// A policy that is not taken. The request is a good one, so it is 409; Headscale has 500 up to 0.29, then 400.
+/// Returns the error for a rejected policy. The request itself is well-formed, so the status is 409. Headscale returns
+/// 500 up to 0.29, and 400 in later versions.
 pub fn refused(action: impl Into<String>, error: &PolicyError) -> ApiError {
     ApiError::conflict(action).because(error)
 }
 
-/// In Headscale's words for a text that is JSON, but no policy. Headplane looks for them, or for `parsing HuJSON:`, to
-/// show a fault beside its editor; other errors replace the whole page, and what was typed there.
+/// Adds Headscale's prefix to the error for valid JSON that is not a valid policy. Headplane looks for this prefix, or
+/// for `parsing HuJSON:`, to show the error next to its editor. Any other error replaces the page and discards the
+/// user's edits.
 fn parse_error_text(error: PolicyError) -> PolicyError {
     match error.invalid_content() {
         Some(reason) => PolicyError(format!("parsing policy from bytes: {reason}")),
@@ -112,8 +114,8 @@ fn parse_error_text(error: PolicyError) -> PolicyError {
     }
 }
 
-/// Whether the text is a policy that would act as it says. An empty one would open the whole tailnet, and comes from
-/// programs that failed.
+/// Validates a policy against the current state. Rejects an empty policy, which would open the whole tailnet and
+/// usually comes from a failed script.
 pub fn examine(view: &View, text: &str, budget: &Budget) -> Result<(), PolicyError> {
     Policy::check_within(text, view, budget)?;
     Policy::refuse_empty(text)

@@ -15,14 +15,13 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use std::time::Duration;
 
-/// The largest body that is read, in bytes: a policy is the largest thing that
-/// is sent, and every replica keeps it in its log.
+/// The default limit on a request body, in bytes. Policies are the largest regular bodies, and every replica stores
+/// them in its log.
 pub const MAX_BODY: usize = 1 << 20;
 
-/// How much of a body that is too large is read and thrown away, so that its
-/// sender sees the answer.
+/// How much of an oversized body is drained so that the client receives the error response.
 const MAX_DISCARD: usize = 64 << 20;
-/// How long that may take.
+/// The time limit for draining an oversized body.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Extracts a JSON object of at most `LIMIT` bytes.
@@ -51,13 +50,13 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequest<S> for Option
     }
 }
 
-/// A body of at most so many bytes, whatever it holds.
+/// Reads a raw body of at most `limit` bytes.
 pub async fn read_up_to(limit: usize, request: Request) -> Result<bytes::Bytes, ApiError> {
     let mut body = request.into_body();
     match Limited::new(&mut body, limit).collect().await {
         Ok(body) => Ok(body.to_bytes()),
         Err(error) if error.is::<LengthLimitError>() => {
-            // Whoever gives up only takes longer to see that its connection is gone.
+            // A timeout is harmless: the client sees a closed connection instead of the error.
             let _ = tokio::time::timeout(DISCARD_TIMEOUT, discard(body)).await;
             let text = format!("request body is too large: at most {limit} bytes are read");
             Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text))
@@ -66,8 +65,7 @@ pub async fn read_up_to(limit: usize, request: Request) -> Result<bytes::Bytes, 
     }
 }
 
-/// Reads on without keeping anything: a client that is still sending when the
-/// connection is closed loses the answer with it.
+/// Drains a body. A client that is still sending when the connection closes would lose the response.
 async fn discard(mut body: axum::body::Body) {
     let mut left = MAX_DISCARD;
     while left > 0 {
@@ -150,19 +148,19 @@ fn mismatch(schema: &Value, value: &Value) -> Option<&'static str> {
     (!is_valid).then_some(expected)
 }
 
-/// A number of 64 bits as text; `7.0` is the same as `7`, as in JSON Schema.
+/// Formats a JSON number as an unsigned 64-bit integer, if it is one. As in JSON Schema, `7.0` equals `7`.
 fn whole(number: &serde_json::Number) -> Option<String> {
-    /// The first float above all such numbers.
+    /// The smallest float above `u64::MAX`.
     const TOO_LARGE: f64 = 18_446_744_073_709_551_616.0;
-    // What is read as a float may be off by its last bit, which in a large one is a part of the whole.
+    // Parsing a float may be off by one bit, which gives a large integer a fractional part.
     let is_whole = |float: &f64| (float - float.round()).abs() <= float * f64::EPSILON;
     let float = number.as_f64().filter(|float| is_whole(float) && (0.0..TOO_LARGE).contains(float));
     number.as_u64().or_else(|| float.map(|float| float.round() as u64)).map(|whole| whole.to_string())
 }
 
-/// The value, short enough for a message.
+/// Formats a value for an error message, truncating it if necessary.
 fn shown(value: &Value) -> String {
-    /// More of a wrong value does not make a message clearer.
+    /// The maximum number of characters to show.
     const SHOWN: usize = 80;
     let text = value.to_string();
     match text.char_indices().nth(SHOWN) {

@@ -1,5 +1,5 @@
-//! An operation as one thing: where it is, who may use it, what does it, and what the
-//! API's description says of it. What it takes and gives is read from its function's signature.
+//! Declares an operation's route, permissions, handler and documentation in one place. The request and response types
+//! are derived from the handler's signature.
 
 use crate::Options;
 use crate::auth::Permission;
@@ -9,20 +9,20 @@ use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter, on};
 use std::sync::Arc;
 
-/// One method of one path.
+/// An HTTP method and path, with its handler.
 pub struct Operation {
     pub method: Method,
-    /// Below `/api/v1`, as axum and OpenAPI both write it.
+    /// The path relative to the API version's root, in the template syntax that axum and OpenAPI share.
     pub path: &'static str,
-    /// The name that generated clients give it: Headscale's, where it has the operation.
+    /// The OpenAPI operation ID, which generated clients use as a method name. Matches Headscale's if it has one.
     pub id: &'static str,
-    /// What it does, in a few words.
+    /// A one-line summary.
     pub summary: &'static str,
-    /// What more there is to know.
+    /// A longer description. May be empty.
     pub more: &'static str,
     /// A caller needs one of these. Empty until the operation or its group names one.
     pub permissions: Vec<Permission>,
-    /// The statuses of errors that do not follow from its signature.
+    /// Error statuses that cannot be derived from the handler's signature.
     pub errors: &'static [u16],
     pub describe: fn(&mut Draft),
     pub route: MethodRouter<Arc<Options>>,
@@ -73,12 +73,12 @@ impl Operation {
         self.needs(permission)
     }
 
-    /// Documents more statuses of errors.
+    /// Documents additional error statuses.
     pub fn errors(self, errors: &'static [u16]) -> Self {
         Self { errors, ..self }
     }
 
-    /// What more there is to know of it.
+    /// Sets the longer description.
     pub fn more(self, more: &'static str) -> Self {
         Self { more, ..self }
     }
@@ -94,9 +94,9 @@ pub fn group(operations: Vec<Operation>, read: Permission, write: Permission) ->
     operations.into_iter().map(complete).collect()
 }
 
-/// A function that answers requests, and can tell what it takes and gives.
+/// A handler whose request and response types can be described in OpenAPI.
 pub trait Endpoint<Parts> {
-    /// Tells it.
+    /// Adds the handler's request and response types to the draft.
     fn describe(draft: &mut Draft);
 }
 

@@ -12,14 +12,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::fmt::Display;
 
-/// When a client should ask again after a 503: an election takes about this long.
+/// How long a client should wait after a 503, which is roughly the duration of an election.
 const RETRY_AFTER_SECONDS: u64 = 2;
 
-/// An error that knows how it looks on the wire.
+/// An error that converts to an HTTP response.
 #[derive(Debug)]
 pub struct ApiError {
     status: StatusCode,
-    /// What was tried, or the whole story where there is no cause.
+    /// The action that failed, or the complete message if there are no causes.
     detail: String,
     causes: Vec<ProblemDetail>,
     /// The value of the `Retry-After` header, in seconds.
@@ -27,60 +27,60 @@ pub struct ApiError {
 }
 
 impl ApiError {
-    /// An error without a cause.
+    /// Creates an error without a cause.
     pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
         let retry_after = (status == StatusCode::SERVICE_UNAVAILABLE).then_some(RETRY_AFTER_SECONDS);
         Self { status, detail: detail.into(), causes: Vec::new(), retry_after }
     }
 
-    /// 400.
+    /// Creates a 400 error.
     pub fn bad_request(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, detail)
     }
 
-    /// 403.
+    /// Creates a 403 error.
     pub fn forbidden(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, detail)
     }
 
-    /// 404.
+    /// Creates a 404 error.
     pub fn not_found(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, detail)
     }
 
-    /// 409: a good request, and something is in the way.
+    /// Creates a 409 error, for a well-formed request that conflicts with the current state.
     pub fn conflict(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::CONFLICT, detail)
     }
 
-    /// 422: the request has invalid fields, which the causes name.
+    /// Creates a 422 error. The caller adds the invalid fields as causes.
     pub fn invalid() -> Self {
         Self::new(StatusCode::UNPROCESSABLE_ENTITY, "validation failed")
     }
 
-    /// 429: the request exceeds a limit, and can be retried after `wait`.
+    /// Creates a 429 error for a request that can be retried after `wait`.
     pub fn too_many_requests(limit: &str, wait: std::time::Duration) -> Self {
         let seconds = wait.as_secs() + 1;
         let error = Self::new(StatusCode::TOO_MANY_REQUESTS, format!("{limit}: try again in {seconds} seconds"));
         Self { retry_after: Some(seconds), ..error }
     }
 
-    /// Adds the cause: what Headscale puts into `errors`.
+    /// Adds a cause, which appears in `errors` as it does in Headscale.
     pub fn because(mut self, cause: impl Display) -> Self {
         self.causes.push(ProblemDetail { message: cause.to_string(), ..ProblemDetail::default() });
         self
     }
 
-    /// Adds a fault in a named place of the request.
+    /// Adds a cause that refers to a specific field of the request.
     pub fn at(mut self, location: impl Into<String>, message: impl Into<String>, value: serde_json::Value) -> Self {
         self.causes.push(ProblemDetail { message: message.into(), location: location.into(), value });
         self
     }
 
-    /// A refusal while `action` was tried; the status by Headscale's map.
+    /// Converts a refusal of `action` to an error, with a status based on Headscale's mapping.
     pub fn refused(action: &str, refused: &Refused) -> Self {
         match refused {
-            // Headscale says these without what was tried.
+            // Headscale reports these without the action.
             Refused::UserExists | Refused::NoTags => Self::new(status_of(refused), refused.to_string()),
             // The stored key ends with the principal, which the caller did not send.
             Refused::IdempotencyKeyReused(stored) => {
@@ -91,7 +91,7 @@ impl ApiError {
         }
     }
 
-    /// What failed while `action` was tried.
+    /// Converts a failed write to an error about `action`.
     pub fn write(action: &str, error: WriteError) -> Self {
         match error {
             WriteError::Refused(refused) => Self::refused(action, &refused),
@@ -99,7 +99,7 @@ impl ApiError {
         }
     }
 
-    /// As [`ApiError::write`], with Headscale's words for a node that is not there.
+    /// Works like [`ApiError::write`], but uses Headscale's message for a missing node.
     pub fn write_node(action: &str, id: NodeId, error: WriteError) -> Self {
         match error {
             WriteError::Refused(Refused::NodeNotFound) => {
@@ -109,12 +109,12 @@ impl ApiError {
         }
     }
 
-    /// The status that it is answered with.
+    /// Returns the HTTP status.
     pub fn status(&self) -> StatusCode {
         self.status
     }
 
-    /// The error as clients read it.
+    /// Returns the response body.
     fn problem(&self) -> Problem {
         let message = self.to_string();
         Problem {
@@ -128,7 +128,7 @@ impl ApiError {
     }
 }
 
-/// What was tried and why it failed, in one sentence.
+/// Formats the action and its causes on one line.
 impl Display for ApiError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.detail)?;
@@ -137,11 +137,12 @@ impl Display for ApiError {
     }
 }
 
-/// Middleware: errors as their reader can show them.
+/// Middleware that adapts error responses to specific clients.
 ///
-/// - As `application/json` for who asks for that and nothing else. Clients that were generated for Headscale up to
-///   0.29 do, and cannot read any other type.
-/// - Refused tags as 400 for Headplane, which shows the reason only with that (its `machine-actions.ts`).
+/// - Clients that accept only `application/json` get that content type. Clients generated for Headscale 0.29 and
+///   earlier cannot read any other.
+/// - Headplane gets 400 for rejected tags, because it displays the reason only for that status (see its
+///   `machine-actions.ts`).
 pub async fn as_readable(request: Request, next: Next) -> Response {
     let agent = request.headers().get(header::USER_AGENT);
     let needs_400 = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Headplane/"))
@@ -163,7 +164,7 @@ pub async fn as_readable(request: Request, next: Next) -> Response {
 const JSON: &str = "application/json";
 const PROBLEM: &str = "application/problem+json";
 
-/// Without parameters.
+/// Strips the parameters from a media type.
 fn media_type(text: &str) -> &str {
     text.split(';').next().unwrap_or_default().trim()
 }
@@ -213,10 +214,10 @@ impl IntoResponse for ApiError {
     }
 }
 
-/// Headscale's error map (its `errors.go`), and what only a cluster can say.
+/// Maps a refusal to a status, following Headscale's `errors.go` and adding the cluster's own errors.
 fn status_of(refused: &Refused) -> StatusCode {
     match refused {
-        // A good name, but it is taken for good.
+        // The name is well-formed but reserved.
         Refused::InvalidUserName { name, .. } if *name == tagged_devices().name => StatusCode::CONFLICT,
         Refused::UserNotFound
         | Refused::AuthKeyNotFound
@@ -239,7 +240,7 @@ fn status_of(refused: &Refused) -> StatusCode {
         | Refused::AuthKeyUsed
         | Refused::ExtendingKey
         | Refused::MachineMismatch => StatusCode::BAD_REQUEST,
-        // Headscale has 400 for the first three.
+        // Headscale returns 400 for the first three.
         Refused::UserNotEmpty
         | Refused::NameTaken(_)
         | Refused::TagsNotPermitted(_)
@@ -266,7 +267,7 @@ fn status_of(refused: &Refused) -> StatusCode {
     }
 }
 
-/// The gRPC code that Headscale 0.29 would have sent (`google.rpc.Code`).
+/// Returns the gRPC code (`google.rpc.Code`) that Headscale 0.29 sends for a status.
 fn grpc_code(status: StatusCode) -> u16 {
     match status.as_u16() {
         401 => 16,
@@ -281,7 +282,7 @@ fn grpc_code(status: StatusCode) -> u16 {
     }
 }
 
-/// An outcome that the command cannot have: state and the API disagree.
+/// Logs an outcome that the command should never produce, and returns a 500 error. This indicates a bug.
 pub fn unexpected(action: &str, done: &quorumscale_state::Done) -> ApiError {
     tracing::error!(action, ?done, "a command had an outcome of another kind");
     ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, action)

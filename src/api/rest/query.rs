@@ -1,4 +1,4 @@
-//! Reads the parameters of a query.
+//! Parses query parameters.
 
 use super::problem::ApiError;
 use super::request::{Params, RFC_3339, wrong};
@@ -15,15 +15,15 @@ use serde_json::{Map, Value};
 /// An empty string or ID is the same as an absent one. If a parameter is repeated, the last value applies.
 pub struct Query<T>(pub T);
 
-/// Lists of what users own can be of one user alone.
+/// Filters a list by owner.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct UserParam {
-    /// Only what belongs to this user.
+    /// Returns only resources that belong to this user.
     pub user: String,
 }
 
-/// What older programs send, and the API's description leaves out.
+/// Extracts parameters that older clients send, and omits them from the OpenAPI document.
 pub struct LegacyParams<T>(pub T);
 
 impl<T: FromRequestParts<S>, S: Send + Sync> FromRequestParts<S> for LegacyParams<T> {

@@ -1,4 +1,4 @@
-//! The state's records as the API's objects.
+//! Converts state records to API objects.
 
 use crate::types;
 use ipnet::IpNet;
@@ -6,7 +6,7 @@ use quorumscale_state::{ApiKey, Node, Owner, PreAuthKey, RegisterMethod, State, 
 use quorumscale_tailcfg::DiscoKey;
 use std::collections::BTreeSet;
 
-/// A user.
+/// Converts a user.
 pub fn user(user: &User) -> types::User {
     types::User {
         created_at: user.created.to_string(),
@@ -21,7 +21,7 @@ pub fn user(user: &User) -> types::User {
     }
 }
 
-/// A pre-authenticated key, its secret masked. Where it belongs to tags, `user` is who made it.
+/// Converts an auth key, masking its secret. For a tagged key, `user` is the creator.
 pub fn pre_auth_key(view: &State, key: &PreAuthKey) -> types::PreAuthKey {
     let (user_id, tags) = match &key.owner {
         Owner::User(id) => (Some(*id), Vec::new()),
@@ -41,7 +41,8 @@ pub fn pre_auth_key(view: &State, key: &PreAuthKey) -> types::PreAuthKey {
     }
 }
 
-/// An API key, its secret masked. Uses are recorded by the minute, which may have begun before the key was made.
+/// Converts an API key, masking its secret. The last use is rounded down to the minute, so it is clamped to the
+/// creation time.
 pub fn api_key(view: &State, key: &ApiKey) -> types::ApiKey {
     types::ApiKey {
         created_at: key.created.to_string(),
@@ -55,7 +56,7 @@ pub fn api_key(view: &State, key: &ApiKey) -> types::ApiKey {
     }
 }
 
-/// A node, with its owner and its key.
+/// Converts a node, including its owner and auth key.
 pub fn node(view: &State, node: &Node) -> types::Node {
     let (owner, tags) = match &node.owner {
         Owner::User(id) => (view.user(*id).map(|owner| user(owner)), Vec::new()),
@@ -86,7 +87,7 @@ pub fn node(view: &State, node: &Node) -> types::Node {
     }
 }
 
-/// What goes through the node now: subnet routes of which it is primary, and exit routes.
+/// Returns the routes that a node currently serves: its primary subnet routes and its exit routes.
 fn serving(view: &State, node: &Node) -> BTreeSet<IpNet> {
     let exit = view.effective_routes(node).into_iter().filter(|route| route.prefix_len() == 0);
     view.primary_routes(node.id).into_iter().chain(exit).collect()

@@ -1,4 +1,4 @@
-//! What operations take from a request beside its body.
+//! Extractors for the parts of a request other than its body.
 
 use super::formats::MAX_ID_DIGITS;
 use super::problem::ApiError;
@@ -18,18 +18,18 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub struct RequestAuthor(pub String);
 
-/// The operating system's user at the other end of the socket: an extension of each request there.
+/// The UID of the process connected to the Unix socket. Added as an extension to each request on the socket.
 #[derive(Clone, Copy, Debug)]
 pub struct SocketUser(pub u32);
 
-/// The address that a request came from, as far as it is known.
+/// Returns the client's IP address, or `unknown`.
 pub fn peer_address(extensions: &Extensions) -> String {
     let peer = extensions.get::<ConnectInfo<SocketAddr>>();
     peer.map_or_else(|| "unknown".into(), |peer| peer.0.ip().to_canonical().to_string())
 }
 
 impl SocketUser {
-    /// As `/etc/passwd` has it, else the number.
+    /// Returns the user's name from `/etc/passwd`, or else the UID.
     pub(crate) fn name(self) -> String {
         let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
         let found = passwd.lines().find_map(|line| {
@@ -41,16 +41,16 @@ impl SocketUser {
     }
 }
 
-/// The longest `Idempotency-Key` that is taken: state remembers it for a day.
+/// The maximum length of an `Idempotency-Key`, which stays in the replicated state for a day.
 pub const MAX_IDEMPOTENCY_KEY: usize = 128;
 
 /// The expected format of a time, for error messages.
 pub const RFC_3339: &str = "a time as in RFC 3339 (2027-01-02T03:04:05Z)";
 
-/// The header that asks for a stale read, as `?stale=true` does.
+/// The header that requests a stale read, as `?stale=true` does.
 const STALE_HEADER: &str = "x-quorumscale-stale";
 
-/// What a write is to carry: the request's `Idempotency-Key`, if it has one, and who asks.
+/// The context of a write: the caller and the request's `Idempotency-Key`, if any.
 #[derive(Clone, Debug, Default)]
 pub struct WriteContext(pub RequestContext);
 
@@ -81,7 +81,7 @@ impl<S: Send + Sync> FromRequestParts<S> for WriteContext {
     }
 }
 
-/// Whether the request says `stale`. The middleware adds it as an extension for an outage session without a quorum.
+/// Whether the request allows a stale read. The middleware also sets this for an outage session without a quorum.
 #[derive(Clone, Copy)]
 pub struct AllowStale(pub bool);
 
@@ -95,8 +95,7 @@ impl<S: Send + Sync> FromRequestParts<S> for AllowStale {
     }
 }
 
-/// The state that a read answers from: everything acknowledged before the
-/// request, or what this replica has where the request says `stale`.
+/// The state to serve a read from. It is linearizable unless the request allows a stale read of the local state.
 pub struct ReadState(pub Arc<State>);
 
 impl FromRequestParts<Arc<Options>> for ReadState {
@@ -109,24 +108,24 @@ impl FromRequestParts<Arc<Options>> for ReadState {
     }
 }
 
-/// The query's parameters; of a repeated one the last.
+/// The query parameters of a request. If a parameter is repeated, the last value wins.
 #[derive(Debug, Default)]
 pub struct Params(HashMap<String, String>);
 
 impl Params {
-    /// Those of this request.
+    /// Parses the query of a request.
     pub fn of(parts: &Parts) -> Result<Self, ApiError> {
         let pairs = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(&parts.uri)
             .map_err(|error| ApiError::bad_request("reading the query").because(error))?;
         Ok(Self(pairs.0.into_iter().map(|(name, value)| (camel_case(&name), value)).collect()))
     }
 
-    /// The parameter's text.
+    /// Returns the raw value of a parameter.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str)
     }
 
-    /// A boolean parameter, as Go's `ParseBool` takes them; absent is false.
+    /// Parses a boolean parameter as Go's `ParseBool` does. A missing parameter is false.
     pub fn flag(&self, name: &str) -> Result<bool, ApiError> {
         match self.text(name) {
             None | Some("false" | "False" | "FALSE" | "f" | "F" | "0") => Ok(false),
@@ -144,8 +143,7 @@ impl<S: Send + Sync> FromRequestParts<S> for RequestAuthor {
     }
 }
 
-/// A parameter's or property's name as the API has it (`aclTags`), also from protobuf's form of it
-/// (`acl_tags`): Headscale up to 0.29 takes both.
+/// Converts a protobuf field name (`acl_tags`) to the API's form (`aclTags`). Headscale 0.29 and earlier accept both.
 pub fn camel_case(name: &str) -> String {
     let mut camel = String::with_capacity(name.len());
     let mut begins = false;
@@ -159,12 +157,12 @@ pub fn camel_case(name: &str) -> String {
     camel
 }
 
-/// A parameter that is not what it should be.
+/// Returns the error for an invalid query parameter.
 pub fn wrong(name: &str, expected: &str, got: &str) -> ApiError {
     ApiError::invalid().at(format!("query.{name}"), format!("{name}: expected {expected}, got {got:?}"), got.into())
 }
 
-/// An id in a path, a query or a body; `what` is what Headscale says when it is none.
+/// Parses an ID from a path, query or body. `what` is Headscale's error message for an invalid one.
 pub fn id<T: FromStr>(what: &str, text: &str) -> Result<T, ApiError> {
     read_id(text).map_err(|reason| ApiError::bad_request(what).because(reason))
 }

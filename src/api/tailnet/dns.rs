@@ -15,10 +15,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// The longest URL of a name server.
+/// The maximum length of a name server's URL.
 const MAX_ADDRESS: usize = 255;
 
-/// The operations on DNS settings.
+/// Returns the operations on DNS settings.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/dns", "getDns", "Lists DNS records and name servers", show),
@@ -34,17 +34,17 @@ pub fn operations() -> Vec<Operation> {
 #[derive(Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct NewRecord {
-    /// A full name, or one label in the tailnet's domain.
+    /// A fully qualified name, or a single label in the tailnet's domain.
     name: String,
     /// A, AAAA, CNAME or TXT.
     #[serde(default, rename = "type")]
     kind: String,
-    /// An address, a name or a text.
+    /// An IP address, host name or text, depending on the type.
     value: String,
-    /// Whether the replicas' name servers answer it to everybody. TXT records are always public.
+    /// Whether the replicas' name servers serve the record publicly. TXT records are always public.
     #[serde(default)]
     public: bool,
-    /// Permits a name outside of the tailnet's domain.
+    /// Allows a name outside the tailnet's domain.
     #[serde(default)]
     any_domain: bool,
 }
@@ -52,13 +52,13 @@ struct NewRecord {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct RecordFields {
-    /// A full name, or one label in the tailnet's domain.
+    /// A fully qualified name, or a single label in the tailnet's domain.
     #[schemars(length(min = 1))]
     name: String,
     /// A, AAAA, CNAME or TXT.
     #[serde(rename = "type")]
     kind: String,
-    /// An address, a name or a text.
+    /// An IP address, host name or text, depending on the type.
     value: String,
 }
 
@@ -67,10 +67,10 @@ struct RecordFields {
 struct NewNameserver {
     /// IP, IP:PORT, or the URL of a DoH server.
     address: String,
-    /// The domain that it is used for; all domains unless given.
+    /// The domain to use the name server for. The default is all domains.
     #[serde(default)]
     domain: String,
-    /// Whether clients keep using it with an exit node.
+    /// Whether clients keep using the name server while they use an exit node.
     #[serde(default)]
     use_with_exit_node: bool,
 }
@@ -80,7 +80,7 @@ struct NewNameserver {
 struct NameserverFields {
     /// IP, IP:PORT, or the URL of a DoH server.
     address: String,
-    /// The domain that it is used for; all domains unless given.
+    /// The domain that the name server is used for. The default is all domains.
     domain: String,
 }
 
@@ -158,7 +158,7 @@ async fn add_record(
     let (name, zone) = (record_name(&view, &body.name)?, view.base_domain());
     let data = RecordData::parse(&body.kind, &body.value).and_then(|data| data.qualified(zone));
     let data = data.map_err(ApiError::conflict)?;
-    // Clients cannot answer with texts, so only the name servers can.
+    // Clients cannot resolve TXT records locally, so the name servers have to serve them.
     let public = body.public || matches!(data, RecordData::Txt(_));
     if name.within(zone).is_none() && !body.any_domain && !public {
         return Err(ApiError::conflict(format!(

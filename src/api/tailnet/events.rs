@@ -1,4 +1,4 @@
-//! What changed, as it changes: for programs that show the cluster and should not ask again and again.
+//! Streams change notifications, so that clients such as the console do not have to poll.
 
 use crate::Options;
 use crate::auth::Principal;
@@ -17,22 +17,22 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// Changes of this time are one event: a person cannot read faster.
+/// Changes within this window are merged into one event, since people cannot read updates any faster.
 const COLLECT: Duration = Duration::from_millis(250);
 
-/// So often there is an event without changes, so that a reader notices a replica that is gone.
+/// The interval between empty events, which let a client detect a dead replica.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
-/// With more changed nodes, the event says only that there are many.
+/// The maximum number of node IDs in an event. Beyond that, the event only reports that many nodes changed.
 const MAX_NODES: usize = 100;
 
-/// Open event streams of one replica. Each costs a task and a place in the queue of changes.
+/// The maximum number of open streams per replica. Each needs a task and a change subscription.
 const MAX_STREAMS: usize = 256;
 
-/// Where it is, below `/api/v1`. Its answer has no end, so it is none of the operations that the API's description lists.
+/// The path relative to `/api/v1`. The response never ends, so the OpenAPI document does not list it.
 pub const PATH: &str = "/events";
 
-/// Open event streams of one principal on one replica, so that it cannot use up those of the others.
+/// The maximum number of open streams per principal on a replica, so that one principal cannot starve the others.
 const MAX_STREAMS_PER_ACTOR: usize = 32;
 
 /// The open event streams of each principal.
@@ -43,7 +43,7 @@ pub struct Streams(Arc<Mutex<Vec<OpenStream>>>);
 type OpenStream = (Option<Actor>, Weak<()>);
 
 impl Streams {
-    /// Returns a permit for one more stream. Members are counted apart, so that they cannot lock out admins.
+    /// Returns a permit for a new stream. Members are counted separately, so that they cannot lock out admins.
     fn acquire(&self, actor: Option<Actor>) -> Result<Arc<()>, ApiError> {
         let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         open.retain(|(_, permit)| permit.strong_count() > 0);
@@ -88,13 +88,13 @@ pub async fn watch(
     let headers = [
         (header::CONTENT_TYPE, "text/event-stream"),
         (header::CACHE_CONTROL, "no-store"),
-        // Proxies such as nginx would collect events.
+        // Otherwise, proxies such as nginx buffer the events.
         (header::HeaderName::from_static("x-accel-buffering"), "no"),
     ];
     Ok((headers, body).into_response())
 }
 
-/// Until the reader is gone.
+/// Sends events until the client disconnects.
 async fn send_events(
     cluster: &Cluster,
     mut reader: Reader,
@@ -128,11 +128,11 @@ async fn send_events(
     }
 }
 
-/// Who reads the events.
+/// The subscriber of a stream, which determines the changes that it receives.
 enum Reader {
-    /// Somebody who may see all changes.
+    /// A caller who may see all changes.
     Everything,
-    /// A member, who sees those of their own machines, which these were last.
+    /// A member, who sees only changes to their own nodes. Holds the last known set of those nodes.
     Member(UserId, BTreeSet<NodeId>),
 }
 
@@ -152,7 +152,7 @@ impl Reader {
         }
     }
 
-    /// Goes on from this state.
+    /// Refreshes a member's set of nodes from `view`.
     fn follow(&mut self, view: &View) {
         if let Self::Member(user, nodes) = self {
             *nodes = nodes_of(view, *user);
@@ -164,7 +164,7 @@ fn nodes_of(view: &View, user: UserId) -> BTreeSet<NodeId> {
     view.nodes_of_user(user).map(|node| node.id).collect()
 }
 
-/// What is collected for one event.
+/// The changes accumulated for the next event.
 #[derive(Default)]
 struct Event {
     index: u64,
@@ -205,7 +205,7 @@ impl Event {
         self.add_all();
     }
 
-    /// Changes were missed.
+    /// Marks everything as changed, after changes were missed.
     fn add_all(&mut self) {
         self.kinds.extend(["cluster", "login", "node", "policy", "settings", "user"]);
         self.many = true;

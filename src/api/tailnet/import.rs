@@ -1,4 +1,4 @@
-//! What another server held is brought in as a whole.
+//! Imports the complete state of another server.
 
 use crate::rest::body::Body;
 use crate::rest::operation::Operation;
@@ -21,20 +21,20 @@ use std::time::{Duration, Instant};
 #[doc(hidden)]
 pub use self::TIMEOUT as PATIENCE;
 
-/// The largest import, in bytes as it is sent, packed: some 20,000 nodes, each with a key. It is
-/// one entry of the log, whose limit is a little above.
+/// The maximum size of a compressed import request, in bytes: about 20,000 nodes with one key each. An import is a
+/// single log entry, and the limit for those is slightly higher.
 pub const MAX_IMPORT: usize = 30 << 20;
 
-/// How long it is tried while nobody knows whether it is done.
+/// How long to retry an import whose outcome is unknown.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// What a note begins with that says why the policy is left out.
+/// The prefix of the note that explains why the policy was skipped.
 pub const POLICY_STAYS: &str = "the policy is not imported";
 
 const ACTION: &str = "importing";
 
-/// `POST /import`: an [`ImportRequest`] into a cluster that has no nodes, users and
-/// pre-authenticated keys. The same again changes nothing.
+/// Returns `POST /import`, which applies an [`ImportRequest`] to a cluster without nodes, users or auth keys. Repeating
+/// the same import has no effect.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/import", "import", "Brings in what another server held", import).more(
@@ -66,8 +66,8 @@ async fn import(
     Ok(Json(answer))
 }
 
-/// Until it is known that it is done. A large import takes its time to reach every disk, and the
-/// same again changes nothing.
+/// Writes the import, retrying while the outcome is unknown. A large import can be slow to replicate, and applying it
+/// twice is harmless.
 async fn write(cluster: &Cluster, ctx: WriteContext, command: Command) -> Result<Vec<String>, ApiError> {
     let begun = Instant::now();
     loop {
@@ -106,13 +106,13 @@ fn seal(cluster: &Cluster, request: &ImportRequest) -> Result<String, ApiError> 
     })
 }
 
-/// What the state would be, which is told without changing anything.
+/// Returns the state that the import would produce, without changing the cluster.
 fn dry_run_result(view: &View, command: &Command) -> Result<View, ApiError> {
     let mut after = view.clone();
     let time = Time::now().max(view.clock());
     let proposal = Proposal {
         format: command.format(),
-        // Of nobody: no replica's process has this number.
+        // A placeholder: no replica has incarnation 0.
         request: RequestId { incarnation: 0, sequence: 1, acknowledged: 0 },
         deadline: time + Duration::from_secs(1),
         time,
@@ -125,7 +125,7 @@ fn dry_run_result(view: &View, command: &Command) -> Result<View, ApiError> {
     Ok(after)
 }
 
-/// A policy that would not act as it says would shut people out.
+/// Validates the policy against the imported state, because an invalid policy could lock users out.
 fn check_policy(options: &Options, content: &Import, after: &View, notes: &mut Vec<String>) -> Result<(), ApiError> {
     let Some(text) = &content.policy else { return Ok(()) };
     if options.policy_mode == PolicyMode::File {
@@ -143,12 +143,12 @@ fn check_policy(options: &Options, content: &Import, after: &View, notes: &mut V
     checked.map_err(|error| ApiError::conflict("the policy would not be in force as it is").because(error))
 }
 
-/// What the cluster does otherwise from then on.
+/// Describes the settings that the import changes.
 fn settings(view: &View, new: &Settings) -> Vec<String> {
     fn show(value: &impl Debug) -> String {
         format!("{value:?}").trim_start_matches("Some(").trim_end_matches(')').to_owned()
     }
-    /// As files have it: `4320h`, `0s`.
+    /// Formats a duration as in configuration files, such as `4320h` or `0s`.
     fn show_duration(value: Duration) -> String {
         jiff::SignedDuration::try_from(value).map_or_else(|_| show(&value), |value| format!("{value:#}"))
     }

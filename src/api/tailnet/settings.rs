@@ -16,13 +16,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
-/// All settings, as the replica that answers applies them.
+/// All settings, as applied by the responding replica.
 #[derive(Clone, Debug, JsonSchema, Serialize, Deserialize)]
 pub struct SettingList {
     /// Increases with every change.
     pub version: u64,
     pub settings: Vec<SettingEntry>,
-    /// In a list, the settings that differ between replicas. After a change, remarks on the new values.
+    /// When listing, the settings that differ between replicas. After a change, warnings about the new values.
     pub warnings: Vec<String>,
 }
 
@@ -37,11 +37,11 @@ pub struct SettingEntry {
     /// The valid values of a `choice`.
     pub choices: Vec<String>,
     pub description: String,
-    /// The default, for people.
+    /// The default value in human-readable form.
     pub default: String,
     /// `null` for a secret, and for a setting that is unset, is derived from others or is read from a file.
     pub value: Value,
-    /// The value on one line, for people.
+    /// The value as a single human-readable line.
     pub display: String,
     pub source: ValueSource,
     /// The value in this replica's file, if the cluster overrides it with a different one.

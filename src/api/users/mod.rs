@@ -19,7 +19,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The operations on users.
+/// Returns the operations on users.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/user", "listUsers", "Lists users", list)
@@ -48,26 +48,26 @@ struct UsersAnswer {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct CreateUser {
-    /// How commands and policies call the user.
+    /// The name that identifies the user in commands and policies.
     #[schemars(with = "formats::UserName", length(min = 1))]
     name: String,
-    /// How people see the user.
+    /// The user's display name.
     display_name: String,
-    /// The user's e-mail address.
+    /// The user's email address.
     email: String,
-    /// Where a picture of the user is.
+    /// The URL of the user's profile picture.
     picture_url: String,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Filter {
-    /// The user with this id.
+    /// Filters by ID.
     #[schemars(with = "formats::IdOrEmpty")]
     id: String,
-    /// The user with this name.
+    /// Filters by name.
     name: String,
-    /// The users with this e-mail address.
+    /// Filters by email address.
     email: String,
 }
 
@@ -143,7 +143,7 @@ async fn destroy(
     Ok(Json(types::Empty {}))
 }
 
-/// Of several filters one is used: name, else e-mail, else id (Headscale's order).
+/// Lists users. As in Headscale, only one filter applies, in this order of precedence: name, email, ID.
 async fn list(
     principal: Principal,
     Query(filter): Query<Filter>,

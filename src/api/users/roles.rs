@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// The operations on roles.
+/// Returns the operations on roles.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/roles", "listUserRoles", "Lists the roles and groups of all users", list),

@@ -1,4 +1,4 @@
-//! The policy, as a file with an entity tag.
+//! Serves the policy as a file with an ETag.
 
 use super::only_ours;
 use crate::Options;
@@ -16,7 +16,7 @@ use quorumscale_util::text_file;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
 
-/// The operations on the policy.
+/// Returns the operations on the policy.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/tailnet/{tailnet}/acl", "getACL", "Shows the policy in force", show),
@@ -24,7 +24,7 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// What is in force where no policy was ever set.
+/// The effective policy if none has been set.
 const DEFAULT: &str = r#"{
   // Everybody may reach everything.
   "acls": [{"action": "accept", "src": ["*"], "dst": ["*:*"]}],
@@ -38,7 +38,7 @@ async fn show(Path(tailnet): Path<String>, ReadState(view): ReadState, request: 
     Ok(file(current(&view), request.headers()))
 }
 
-/// With `If-Match` only if nobody changed it meanwhile, through whatever replica.
+/// Sets the policy. With `If-Match`, fails if the policy has since been changed through any replica.
 async fn set(
     State(options): State<Arc<Options>>,
     author: RequestAuthor,
@@ -74,7 +74,7 @@ fn current(view: &View) -> &str {
     view.policy().map(|policy| policy.text.as_str()).filter(|text| !text.is_empty()).unwrap_or(DEFAULT)
 }
 
-/// The text as it is; only its name is another where somebody asks for JSON.
+/// Returns the policy verbatim. The `Accept` header affects only the content type.
 fn file(text: &str, asked: &HeaderMap) -> Response {
     let hujson =
         asked.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()).is_some_and(|a| a.contains("hujson"));

@@ -1,4 +1,4 @@
-//! Nodes, as Tailscale calls and shows them.
+//! Devices, which are nodes in Tailscale's API.
 
 use super::{device, only_ours, tags};
 use crate::auth::{Permission, Principal};
@@ -18,7 +18,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The operations on devices.
+/// Returns the operations on devices.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/tailnet/{tailnet}/devices", "listDevices", "Lists devices", list),
@@ -41,7 +41,7 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// A node, by Tailscale's names.
+/// A node in Tailscale's format.
 #[derive(JsonSchema, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Device {
@@ -59,7 +59,7 @@ struct Device {
     expires: Option<String>,
     hostname: String,
     is_ephemeral: bool,
-    /// Of devices that are offline.
+    /// Present only for offline devices.
     #[serde(skip_serializing_if = "Option::is_none")]
     last_seen: Option<String>,
     machine_key: String,
@@ -67,7 +67,7 @@ struct Device {
     os: String,
     client_version: String,
     update_available: bool,
-    /// With `fields=all`.
+    /// Present only with `fields=all`.
     #[serde(flatten)]
     routes: Option<Routes>,
 }
@@ -115,7 +115,7 @@ impl Device {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Fields {
-    /// `all`: with routes.
+    /// Set to `all` to include routes.
     fields: String,
 }
 
@@ -148,7 +148,7 @@ async fn destroy(
 
 #[derive(Deserialize, JsonSchema)]
 struct Authorized {
-    /// Whether it has access.
+    /// Whether the device is approved.
     authorized: bool,
 }
 
@@ -189,12 +189,13 @@ async fn set_name(
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Tags {
-    /// None: they stay as they are.
+    /// The new tags. An empty list leaves the tags unchanged.
     #[schemars(with = "Vec<formats::Tag>")]
     tags: Vec<String>,
 }
 
-/// A node cannot lose its last tag, and Terraform asks for that when it ends.
+/// Replaces a device's tags. An empty list is a no-op, because a node cannot lose its last tag but Terraform sends that
+/// request when it destroys the resource.
 async fn set_tags(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
@@ -215,7 +216,7 @@ async fn set_tags(
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 struct Key {
-    /// False: it stays as it is, since nobody says until when.
+    /// False leaves the expiry unchanged, because the request has no expiry time to set.
     key_expiry_disabled: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Keys for machines (`auth`) and OAuth clients (`client`), which Tailscale's API has in one place.
+//! Auth keys (`auth`) and OAuth clients (`client`), which share endpoints in Tailscale's API.
 
 use super::{only_ours, tags};
 use crate::Options;
@@ -23,24 +23,24 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a key for machines lives whose creation names no `expirySeconds`: 90 days, as at Tailscale.
+/// The lifetime of an auth key that is created without `expirySeconds`, as in Tailscale.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
-/// By how much the lifetime of a key can be another one than was asked for: its end is reckoned by the clock of the
-/// replica that was asked, and its beginning by the leader's.
+/// How much a key's lifetime may differ from the requested one. The expiry comes from the clock of the replica that
+/// handled the request, but the creation time comes from the leader's.
 const CLOCKS_DIFFER: Duration = Duration::from_secs(15);
 
-/// Characters of an OAuth client's id. Some ids have only decimal digits, but no key for machines has so long a number.
+/// The length of an OAuth client ID. Some consist only of decimal digits, but auth key IDs are never this long.
 const CLIENT_ID: usize = 12;
 
-/// The kinds of keys.
+/// The values of `keyType`.
 const AUTH: &str = "auth";
 const CLIENT: &str = "client";
 
 /// The first command format with pre-approved keys.
 const PREAPPROVED_FORMAT: u32 = 9;
 
-/// The operations on keys. Which of their scopes is needed depends on the kind of the key.
+/// Returns the operations on keys. The required scope depends on the key type.
 pub fn operations() -> Vec<Operation> {
     const ONE: &str = "/tailnet/{tailnet}/keys/{id}";
     vec![
@@ -62,16 +62,16 @@ struct KeysAnswer {
     keys: Vec<TailnetKey>,
 }
 
-/// What clients do not say they may also send as null.
+/// The body of a request to create a key. Clients may send null for omitted fields.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct KeyRequest {
     key_type: Option<String>,
     description: Option<String>,
-    /// Of keys for machines.
+    /// Applies only to auth keys.
     capabilities: Option<KeyCapabilities>,
     expiry_seconds: Option<i64>,
-    /// Of OAuth clients.
+    /// Applies only to OAuth clients.
     scopes: Option<Vec<String>>,
     tags: Option<Vec<String>>,
 }
@@ -123,7 +123,7 @@ async fn create_auth_key(
     };
     let seconds = asked.expiry_seconds.and_then(|seconds| u64::try_from(seconds).ok()).filter(|seconds| *seconds > 0);
     let wanted = seconds.map(Duration::from_secs);
-    // A retry gets the original key, unless it asks for another lifetime.
+    // A retry gets the original key, unless it requests a different lifetime.
     let fits = |first: &Lifetime| {
         wanted.is_none_or(|wanted| first.expires.since(first.created).abs_diff(wanted) < CLOCKS_DIFFER)
     };
@@ -140,7 +140,7 @@ async fn create_auth_key(
         ephemeral,
         expiration: Some(expiration(key)),
         note: KeyNote { creator: None, description: description.clone() },
-        // Many programs always set it, and have to work while replicas are upgraded.
+        // Many clients always set this flag, and must keep working during a rolling upgrade.
         preapproved: preauthorized && view.replicas().all(|replica| replica.command_format >= PREAPPROVED_FORMAT),
     };
     match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
@@ -193,7 +193,7 @@ async fn create_client(
     }
 }
 
-/// A program sees the kinds that its token may look at.
+/// Lists the keys of the types that the caller may read.
 async fn list(
     principal: Principal,
     Path(tailnet): Path<String>,
@@ -207,7 +207,7 @@ async fn list(
     Ok(Json(KeysAnswer { keys: keys.chain(clients.into_iter().map(|known| client(known))).collect() }))
 }
 
-/// Who may not look at OAuth clients cannot tell an id of one from any other text.
+/// Returns a key. To a caller who may not read OAuth clients, a client ID behaves like any other unknown ID.
 async fn show(
     principal: Principal,
     Path((tailnet, id)): Path<(String, String)>,
@@ -222,7 +222,7 @@ async fn show(
     Ok(Json(auth_key(&view, key, Time::now().max(view.clock()))))
 }
 
-/// A key for machines can be looked at for some time after that.
+/// Deletes an OAuth client or revokes an auth key. A revoked auth key remains visible for some time.
 async fn destroy(
     State(options): State<Arc<Options>>,
     ctx: WriteContext,
@@ -230,7 +230,8 @@ async fn destroy(
     Path((tailnet, id)): Path<(String, String)>,
 ) -> Result<Json<Empty>, ApiError> {
     only_ours(&tailnet)?;
-    // Not by what is there: a repetition finds no client any more, and has to ask for the same as the first time.
+    // Decide by the form of the ID rather than by lookup: a retry no longer finds the client, but must issue the same
+    // command.
     if principal.has(ManageOauthClients) && id.len() == CLIENT_ID {
         let written = options.cluster.write_once(ctx.0, Command::DeleteOauthClient { id }).await;
         written.map_err(|error| ApiError::write("deleting oauth client", error))?;
@@ -252,7 +253,7 @@ fn not_found() -> ApiError {
     ApiError::not_found("auth key not found")
 }
 
-/// A key for machines, without its secret. It is `preauthorized` if its machines need no approval.
+/// Converts an auth key, omitting its secret. It is `preauthorized` if its devices need no approval.
 fn auth_key(view: &View, key: &PreAuthKey, now: Time) -> TailnetKey {
     let (tags, user_id) = match &key.owner {
         Owner::Tags(tags) => (tags.iter().map(ToString::to_string).collect(), None),
@@ -270,7 +271,7 @@ fn auth_key(view: &View, key: &PreAuthKey, now: Time) -> TailnetKey {
         created: key.created.to_string(),
         description: key.note.description.clone(),
         expires: key.expiration.map(|end| end.to_string()),
-        // The end was reckoned a moment before the key was made.
+        // Round, because the expiry was computed slightly before the key was created.
         expiry_seconds: key.expiration.map(|end| (end.since(key.created).as_secs_f64()).round() as u64),
         id: key.id.to_string(),
         invalid: is_over || key.revoked.is_some() || (key.used && !key.reusable),
@@ -283,7 +284,7 @@ fn auth_key(view: &View, key: &PreAuthKey, now: Time) -> TailnetKey {
     }
 }
 
-/// An OAuth client, without its secret.
+/// Converts an OAuth client, omitting its secret.
 fn client(client: &OauthClient) -> TailnetKey {
     TailnetKey {
         created: client.created.to_string(),

@@ -1,11 +1,12 @@
-//! `/api/v2`: Tailscale's own API, as far as Headscale has it and this server holds what it is
-//! about: devices, users, keys, OAuth clients, settings and the policy. Terraform's provider for Tailscale, its
-//! Kubernetes operator and its Go client speak it.
+//! `/api/v2`: the subset of Tailscale's API that Headscale implements and that applies to this server. It covers
+//! devices, users, keys, OAuth clients, settings and the policy, and is used by Tailscale's Terraform provider,
+//! Kubernetes operator and Go client.
 //!
-//! - The tailnet in a path is `-`; there is no other.
-//! - The key is a bearer's, or the name of HTTP's basic authentication. It is an API key, or the token of an OAuth
-//!   client (`oauth`), which needs one of the operation's scopes.
-//! - Errors are the API's (`message` and `status` are what these clients read), and what is no id is 404.
+//! - The tailnet in a path is always `-`.
+//! - The credential is sent as a bearer token or as the Basic authentication user name. It is either an API key or an
+//!   OAuth token (see `oauth`) with one of the operation's scopes.
+//! - Errors have the same format as in `/api/v1`; these clients read `message` and `status`. A malformed ID returns
+//!   404.
 
 mod acl;
 mod devices;
@@ -21,10 +22,10 @@ use quorumscale_state::{Node, NodeId, State, Tag};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Where it is.
+/// The base path of this API.
 pub const ROOT: &str = "/api/v2";
 
-/// All operations. Their description is Tailscale's: the one of `/api/v1` does not have them.
+/// Returns all operations. Tailscale documents them, so our OpenAPI document omits them.
 pub fn operations() -> Vec<Operation> {
     use Permission::*;
     let groups = [
@@ -37,12 +38,12 @@ pub fn operations() -> Vec<Operation> {
     groups.into_iter().flatten().collect()
 }
 
-/// Refuses every tailnet but the one that there is.
+/// Returns 404 for any tailnet other than `-`.
 fn only_ours(tailnet: &str) -> Result<(), ApiError> {
     if tailnet == "-" { Ok(()) } else { Err(ApiError::not_found("tailnet not found")) }
 }
 
-/// Tags by their texts.
+/// Parses a list of tags.
 fn tags(texts: &[String]) -> Result<BTreeSet<Tag>, ApiError> {
     let tags = texts.iter().map(|text| text.parse::<Tag>());
     tags.collect::<Result<_, _>>().map_err(|error| ApiError::bad_request("invalid tag").because(error))

@@ -1,4 +1,5 @@
-//! Where OAuth clients get their tokens: RFC 6749, section 4.4, with its own forms and errors.
+//! The OAuth token endpoint. It implements the client credentials grant (RFC 6749, section 4.4), and uses that
+//! specification's request and error formats.
 
 use crate::auth::token::{LIFETIME, Token};
 use crate::auth::{AuthAttempts, Authenticator, ClientSecret, basic};
@@ -14,21 +15,21 @@ use quorumscale_util::sensitive::Sensitive;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// Where it is.
+/// The path of the token endpoint.
 pub const PATH: &str = "/api/v2/oauth/token";
 
-/// The largest form that is read, in bytes: a secret, and as many tags as a token's holder can send in a head.
+/// The maximum size of the form, in bytes. It fits a secret and as many tags as a token can carry in a request header.
 const MAX_FORM: usize = 8 << 10;
 
-/// Gives tokens to who has a client's secret, and so asks for no other key.
+/// Returns the token endpoint, which authenticates with the client secret instead of an API key.
 pub fn router(gate: Authenticator) -> Router {
     Router::new().route(PATH, post(give)).with_state(gate)
 }
 
-/// Why there is no token.
+/// The error response to a token request.
 struct TokenError {
     status: StatusCode,
-    /// As RFC 6749 has it (section 5.2).
+    /// The error code from RFC 6749, section 5.2.
     code: &'static str,
     text: String,
 }
@@ -57,8 +58,8 @@ impl IntoResponse for TokenError {
     }
 }
 
-/// A client that this replica knows is always heard; who tries others is limited by its address. One that was
-/// imported is not known until it was used: each guess at its secret is a slow check.
+/// Issues a token. Clients known to this replica are never rate-limited; other requests are limited by source address.
+/// An imported client counts as unknown until its first use, because each guess requires a slow hash.
 async fn give(
     State(gate): State<Authenticator>,
     trials: Option<Extension<AuthAttempts>>,
@@ -78,11 +79,11 @@ async fn give(
         }
         Err(refusal) => refusal.into_response(),
     };
-    // It may hold a secret.
+    // The response may contain a token, so it must not be cached.
     ([(header::CACHE_CONTROL, "no-store"), (header::PRAGMA, "no-cache")], answer).into_response()
 }
 
-/// What is asked for; empty: not said.
+/// The parameters of a token request. Omitted ones are empty.
 #[derive(Default)]
 struct TokenRequest {
     grant_type: String,
@@ -92,7 +93,7 @@ struct TokenRequest {
 }
 
 impl TokenRequest {
-    /// The secret is in the body, or the password of the basic scheme.
+    /// Parses a request. The secret is either in the body or the Basic authentication password.
     async fn read(headers: &HeaderMap, request: Request) -> Result<Self, TokenError> {
         let body = read_up_to(MAX_FORM, request).await;
         let body = body.map_err(|error| TokenError::of_request("invalid_request", error.to_string()))?;
@@ -103,7 +104,7 @@ impl TokenRequest {
                 "client_secret" => &mut *form.client_secret,
                 "scope" => &mut form.scope,
                 "tags" => &mut form.tags,
-                // The secret names its client.
+                // `client_id` is not needed, because the secret contains it.
                 _ => continue,
             };
             *field = value.into_owned();
@@ -151,7 +152,7 @@ impl TokenRequest {
         .into_response())
     }
 
-    /// Fewer than the client has, or parts of them.
+    /// Returns the requested scopes, each of which must be covered by one of the client's scopes.
     fn scopes(&self, client: &OauthClient) -> Result<Option<BTreeSet<Scope>>, TokenError> {
         let mut scopes = BTreeSet::new();
         for text in self.scope.split_whitespace() {
@@ -166,7 +167,7 @@ impl TokenRequest {
         Ok(Some(scopes).filter(|scopes| !scopes.is_empty()))
     }
 
-    /// Fewer than the client has; one that may do everything names any.
+    /// Returns the requested tags, which must be among the client's tags unless it has the `all` scope.
     fn tags(&self, client: &OauthClient) -> Result<Option<BTreeSet<Tag>>, TokenError> {
         let may_all = client.scopes.iter().any(|scope| scope.as_str() == "all");
         let mut tags = BTreeSet::new();

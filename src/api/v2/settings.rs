@@ -1,4 +1,4 @@
-//! The tailnet's settings, by Tailscale's names. They are changed through `/api/v1/settings`.
+//! The tailnet's settings in Tailscale's format. They are read-only here; use `/api/v1/settings` to change them.
 
 use super::only_ours;
 use crate::rest::operation::Operation;
@@ -13,7 +13,7 @@ use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The operations on settings.
+/// Returns the operations on settings.
 pub fn operations() -> Vec<Operation> {
     const PATH: &str = "/tailnet/{tailnet}/settings";
     vec![
@@ -24,7 +24,7 @@ pub fn operations() -> Vec<Operation> {
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// By Tailscale's names. What this server does not have is off.
+/// The settings, using Tailscale's names. Unsupported features are reported as disabled.
 #[derive(Default, JsonSchema, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Settings {
@@ -32,7 +32,7 @@ struct Settings {
     acls_external_link: &'static str,
     devices_approval_on: bool,
     devices_auto_updates_on: bool,
-    /// 0: logins do not end by themselves.
+    /// Zero means that node keys do not expire.
     devices_key_duration_days: u64,
     users_approval_on: bool,
     users_role_allowed_to_join_external_tailnets: &'static str,

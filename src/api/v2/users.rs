@@ -1,4 +1,4 @@
-//! Users, as Tailscale shows them.
+//! Users in Tailscale's format.
 
 use super::only_ours;
 use crate::rest::operation::Operation;
@@ -12,7 +12,7 @@ use quorumscale_state::{State as View, User, UserId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The operations on users.
+/// Returns the operations on users.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/tailnet/{tailnet}/users", "listUsers", "Lists users", list),
@@ -20,7 +20,7 @@ pub fn operations() -> Vec<Operation> {
     ]
 }
 
-/// All users are of this type, and have this role: Tailscale has more.
+/// The type and role reported for every user. Tailscale's other values are not used.
 const MEMBER: &str = "member";
 
 #[derive(JsonSchema, Serialize)]
@@ -70,9 +70,9 @@ struct Accounts {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Filter {
-    /// All are `member`.
+    /// Filters by type. Every user is a `member`.
     r#type: String,
-    /// All are `member`.
+    /// Filters by role. Every user is a `member`.
     role: String,
 }
 

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
-/// Of endpoints and resolvers. Each is in the map of every client that sees the peer.
+/// The maximum number of endpoints, and of resolvers. Each is sent to every client that can see the peer.
 const MAX_ADDRESSES: usize = 16;
-/// Of the name of a country or city, in bytes.
+/// The maximum length of a country or city name, in bytes.
 const MAX_PLACE: usize = 64;
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -21,27 +21,27 @@ const MAX_PLACE: usize = 64;
 pub(super) struct PeerDescription {
     /// The node's name.
     name: String,
-    /// In base64, as `wg pubkey` prints it.
+    /// The public key in base64, as printed by `wg pubkey`.
     public_key: String,
-    /// Where it listens, as IP:PORT.
+    /// The addresses that the peer listens on, as IP:PORT.
     endpoints: Vec<String>,
-    /// The name or id of its owner, unless it has tags.
+    /// The name or ID of the owner. Omit it for a tagged peer.
     user: String,
-    /// Its tags, unless it has a user.
+    /// The peer's tags. Omit them if `user` is set.
     tags: Vec<String>,
-    /// The prefixes behind it. 0.0.0.0/0 makes it an exit node.
+    /// The prefixes that the peer routes. 0.0.0.0/0 makes it an exit node.
     routes: Vec<String>,
-    /// The source addresses of clients: IP for all, NODE=IP for one.
+    /// The source addresses that clients use with the peer: IP for all clients, or NODE=IP for one.
     masquerade_addresses: Vec<String>,
-    /// The resolvers that clients use while it is their exit node.
+    /// The resolvers that clients use while the peer is their exit node.
     dns: Vec<String>,
-    /// Whether clients refuse connections from it.
+    /// Whether clients refuse connections from the peer.
     jailed: bool,
-    /// As clients show it.
+    /// The country name that clients display.
     country: String,
-    /// Two letters, by ISO 3166-1.
+    /// The two-letter ISO 3166-1 country code.
     country_code: String,
-    /// As clients show it.
+    /// The city name that clients display.
     city: String,
 }
 
@@ -81,7 +81,7 @@ impl PeerDescription {
         self.name.trim().to_ascii_lowercase()
     }
 
-    /// Returns the peer, or what is wrong with it.
+    /// Validates the description and converts it to a peer.
     pub fn check(&self, view: &State, policy: &PolicyView) -> Result<WireguardPeer, PeerError> {
         if !(1..=MAX_ADDRESSES).contains(&self.endpoints.len()) || self.dns.len() > MAX_ADDRESSES {
             return Err(PeerError::AddressCount);
@@ -171,7 +171,7 @@ fn endpoint(text: &str) -> Result<SocketAddr, PeerError> {
     endpoint.ok_or_else(|| PeerError::Endpoint(text.into()))
 }
 
-/// Accepts an address with a prefix length, too, as WireGuard's files have it.
+/// Parses an address. A prefix length, as in WireGuard configuration files, is ignored.
 fn address(text: &str) -> Result<IpAddr, PeerError> {
     let address = text.trim().parse().or_else(|_| text.trim().parse().map(|prefix: ipnet::IpNet| prefix.addr()));
     address.map_err(|_| PeerError::Address(text.into()))

@@ -22,10 +22,10 @@ use serde::Deserialize;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// The peers of one request are one entry of the log.
+/// The maximum number of peers per request, all of which go into a single log entry.
 const MAX_PEERS: usize = 1000;
 
-/// The operations on WireGuard peers. Those on nodes apply to them, too.
+/// Returns the operations on WireGuard peers. Node operations also apply to these peers.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::post("/wireguard", "addWireguardPeers", "Adds plain WireGuard peers as nodes", add)
@@ -44,7 +44,7 @@ pub fn operations() -> Vec<Operation> {
 struct NewPeers {
     /// 1 to 1,000 peers.
     peers: Vec<PeerDescription>,
-    /// Changes WireGuard peers that have the same names.
+    /// Updates existing WireGuard peers that have the same names.
     #[serde(default)]
     replace: bool,
 }
