@@ -1,4 +1,4 @@
-"""What `schemathesis` cannot know from the API's description."""
+"""Hooks that give `schemathesis` information that the OpenAPI document cannot express."""
 
 import ipaddress
 import os
@@ -10,7 +10,7 @@ from hypothesis import strategies
 
 @schemathesis.auth()
 class Key:
-    """Gives it an API key, and another one whenever it has deleted or revoked its own."""
+    """Provides an API key, and replaces it whenever the run deletes or revokes it."""
 
     def get(self, case, context):
         command = [os.environ["QUORUMSCALE"], "-c", os.environ["QUORUMSCALE_CONFIG"], "apikeys", "create"]

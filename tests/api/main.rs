@@ -1,8 +1,7 @@
-//! `tools/api-test`: the API's description, `/api/v1/openapi.json`, by programs that know nothing
-//! else of this server. `schemathesis` looks for answers that it does not describe, and a
-//! client that is generated from it lets machines join.
+//! Checks `/api/v1/openapi.json` with third-party tools; run it with `tools/api-test`. `schemathesis` looks for
+//! responses that violate the document, and a client generated from the document registers nodes.
 //!
-//! `API_TOOLS` is where these programs are; `API_SECONDS` how long `schemathesis` may look at each replica.
+//! `API_TOOLS` is the directory that contains the tools. `API_SECONDS` limits each `schemathesis` run.
 
 mod settled;
 #[path = "../support/mod.rs"]
@@ -15,26 +14,26 @@ use support::{Cluster, Settings, program};
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/api");
 
-/// A program that `tools/api-test` installed.
+/// Returns a command for a tool that `tools/api-test` installed.
 fn tool(name: &str) -> Command {
     let directory = std::env::var_os("API_TOOLS").expect("API_TOOLS is set: run tools/api-test");
     Command::new(PathBuf::from(directory).join(name))
 }
 
-/// Runs it to its end, and shows what it says.
+/// Runs a command with inherited output, and asserts that it succeeds.
 #[track_caller]
 fn succeeds(command: &mut Command) {
     let status = command.stdin(Stdio::null()).status().unwrap_or_else(|error| panic!("{command:?}: {error}"));
     assert!(status.success(), "{command:?}: {status}");
 }
 
-/// A replica that lets `schemathesis` try wrong keys for every operation, and hear each time that they are wrong.
+/// Starts a replica with a high failure limit, so that `schemathesis` gets 401 rather than 429 for invalid keys.
 async fn replica() -> Cluster {
     let config = "limits:\n  failed_keys_per_minute: 60000\n".into();
     Cluster::start_with(1, Settings { config, ..Settings::default() }).await
 }
 
-/// Runs it with its default checks, and the configuration file, if there is one.
+/// Runs `schemathesis` with its default checks and an optional configuration file.
 fn schemathesis(cluster: &Cluster, config: Option<&str>) {
     let seconds = std::env::var("API_SECONDS").unwrap_or_else(|_| "90".into());
     let config = config.map(|name| format!("--config-file={SOURCES}/{name}"));
@@ -43,7 +42,7 @@ fn schemathesis(cluster: &Cluster, config: Option<&str>) {
             .args(config)
             .args(["run", &format!("{}/api/v1/openapi.json", cluster.url(1)), "--max-time", &seconds])
             .args(["--generation-database", "none"])
-            // It leaves notes where it runs.
+            // It writes files to its working directory.
             .current_dir(cluster.dir())
             .env("SCHEMATHESIS_HOOKS", format!("{SOURCES}/hooks.py"))
             .env("QUORUMSCALE", env!("CARGO_BIN_EXE_quorumscale"))

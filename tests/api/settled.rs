@@ -1,14 +1,14 @@
-//! A replica that is in use: what is refused there differs from what an empty one refuses.
+//! Populates a replica, which then exercises different error paths than an empty one.
 
 use crate::support::{Cluster, request};
 use serde_json::{Value, json};
 
-/// As `settled.toml` has them.
+/// These values must match `settled.toml`.
 const USERS: [&str; 3] = ["alice", "bob", "carol"];
 const NODES: usize = 24;
 const POLICY: &str = r#"{"tagOwners": {"tag:server": ["alice@"], "tag:web": ["bob@"]}}"#;
 
-/// Gives the replica users, each with nodes and keys, and a policy.
+/// Creates a policy and users, each with nodes and keys.
 pub async fn fill(cluster: &Cluster) {
     let api = Api { url: cluster.url(1), key: cluster.ok(1, &["apikeys", "create"]) };
     api.call("PUT", "/policy", json!({"policy": POLICY})).await;

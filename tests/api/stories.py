@@ -1,9 +1,9 @@
-"""Machines join in all four ways, each by another replica, through a generated client.
+"""Registers nodes in all four ways, across the replicas, using a generated client.
 
 stories.py TSCLIENT API_KEY URL URL URL
 
-The client, `quorumscale_api`, is made from /api/v1/openapi.json by openapi-python-client; the
-machines are Tailscale's Go library (tests/clients/tsclient).
+The client, `quorumscale_api`, is generated from /api/v1/openapi.json by openapi-python-client; the
+nodes run Tailscale's Go library (tests/clients/tsclient).
 """
 
 import json
@@ -34,7 +34,7 @@ POLICY = '{"tagOwners": {"tag:server": ["alice@"]}}'
 
 
 class Machines:
-    """Any number of machines in one process; `events` are what they say."""
+    """Runs several nodes in one process and collects their output in `events`."""
 
     def __init__(self, program, directory):
         self.directory = directory
@@ -61,7 +61,7 @@ class Machines:
         self.process.stdin.flush()
 
     def login(self, name):
-        """The last part of the address that the machine shows."""
+        """Returns the last path segment of the node's login URL."""
         return self._events(name, "auth_url").get(timeout=PATIENCE).rsplit("/", 1)[1]
 
     def is_running(self, name):
@@ -87,22 +87,22 @@ def stories(machines, urls, one, two, three):
     alice = good(create_user.sync(client=one, body=CreateUserRequestBody(name="alice"))).user
     good(set_policy.sync(client=two, body=SetPolicyRequestBody(policy=POLICY)))
 
-    # Personal, let in by an administrator.
+    # User-owned, registered by an administrator.
     machines.up("laptop", urls[0])
     laptop = good(register_node.sync(client=two, user="alice", key=machines.login("laptop"))).node
     assert laptop.user.name == "alice", laptop
 
-    # Tagged, let in by an administrator.
+    # Tagged, registered by an administrator.
     machines.up("server", urls[1], tags=["tag:server"])
     login = AuthRegisterRequestBody(user="alice", auth_id=machines.login("server"))
     server = good(auth_register.sync(client=three, body=login)).node
     assert server.tags == ["tag:server"], server
 
-    # Personal, with a key.
+    # User-owned, with an auth key.
     created = good(create_pre_auth_key.sync(client=one, body=CreatePreAuthKeyRequestBody(user=alice.id)))
     machines.up("phone", urls[2], key=created.pre_auth_key.key)
 
-    # Tagged, with a key.
+    # Tagged, with an auth key.
     created = good(create_pre_auth_key.sync(client=three, body=CreatePreAuthKeyRequestBody(acl_tags=["tag:web"])))
     machines.up("web", urls[0], key=created.pre_auth_key.key)
 
@@ -114,13 +114,13 @@ def stories(machines, urls, one, two, three):
         assert nodes["phone"].user.name == "alice" and nodes["web"].tags == ["tag:web"], nodes
         assert isinstance(good(get_node.sync(laptop.id, client=client)).node, Node)
 
-    # Errors are answers, too.
+    # The generated client also parses error responses.
     wrong = get_node.sync("99", client=one)
     assert isinstance(wrong, Problem) and (wrong.status, wrong.message) == (404, "node not found"), wrong
 
 
 def online(client):
-    """The nodes by name, once all of them are seen to be online."""
+    """Waits for all nodes to come online, and returns them by name."""
     deadline = time.monotonic() + PATIENCE
     while True:
         nodes = {node.given_name: node for node in good(list_nodes.sync(client=client)).nodes}

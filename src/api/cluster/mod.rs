@@ -96,7 +96,7 @@ struct ClusterAnswer {
     /// The total number of nodes.
     nodes: usize,
     nodes_online: usize,
-    /// The number of nodes and SSH sessions awaiting approval.
+    /// The number of logins, nodes and SSH sessions awaiting approval.
     pending: usize,
     /// The direct URL of each replica. Omits replicas that browsers can reach only through the shared name.
     urls: Vec<ReplicaUrl>,

@@ -1,4 +1,4 @@
-//! Who may do what over the network, and the record of what was done.
+//! Authentication and role checks on the network API.
 
 use super::*;
 use crate::auth::{Permission, permissions};
@@ -6,7 +6,7 @@ use crate::{Operation, operations};
 use axum::http::Method;
 use quorumscale_state::Role;
 
-/// A path of this template that names something.
+/// Fills a path template with example values.
 pub fn example(template: &str) -> String {
     let filled = |part: &str| match part {
         "{newName}" | "{prefix}" => "x".to_owned(),
@@ -16,7 +16,7 @@ pub fn example(template: &str) -> String {
     template.split('/').map(filled).collect::<Vec<_>>().join("/")
 }
 
-/// The API as the network gets it, and a key with each role.
+/// The network API, with an API key for each role.
 struct Network {
     world: World,
     api: Router,
@@ -178,7 +178,7 @@ async fn checking_a_key_costs_microseconds_and_no_bcrypt() {
     for _ in 0..CHECKS {
         assert_eq!(network.ask(&network.admin, "GET", "/health", Value::Null).await.status, 200);
     }
-    // The whole request, unoptimised; bcrypt alone would be 50 to 100 ms.
+    // The limit covers a whole request in a debug build. bcrypt alone would take 50 to 100 ms.
     let each = begun.elapsed() / CHECKS;
     assert!(each < Duration::from_millis(10), "{each:?}");
 }

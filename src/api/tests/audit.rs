@@ -1,8 +1,8 @@
-//! The record of who changed what.
+//! The audit log.
 
 use super::*;
 
-/// Action, subject and detail of each record, the oldest first.
+/// Returns the action, subject and detail of each entry, oldest first.
 async fn recorded(world: &World) -> Vec<String> {
     let records = world.ok("GET", "/audit?limit=1000", Value::Null).await["records"].clone();
     let line = |record: &Value| {
@@ -154,7 +154,7 @@ async fn what_changes_the_cluster_is_recorded_before_it_is_done_and_what_cannot_
     assert_eq!(backup(&world, "/cluster/snapshot?stale=true").await, StatusCode::OK);
 }
 
-/// A backup is no text.
+/// Requests a backup and returns only the status, because the body is binary.
 async fn backup(world: &World, path: &str) -> StatusCode {
     use tower::ServiceExt;
     let request = request("GET", path).body(Body::empty()).unwrap();

@@ -1,4 +1,4 @@
-//! Who is signed in to the console, and what members may do.
+//! Console sessions and member permissions.
 
 mod outage;
 
@@ -8,7 +8,7 @@ use quorumscale_cluster::RequestContext;
 use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
-/// What is open to members, so that nobody opens more by mistake.
+/// The operations that members may call, listed here so that none is added by accident.
 const OPEN: [&str; 14] = [
     "authRegister",
     "createPreAuthKey",
@@ -26,7 +26,7 @@ const OPEN: [&str; 14] = [
     "signOut",
 ];
 
-/// A browser in which alice is signed in as a member. Node 1 is bob's, node 2 has a tag, and node 3 is hers.
+/// A browser in which alice is signed in as a member. Node 1 is bob's, node 2 is tagged, and node 3 is hers.
 struct Member {
     world: World,
     api: Router,
@@ -64,7 +64,7 @@ impl Member {
         answer.json()
     }
 
-    /// What is refused, and says whose permission it needs.
+    /// Asserts that a request is forbidden, with a hint to ask an admin.
     async fn refused(&self, method: &str, path: &str, body: Value) {
         let (status, text) = self.ask(method, path, body).await.problem();
         assert!(status == 403 && text.contains("ask an admin"), "{method} {path}: {status} {text}");
@@ -179,7 +179,7 @@ async fn members_let_their_own_machines_in_but_none_with_tags() {
     member.refused("POST", "/auth/reject", json!({"authId": login.as_str()})).await;
     let node = member.ok("POST", "/auth/register", json!({"authId": login.as_str()})).await["node"].clone();
     assert_eq!((&node["user"]["name"], &node["registerMethod"]), (&json!("alice"), &json!("REGISTER_METHOD_OIDC")));
-    // The policy lets her give this tag.
+    // The policy allows her to assign this tag.
     let tagged = member.world.login("web", &["tag:web"]).await;
     member.refused("POST", "/auth/register", json!({"authId": tagged.as_str(), "user": "alice"})).await;
 

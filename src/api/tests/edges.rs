@@ -1,4 +1,4 @@
-//! What all operations have in common: who may ask, bad input, repetition, no quorum.
+//! Behavior common to all operations: authentication, invalid input, retries and loss of quorum.
 
 use super::*;
 use axum::http::header::{AUTHORIZATION, RETRY_AFTER, WWW_AUTHENTICATE};

@@ -1,4 +1,4 @@
-//! Moving in through the API.
+//! Imports through the API.
 
 use super::*;
 use crate::limited;
@@ -9,7 +9,7 @@ use quorumscale_state::{
 use quorumscale_tailcfg::PrivateKey;
 use quorumscale_web::ClientIp;
 
-/// Of `0123456789abcdef` four times, and of 32 characters: by Go's bcrypt, cost 10.
+/// bcrypt hashes of `0123456789abcdef` repeated four times (cost 4), and of a 32-character legacy secret (cost 10).
 const SLOW: &str = "$2b$04$abcdefghijklmnopqrstuu0gu2I/Jyh1.gpmSk3v/TzfKP53VBmV6";
 const SLOW_OLD: &str = "$2a$10$i5cx70agT16v4HmdstZqIuA8wfMPOlNl9.lyG7NM7FiHevNOWbWRu";
 
@@ -132,7 +132,7 @@ async fn an_imported_api_key_opens_the_api_and_is_fast_from_then_on() {
     let world = World::new();
     let noise = PrivateKey::generate();
     world.ok("POST", "/import", body(&noise, &content(&noise, &settings(&world)), false)).await;
-    // As Headscale 0.29 makes them: both parts may have dashes.
+    // In keys from Headscale 0.29, both parts may contain dashes.
     let secret = "01_3456-89abcd-f".repeat(4);
     let old = "abcdefghijklmnopqrstuvwxyz012345";
     for (key, status) in [
@@ -154,7 +154,7 @@ async fn an_imported_api_key_opens_the_api_and_is_fast_from_then_on() {
 async fn an_imported_oauth_client_has_its_secret_and_is_fast_from_then_on() {
     let world = World::new();
     let noise = PrivateKey::generate();
-    // Of `0123456789abcdef` four times, by Go's Argon2id, with Headscale's costs.
+    // The hash of `0123456789abcdef` repeated four times, from Go's Argon2id with Headscale's parameters.
     let hash = "$argon2id$v=19$m=19456,t=2,p=1$MDEyMzQ1Njc4OWFiY2RlZg$lJBBYBKi91BlOyc9ZMxM+a83YdemBVvkvwQU1CzgHvk";
     let client = OauthClient {
         id: "0123456789ab".into(),

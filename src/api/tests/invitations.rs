@@ -1,4 +1,4 @@
-//! Invitations, as the API shows them.
+//! Cluster invitations.
 
 use super::*;
 use quorumscale_state::InvitationStep;

@@ -1,4 +1,4 @@
-//! Pre-authenticated keys and API keys.
+//! Auth keys and API keys.
 
 use super::*;
 

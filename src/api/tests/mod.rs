@@ -1,4 +1,4 @@
-//! The API as its clients meet it: requests in, statuses and texts out.
+//! Tests the API through HTTP requests and responses.
 
 mod access;
 mod audit;
@@ -39,7 +39,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tower::ServiceExt;
 
-/// A cluster in memory, and its API as the socket serves it.
+/// An in-memory cluster and its socket API.
 #[derive(Clone)]
 pub struct World {
     pub cluster: Cluster,
@@ -59,12 +59,12 @@ impl Answer {
         serde_json::from_str(&self.text).unwrap_or_else(|error| panic!("{error}: {}", self.text))
     }
 
-    /// The status, and what Headscale's command line prints of the problem.
+    /// Returns the status and the error message as Headscale's CLI prints it.
     pub fn problem(&self) -> (u16, String) {
         assert_eq!(self.headers["content-type"], "application/problem+json", "{}", self.text);
         let problem: Problem = serde_json::from_str(&self.text).unwrap();
         assert_eq!(problem.status, self.status.as_u16());
-        // What is said already is not said again.
+        // Skip causes that repeat the detail.
         let causes = problem.errors.iter().map(|error| &error.message).filter(|cause| **cause != problem.detail);
         let parts = std::iter::once(&problem.detail).chain(causes);
         let text = parts.map(String::as_str).collect::<Vec<_>>().join(": ");
@@ -104,7 +104,7 @@ impl World {
         Self { cluster, api: router(options.clone()), options }
     }
 
-    /// The API as the network gets it.
+    /// Returns the authenticated network API.
     pub fn network(&self) -> Router {
         authenticated(Options {
             cluster: self.cluster.clone(),
@@ -124,14 +124,14 @@ impl World {
         send(&self.api, request(method, path).body(text.into()).unwrap()).await
     }
 
-    /// A call that succeeds.
+    /// Sends a request, asserts that it succeeds, and returns the response body.
     pub async fn ok(&self, method: &str, path: &str, body: Value) -> Value {
         let answer = self.call(method, path, body).await;
         assert_eq!(answer.status, StatusCode::OK, "{method} {path}: {}", answer.text);
         answer.json()
     }
 
-    /// A call that fails: its status and text.
+    /// Sends a request that should fail, and returns its status and error message.
     pub async fn error(&self, method: &str, path: &str, body: Value) -> (u16, String) {
         self.call(method, path, body).await.problem()
     }
@@ -141,13 +141,13 @@ impl World {
         answer["user"]["id"].as_str().unwrap().parse().unwrap()
     }
 
-    /// Puts a policy in force that lets alice give `tag:web` and `tag:server`.
+    /// Sets a policy that lets alice assign `tag:web` and `tag:server`.
     pub async fn policy(&self) {
         let text = r#"{"tagOwners": {"tag:web": ["alice@"], "tag:server": ["alice@"]}}"#;
         self.ok("PUT", "/policy", json!({"policy": text})).await;
     }
 
-    /// A machine joins with a key of this owner.
+    /// Registers a node with a new auth key for `owner`.
     pub async fn join(&self, hostname: &str, owner: Owner) -> NodeId {
         let (prefix, hash) = (hex::encode(rand::random::<[u8; 6]>()), SecretHash::of(hostname));
         let create = Command::CreatePreAuthKey {
@@ -169,7 +169,7 @@ impl World {
         }
     }
 
-    /// The node opens a stream, and announces these routes.
+    /// Brings a node online and advertises its routes.
     pub async fn come_online(&self, node: NodeId, routes: &[&str]) {
         let incarnation = 7;
         self.cluster.write(Command::ReplicaUp(replica(1, incarnation))).await.unwrap();
@@ -188,7 +188,7 @@ impl World {
         assert_eq!(reported, Done::Reports(vec![Ok(())]));
     }
 
-    /// A machine asks to join, and waits.
+    /// Creates a pending login.
     pub async fn login(&self, hostname: &str, request_tags: &[&str]) -> AuthId {
         let id = AuthId::generate();
         let now = Time::now();

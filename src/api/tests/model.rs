@@ -1,4 +1,4 @@
-//! Runs random operations as callers of every role, and compares each response with a model of who may do what.
+//! Runs random operations as callers of every role, and compares each response with a model of the access rules.
 //!
 //! The model shares no code with `api::auth`. Revoked credentials stay in use, so it checks that nothing works after its
 //! revocation, and that no sequence of allowed operations leads to a right that was not granted. Set `MODEL_SEED` to run
@@ -116,7 +116,8 @@ impl Model {
         }
     }
 
-    /// Revokes the sessions and links that have lost their basis. Parents come before their children.
+    /// Revokes the sessions and links whose source is no longer valid. Parents precede their children, so one pass is
+    /// enough.
     fn settle(&mut self) {
         for at in 0..self.credentials.len() {
             self.credentials[at].revoked |= match (&self.credentials[at].kind, self.rights(at)) {

@@ -1,4 +1,4 @@
-//! OAuth clients: their tokens, and what these let programs do.
+//! OAuth clients, tokens and scopes.
 
 use super::v2::Client;
 use super::*;
@@ -9,7 +9,7 @@ use quorumscale_web::ClientIp;
 
 const KEYS: &str = "/tailnet/-/keys";
 
-/// The id and the secret of a new client.
+/// Creates an OAuth client and returns its ID and secret.
 async fn client_of(client: &Client, scopes: &[&str], tags: &[&str]) -> (String, String) {
     let asked = json!({"keyType": "client", "scopes": scopes, "tags": tags, "description": "CI"});
     let created = client.ok("POST", KEYS, asked).await;
@@ -23,14 +23,14 @@ async fn ask(api: &Router, form: &str) -> Answer {
     send(api, request.body(form.to_owned().into()).unwrap()).await
 }
 
-/// The API, asked with a token that the secret gives; `narrowed` is what the form has beside it.
+/// Exchanges the secret for a token and returns an API client that uses it. `narrowed` holds extra form parameters.
 async fn program(client: &Client, secret: &str, narrowed: &str) -> Client {
     let answer = ask(&client.api, &format!("grant_type=client_credentials&client_secret={secret}{narrowed}")).await;
     assert_eq!(answer.status, 200, "{}", answer.text);
     client.with(answer.json()["access_token"].as_str().unwrap())
 }
 
-/// The status of an attempt to make a key for machines with these tags.
+/// Tries to create an auth key with these tags, and returns the status and message.
 async fn makes_key(program: &Client, tags: &[&str]) -> (u16, String) {
     let body = json!({"capabilities": {"devices": {"create": {"tags": tags}}}}).to_string();
     let answer = program.ask("POST", KEYS, &[], &body).await;
@@ -62,7 +62,7 @@ async fn a_secret_gives_tokens_for_an_hour_and_is_shown_once() {
     assert_eq!((&shown["key"], &shown["scopes"]), (&Value::Null, &json!(["auth_keys", "devices:core:read"])));
 }
 
-/// They take a key for machines that begins so for such a secret, and no other.
+/// Tailscale clients recognize an OAuth secret only by this prefix.
 #[tokio::test]
 async fn a_secret_may_begin_as_tailscales_clients_know_them() {
     let client = Client::new().await;
@@ -127,7 +127,7 @@ async fn a_token_does_what_its_scopes_say_and_nothing_else() {
             let path = operation.path.replace("{tailnet}", "-").replace("{id}", "99");
             let answer = program.ask(operation.method.as_str(), &path, &[], "{}").await;
             let may = needed(operation).iter().any(|scope| own.gives(scope));
-            // Of keys, the kind decides in the end.
+            // For keys, access also depends on the key type.
             if may && path.contains("/keys") {
                 continue;
             }
@@ -153,7 +153,7 @@ async fn a_token_for_one_kind_of_keys_is_none_for_the_other() {
         (&for_clients, "DELETE", &key, "", 403),
         (&for_clients, "GET", &one, "", 200),
         (&for_machines, "POST", KEYS, other, 403),
-        // That there is one is not told.
+        // The response does not reveal that the client exists.
         (&for_machines, "GET", &one, "", 404),
         (&for_machines, "DELETE", &one, "", 404),
         (&for_machines, "GET", &key, "", 200),
@@ -188,7 +188,7 @@ async fn a_token_gives_its_tags_and_those_that_the_policy_lets_them_own() {
         (&["tag:k8s"], 200),
         (&["tag:k8s", "tag:pod"], 200),
         (&["tag:k8s", "tag:other"], 403),
-        // The token was narrowed down.
+        // The token was narrowed to exclude these tags.
         (&["tag:one"], 403),
         (&["tag:two"], 403),
         (&["tag:unknown"], 400),

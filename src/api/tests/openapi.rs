@@ -1,12 +1,12 @@
-//! The API's description is whole, and is where programs look for it.
+//! Checks that the OpenAPI document is complete and is served at the expected paths.
 
 use super::*;
 use crate::openapi::document;
 use crate::operations;
 use std::collections::BTreeSet;
 
-/// Headscale's operations, by its own description (`openapi/v1`, made by its `gen-openapi`): names
-/// that generated clients have in their code.
+/// The operations in Headscale's OpenAPI document (`openapi/v1`, from its `gen-openapi`). Generated clients depend on
+/// these IDs.
 const HEADSCALES: &[(&str, &str, &str)] = &[
     ("createUser", "post", "/api/v1/user"),
     ("listUsers", "get", "/api/v1/user"),

@@ -119,7 +119,7 @@ async fn a_rollback_is_a_new_version_with_the_old_text_that_is_checked_again() {
     let history = world.ok("GET", "/policy/history", Value::Null).await;
     assert_eq!(history["versions"][0]["restores"], "1");
     assert_eq!(history["versions"][0]["summary"], "restores version 1, +1 -1 lines");
-    // By now two users fit.
+    // After this, `alice@` matches two users.
     set(&world, "{}").await;
     world.ok("POST", "/user", json!({"name": "alice"})).await;
     world.ok("POST", "/user", json!({"name": "bob", "email": "alice"})).await;

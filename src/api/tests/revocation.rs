@@ -1,4 +1,4 @@
-//! Credentials end with their parent, and members cannot outlast or undo an admin's decision.
+//! Checks that revoking a credential revokes those derived from it, and that members cannot bypass an admin's decision.
 
 use super::callers::{Secret, sign_in, text, token};
 use super::*;

@@ -1,11 +1,11 @@
-//! Keys for machines and settings, as Tailscale's clients ask for them.
+//! Auth keys and settings in `/api/v2`.
 
 use super::v2::Client;
 use super::*;
 
 const KEYS: &str = "/tailnet/-/keys";
 
-/// What Tailscale's Go client sends, which says all that it knows.
+/// Returns a request as Tailscale's Go client sends it, with every field present.
 fn asked(tags: Value) -> Value {
     json!({
         "capabilities": {"devices": {"create": {
@@ -107,7 +107,7 @@ async fn a_key_with_tags_names_who_made_it() {
     world.ok("POST", "/preauthkey", json!({"aclTags": ["tag:web"]})).await;
     let of_alice = world.ok("GET", "/preauthkey?user=1", Value::Null).await["preAuthKeys"].clone();
     assert_eq!((of_alice.as_array().unwrap().len(), &of_alice[0]["id"]), (1, &json!("1")));
-    // It belongs to its tags, so it stays.
+    // A tagged key survives the deletion of its creator.
     world.ok("DELETE", "/user/1", Value::Null).await;
     let listed = world.ok("GET", "/preauthkey", Value::Null).await["preAuthKeys"].clone();
     assert_eq!((&listed[0]["user"], &listed[0]["aclTags"]), (&Value::Null, &json!(["tag:web"])));

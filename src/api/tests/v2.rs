@@ -1,9 +1,9 @@
-//! Tailscale's own API, as its Go client and Terraform's provider speak it.
+//! `/api/v2`, as used by Tailscale's Go client and Terraform provider.
 
 use super::*;
 use base64::Engine;
 
-/// The API over the network, with a key as these clients send it.
+/// A client of the network API that authenticates as Tailscale's clients do.
 pub struct Client {
     pub world: World,
     pub api: Router,
@@ -18,7 +18,7 @@ impl Client {
         Self { api: world.network(), world, authorization: format!("Basic {basic}") }
     }
 
-    /// The same API, asked with another key or token.
+    /// Returns a client that uses a different key or token.
     pub fn with(&self, key: &str) -> Self {
         let world = self.world.clone();
         Self { world, api: self.api.clone(), authorization: format!("Bearer {key}") }
@@ -40,7 +40,7 @@ impl Client {
         answer.json()
     }
 
-    /// The status and the message, where these clients look for them.
+    /// Returns the status and message from the error fields that Tailscale's clients read.
     pub async fn error(&self, method: &str, path: &str, body: &str) -> (u64, String) {
         let problem = self.ask(method, path, &[], body).await.json();
         (problem["status"].as_u64().unwrap(), problem["message"].as_str().unwrap().to_owned())
