@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn api_keys_that_are_none_are_limited_by_address_and_good_ones_are_not() {
+    async fn invalid_keys_are_limited_by_address() {
         let world = World::new();
         let limits = Limits { failed_keys_per_minute: 5, ..Limits::default() };
         let api = limited(world.network(), world.cluster.clone(), limits);
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_attempt_counts_though_nobody_waits_for_its_answer() {
+    async fn abandoned_attempt_still_counts() {
         let trials =
             AuthAttempts { keys: Arc::new(FailureLimiter::new(1)), source: SourceNetwork::of([192, 0, 2, 1].into()) };
         let good = async || trials.count(false, async { StatusCode::OK.into_response() }).await.status();

@@ -80,7 +80,7 @@ mod tests {
     use crate::tests::World;
 
     #[tokio::test]
-    async fn a_token_is_known_to_its_cluster_alone_and_cannot_be_changed() {
+    async fn token_rejects_tampering_and_other_clusters() {
         let (here, elsewhere) = (World::new().cluster, World::new().cluster);
         let token = Token {
             client: "0123456789ab".into(),

@@ -120,7 +120,7 @@ mod tests {
     use tower::ServiceExt;
 
     #[tokio::test]
-    async fn a_backup_is_encrypted_with_a_passphrase_that_is_long_enough() {
+    async fn encrypted_backup_needs_long_passphrase() {
         let world = World::new();
         let (status, text) = world.error("POST", "/cluster/snapshot", json!({"passphrase": "short"})).await;
         assert_eq!(status, 400);

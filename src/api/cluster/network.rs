@@ -109,7 +109,7 @@ mod tests {
     use tokio::sync::watch;
 
     #[tokio::test]
-    async fn every_value_says_where_it_is_from() {
+    async fn settings_report_their_source() {
         let world = World::new();
         let value = |answer: &Value, key: &str| {
             let all = answer["settings"].as_array().unwrap();

@@ -64,14 +64,14 @@ mod tests {
     }
 
     #[test]
-    fn one_exit_route_stands_for_both_families() {
+    fn exit_route_implies_both_families() {
         let routes = parse(&texts(&["::/0", "10.0.0.0/8"])).unwrap();
         let shown: Vec<String> = routes.iter().map(ToString::to_string).collect();
         assert_eq!(shown, ["0.0.0.0/0", "10.0.0.0/8", "::/0"]);
     }
 
     #[test]
-    fn faults_are_told_in_gos_words() {
+    fn errors_match_go_messages() {
         let fault = |text: &str| parse(&texts(&[text])).unwrap_err().to_string();
         assert_eq!(fault("bogus"), "netip.ParsePrefix(\"bogus\"): no '/'");
         assert_eq!(fault("10.0.0.0/33"), "netip.ParsePrefix(\"10.0.0.0/33\"): prefix length out of range");

@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_whole_number_may_be_written_with_a_point() {
+    fn integers_may_have_a_decimal_point() {
         let read = |text: &str| whole(&serde_json::from_str(text).unwrap());
         for text in ["0", "7", "7.0", "2251799813685247.0", "18446744073709551615"] {
             assert_eq!(read(text).as_deref(), Some(text.trim_end_matches(".0")));

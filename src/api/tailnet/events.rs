@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_names_changed_nodes_as_long_as_they_are_few() {
+    fn event_lists_nodes_up_to_limit() {
         let mut event = Event::default();
         event.add(&batch(1..3), &mut Reader::Everything);
         let shown = event.shown();

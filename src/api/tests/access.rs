@@ -119,7 +119,7 @@ async fn unlisted_route_needs_an_admin() {
 }
 
 #[tokio::test]
-async fn a_key_of_an_older_release_is_an_admins() {
+async fn legacy_key_defaults_to_admin() {
     let old = json!({"id": 1, "prefix": "0123456789ab", "hash": "00".repeat(32), "expiration": null, "created": 7});
     let key: quorumscale_state::ApiKey = serde_json::from_value(old.clone()).unwrap();
     assert_eq!((key.role, key.owner.as_str(), key.last_used), (Role::Admin, "", None));
@@ -127,7 +127,7 @@ async fn a_key_of_an_older_release_is_an_admins() {
 }
 
 #[tokio::test]
-async fn a_key_shows_its_role_its_owner_and_when_it_was_used_last() {
+async fn key_shows_role_owner_and_last_use() {
     let network = Network::new().await;
     let listed = async || network.world.ok("GET", "/apikey", Value::Null).await["apiKeys"].clone();
     let keys = listed().await;
@@ -157,7 +157,7 @@ async fn a_key_shows_its_role_its_owner_and_when_it_was_used_last() {
 }
 
 #[tokio::test]
-async fn roles_and_owners_that_make_no_sense_are_refused_by_name() {
+async fn invalid_role_or_owner_is_rejected() {
     let world = World::new();
     let (status, text) = world.error("POST", "/apikey", json!({"role": "root"})).await;
     assert_eq!(status, 422);
@@ -170,7 +170,7 @@ async fn roles_and_owners_that_make_no_sense_are_refused_by_name() {
 }
 
 #[tokio::test]
-async fn checking_a_key_costs_microseconds_and_no_bcrypt() {
+async fn key_check_avoids_slow_hashing() {
     const CHECKS: u32 = 500;
     let network = Network::new().await;
     network.ask(&network.admin, "GET", "/health", Value::Null).await;
@@ -184,7 +184,7 @@ async fn checking_a_key_costs_microseconds_and_no_bcrypt() {
 }
 
 #[tokio::test]
-async fn a_replica_without_a_quorum_accepts_no_key() {
+async fn keys_are_rejected_without_quorum() {
     let network = Network::new().await;
     assert_eq!(network.ask(&network.admin, "GET", "/user?stale=true", Value::Null).await.status, 200);
     network.world.cluster.set_quorum(false);
@@ -198,7 +198,7 @@ async fn a_replica_without_a_quorum_accepts_no_key() {
 }
 
 #[tokio::test]
-async fn a_revoked_key_is_refused_from_the_answer_on() {
+async fn key_revocation_is_immediate() {
     let network = Network::new().await;
     for (key, revoke) in [(&network.read_only, "POST /apikey/expire"), (&network.admin, "DELETE /apikey/?id=1")] {
         assert_eq!(network.ask(key, "GET", "/user", Value::Null).await.status, 200);

@@ -13,7 +13,7 @@ async fn recorded(world: &World) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn what_administrators_change_is_recorded() {
+async fn admin_changes_are_audited() {
     let world = World::new();
     world.user("alice").await;
     world.policy().await;
@@ -59,7 +59,7 @@ async fn what_administrators_change_is_recorded() {
 }
 
 #[tokio::test]
-async fn what_is_refused_or_repeated_is_not_recorded_again() {
+async fn refusals_and_retries_add_no_entries() {
     let world = World::new();
     world.user("alice").await;
     assert_eq!(world.call("POST", "/user", json!({"name": "alice"})).await.status, 409);
@@ -76,7 +76,7 @@ async fn what_is_refused_or_repeated_is_not_recorded_again() {
 }
 
 #[tokio::test]
-async fn a_record_says_who_and_from_where_and_never_a_secret() {
+async fn entry_has_actor_and_origin_but_no_secret() {
     let world = World::new();
     let made = world.ok("POST", "/apikey", json!({"owner": "alice"})).await["apiKey"].as_str().unwrap().to_owned();
     let (shown, secret) = made.rsplit_once('-').unwrap();
@@ -99,7 +99,7 @@ async fn a_record_says_who_and_from_where_and_never_a_secret() {
 }
 
 #[tokio::test]
-async fn the_socket_names_the_operating_systems_user() {
+async fn socket_entries_name_the_os_user() {
     let world = World::new();
     let request = request("POST", "/user").extension(crate::SocketUser(0));
     send(&world.api, request.body(json!({"name": "bob"}).to_string().into()).unwrap()).await;
@@ -108,7 +108,7 @@ async fn the_socket_names_the_operating_systems_user() {
 }
 
 #[tokio::test]
-async fn records_come_newest_first_and_can_be_narrowed_down() {
+async fn entries_are_sorted_and_filtered() {
     let world = World::new();
     for name in ["alice", "bob", "carol"] {
         world.user(name).await;
@@ -136,7 +136,7 @@ async fn records_come_newest_first_and_can_be_narrowed_down() {
 }
 
 #[tokio::test]
-async fn what_changes_the_cluster_is_recorded_before_it_is_done_and_what_cannot_be_is_not_done() {
+async fn cluster_changes_are_audited_first() {
     let world = World::new();
     let member = json!({"id": 4, "address": "host:7946"});
     let (status, reason) = world.error("POST", "/cluster/member", member.clone()).await;

@@ -79,7 +79,7 @@ async fn signed_in(world: &World, user: UserId) -> String {
 }
 
 #[tokio::test]
-async fn the_sign_in_page_learns_without_a_session_whether_there_is_a_provider() {
+async fn sign_in_methods_need_no_session() {
     let world = World::new();
     let ask = async |path| send(&world.network(), request("GET", path).body(Body::empty()).unwrap()).await;
     let answer = ask("/console/signin").await;
@@ -88,7 +88,7 @@ async fn the_sign_in_page_learns_without_a_session_whether_there_is_a_provider()
 }
 
 #[tokio::test]
-async fn every_operation_is_closed_to_members_until_it_says_otherwise() {
+async fn members_are_denied_by_default() {
     let member = Member::new().await;
     let before = member.world.cluster.view().state_hash().clone();
     let mut open = BTreeSet::new();
@@ -116,7 +116,7 @@ async fn every_operation_is_closed_to_members_until_it_says_otherwise() {
 }
 
 #[tokio::test]
-async fn lists_have_only_what_belongs_to_the_member() {
+async fn member_lists_show_only_own_resources() {
     let member = Member::new().await;
     let session = member.ok("GET", "/console/session", Value::Null).await;
     assert_eq!((&session["role"], &session["owner"]), (&json!("member"), &json!("alice@example.com")));
@@ -137,7 +137,7 @@ async fn lists_have_only_what_belongs_to_the_member() {
 }
 
 #[tokio::test]
-async fn members_manage_their_own_machines_and_nobody_elses() {
+async fn members_manage_only_own_nodes() {
     let member = Member::new().await;
     for other in [1, 2] {
         member.refused("GET", &format!("/node/{other}"), Value::Null).await;
@@ -172,7 +172,7 @@ async fn members_manage_their_own_machines_and_nobody_elses() {
 }
 
 #[tokio::test]
-async fn members_let_their_own_machines_in_but_none_with_tags() {
+async fn members_register_only_untagged_nodes() {
     let member = Member::new().await;
     let login = member.world.login("phone", &[]).await;
     member.refused("POST", "/auth/register", json!({"authId": login.as_str(), "user": "bob"})).await;
@@ -201,7 +201,7 @@ async fn members_let_their_own_machines_in_but_none_with_tags() {
 }
 
 #[tokio::test]
-async fn a_key_that_a_member_chooses_for_a_request_is_no_administrators() {
+async fn member_idempotency_keys_are_isolated() {
     let member = Member::new().await;
     let ask = async |request: axum::http::request::Builder, api: &Router| {
         let body = json!({"user": member.alice.to_string()}).to_string();
@@ -214,7 +214,7 @@ async fn a_key_that_a_member_chooses_for_a_request_is_no_administrators() {
 }
 
 #[tokio::test]
-async fn a_member_is_signed_out_with_the_user_and_where_too_many_browsers_are_signed_in() {
+async fn user_deletion_and_limit_end_sessions() {
     let world = World::new();
     let alice = world.user("alice").await;
     let member = Member { cookie: signed_in(&world, alice).await, api: world.network(), world, alice };
@@ -235,7 +235,7 @@ async fn a_member_is_signed_out_with_the_user_and_where_too_many_browsers_are_si
 }
 
 #[tokio::test]
-async fn a_member_hears_of_changes_of_their_own_machines_alone() {
+async fn member_events_cover_only_own_nodes() {
     use futures::StreamExt;
     let member = Member::new().await;
     let request = member.request("GET", "/api/v1/events").body(Body::empty()).unwrap();
@@ -255,7 +255,7 @@ async fn a_member_hears_of_changes_of_their_own_machines_alone() {
 }
 
 #[test]
-fn a_session_that_was_stored_without_members_is_read() {
+fn legacy_session_deserializes() {
     let old = json!({
         "id": "aabbccddeeff", "hash": "00".repeat(32), "kind": "browser", "role": "read-only", "owner": "bob",
         "created": 1, "expires": 2,

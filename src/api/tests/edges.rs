@@ -9,7 +9,7 @@ async fn ask_with(api: &Router, authorization: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn the_network_wants_a_good_api_key() {
+async fn network_requires_valid_api_key() {
     let world = World::new();
     let api = world.network();
     let key = world.ok("POST", "/apikey", json!({})).await["apiKey"].as_str().unwrap().to_owned();
@@ -26,7 +26,7 @@ async fn the_network_wants_a_good_api_key() {
 }
 
 #[tokio::test]
-async fn an_expired_or_deleted_api_key_is_worth_nothing() {
+async fn expired_or_deleted_key_is_rejected() {
     let world = World::new();
     let api = world.network();
     let key = world.ok("POST", "/apikey", json!({})).await["apiKey"].as_str().unwrap().to_owned();
@@ -39,7 +39,7 @@ async fn an_expired_or_deleted_api_key_is_worth_nothing() {
 }
 
 #[tokio::test]
-async fn the_policys_author_is_the_api_keys_prefix() {
+async fn policy_author_is_api_key_prefix() {
     let world = World::new();
     let key = world.ok("POST", "/apikey", json!({})).await["apiKey"].as_str().unwrap().to_owned();
     let body = json!({"policy": "{}"}).to_string();
@@ -51,7 +51,7 @@ async fn the_policys_author_is_the_api_keys_prefix() {
 }
 
 #[tokio::test]
-async fn a_repeated_request_creates_one_thing_and_shows_it_again() {
+async fn retried_create_is_idempotent() {
     let world = World::new();
     world.user("alice").await;
     let repeat = async |path: &str, body: Value, key: &str| {
@@ -86,7 +86,7 @@ async fn a_repeated_request_creates_one_thing_and_shows_it_again() {
 }
 
 #[tokio::test]
-async fn a_derived_key_lets_its_holder_in() {
+async fn derived_key_authenticates() {
     let world = World::new();
     let create = request("POST", "/apikey").header("Idempotency-Key", "k").body("{}".into()).unwrap();
     let key = send(&world.api, create).await.json()["apiKey"].as_str().unwrap().to_owned();
@@ -94,7 +94,7 @@ async fn a_derived_key_lets_its_holder_in() {
 }
 
 #[tokio::test]
-async fn a_bad_body_is_refused_by_name() {
+async fn invalid_body_error_names_the_field() {
     let world = World::new();
     let post =
         async |body: &str| send(&world.api, request("POST", "/preauthkey").body(body.to_owned().into()).unwrap()).await;
@@ -124,7 +124,7 @@ async fn a_bad_body_is_refused_by_name() {
 }
 
 #[tokio::test]
-async fn what_is_not_there_is_said_as_a_problem() {
+async fn unknown_routes_return_problems() {
     let world = World::new();
     let missing = (404, "no such operation: GET /api/v1/nothing".into());
     assert_eq!(world.error("GET", "/nothing", Value::Null).await, missing);
@@ -133,7 +133,7 @@ async fn what_is_not_there_is_said_as_a_problem() {
 }
 
 #[tokio::test]
-async fn without_a_quorum_nothing_is_written_and_only_stale_reads_are_answered() {
+async fn only_stale_reads_work_without_quorum() {
     let world = World::new();
     world.user("alice").await;
     world.cluster.set_quorum(false);
@@ -155,7 +155,7 @@ async fn without_a_quorum_nothing_is_written_and_only_stale_reads_are_answered()
 }
 
 #[tokio::test]
-async fn the_cluster_says_why_it_refuses_a_change() {
+async fn refused_cluster_change_has_reason() {
     let world = World::new();
     let status = world.ok("GET", "/cluster", Value::Null).await;
     assert_eq!(status["members"][0]["role"], "leader");
@@ -175,7 +175,7 @@ async fn the_cluster_says_why_it_refuses_a_change() {
 }
 
 #[tokio::test]
-async fn no_get_changes_anything() {
+async fn get_requests_do_not_write() {
     let world = World::new();
     world.user("alice").await;
     world.ok("POST", "/preauthkey", json!({"user": "1"})).await;

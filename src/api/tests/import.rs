@@ -59,7 +59,7 @@ fn settings(world: &World) -> Settings {
 }
 
 #[tokio::test]
-async fn an_import_is_checked_then_done_then_known_again() {
+async fn import_dry_run_apply_and_repeat() {
     let world = World::new();
     let noise = PrivateKey::generate();
     let content = content(&noise, &Settings { base_domain: "old.net".into(), ..settings(&world) });
@@ -86,7 +86,7 @@ async fn an_import_is_checked_then_done_then_known_again() {
 }
 
 #[tokio::test]
-async fn a_policy_that_names_nobody_is_told_before_anything_changes() {
+async fn import_validates_policy_first() {
     let world = World::new();
     let noise = PrivateKey::generate();
     let policy = Some(r#"{"tagOwners": {"tag:x": ["group:none"]}}"#.into());
@@ -98,7 +98,7 @@ async fn a_policy_that_names_nobody_is_told_before_anything_changes() {
 }
 
 #[tokio::test]
-async fn a_cluster_that_reads_its_policy_from_a_file_says_so() {
+async fn import_reports_policy_file_mode() {
     let world = World::with(PolicyMode::File);
     let noise = PrivateKey::generate();
     let body = body(&noise, &content(&noise, &settings(&world)), false);
@@ -115,7 +115,7 @@ async fn a_cluster_that_reads_its_policy_from_a_file_says_so() {
 }
 
 #[tokio::test]
-async fn a_noise_key_that_does_not_fit_is_refused() {
+async fn mismatched_noise_key_is_rejected() {
     let world = World::new();
     let content = content(&PrivateKey::generate(), &settings(&world));
     let (status, text) = world.error("POST", "/import", body(&PrivateKey::generate(), &content, false)).await;
@@ -128,7 +128,7 @@ async fn a_noise_key_that_does_not_fit_is_refused() {
 }
 
 #[tokio::test]
-async fn an_imported_api_key_opens_the_api_and_is_fast_from_then_on() {
+async fn imported_api_key_is_rehashed_on_use() {
     let world = World::new();
     let noise = PrivateKey::generate();
     world.ok("POST", "/import", body(&noise, &content(&noise, &settings(&world)), false)).await;
@@ -151,7 +151,7 @@ async fn an_imported_api_key_opens_the_api_and_is_fast_from_then_on() {
 }
 
 #[tokio::test]
-async fn an_imported_oauth_client_has_its_secret_and_is_fast_from_then_on() {
+async fn imported_oauth_secret_is_rehashed_on_use() {
     let world = World::new();
     let noise = PrivateKey::generate();
     // The hash of `0123456789abcdef` repeated four times, from Go's Argon2id with Headscale's parameters.
@@ -177,7 +177,7 @@ async fn an_imported_oauth_client_has_its_secret_and_is_fast_from_then_on() {
 }
 
 #[tokio::test]
-async fn guesses_at_an_imported_key_are_limited_until_it_was_used() {
+async fn unused_imported_key_is_rate_limited() {
     let world = World::new();
     let noise = PrivateKey::generate();
     let client = OauthClient {

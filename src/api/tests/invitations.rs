@@ -4,7 +4,7 @@ use super::*;
 use quorumscale_state::InvitationStep;
 
 #[tokio::test]
-async fn invitations_are_listed_without_their_keys_and_revoked_once() {
+async fn list_and_revoke_invitations() {
     let world = World::new();
     let expires = Time::now() + Duration::from_secs(3600);
     let step = InvitationStep::Issue { hash: SecretHash::of("key"), expires, replaces: Some(ReplicaId(3)) };

@@ -14,7 +14,7 @@ fn lives_for(expiration: &Value) -> i64 {
 }
 
 #[tokio::test]
-async fn a_key_is_shown_in_full_once_and_masked_ever_after() {
+async fn key_is_masked_after_creation() {
     let world = World::new();
     world.user("alice").await;
     let created = world.ok("POST", "/preauthkey", json!({"user": "1"})).await["preAuthKey"].clone();
@@ -34,7 +34,7 @@ async fn a_key_is_shown_in_full_once_and_masked_ever_after() {
 }
 
 #[tokio::test]
-async fn a_tagged_key_belongs_to_its_tags() {
+async fn tagged_key_is_owned_by_tags() {
     let world = World::new();
     let body = json!({"aclTags": ["tag:web", "tag:db"], "reusable": true, "ephemeral": true,
                       "expiration": "2099-01-02T03:04:05Z"});
@@ -46,7 +46,7 @@ async fn a_tagged_key_belongs_to_its_tags() {
 }
 
 #[tokio::test]
-async fn errors_about_pre_auth_keys_are_headscales() {
+async fn auth_key_errors_match_headscale() {
     let world = World::new();
     let error = async |body: Value| world.error("POST", "/preauthkey", body).await;
     let bad_tag = (400, "invalid tag: tag must start with the string 'tag:'".into());
@@ -66,7 +66,7 @@ async fn errors_about_pre_auth_keys_are_headscales() {
 }
 
 #[tokio::test]
-async fn a_pre_auth_key_expires_and_goes() {
+async fn expire_and_delete_auth_key() {
     let world = World::new();
     world.ok("POST", "/preauthkey", json!({"aclTags": ["tag:web"]})).await;
     assert_eq!(world.ok("POST", "/preauthkey/expire", json!({"id": "1"})).await, json!({}));
@@ -77,7 +77,7 @@ async fn a_pre_auth_key_expires_and_goes() {
 }
 
 #[tokio::test]
-async fn an_api_key_is_named_by_id_or_by_any_form_of_its_prefix() {
+async fn api_key_lookup_by_id_or_prefix() {
     let world = World::new();
     let mut texts = Vec::new();
     for _ in 0..4 {
@@ -104,7 +104,7 @@ async fn an_api_key_is_named_by_id_or_by_any_form_of_its_prefix() {
 }
 
 #[tokio::test]
-async fn errors_about_api_keys_are_headscales() {
+async fn api_key_errors_match_headscale() {
     let world = World::new();
     let error = async |body: Value| world.error("POST", "/apikey/expire", body).await;
     assert_eq!(error(json!({"id": "99"})).await, (404, "getting api key: record not found".into()));

@@ -5,7 +5,7 @@ use super::*;
 const NOWHERE: &str = "hskey-authreq-0123456789abcdef01234567";
 
 #[tokio::test]
-async fn both_forms_of_approval_make_a_personal_node() {
+async fn both_register_endpoints_create_user_node() {
     let world = World::new();
     world.user("alice").await;
     let first = world.login("laptop", &[]).await;
@@ -19,7 +19,7 @@ async fn both_forms_of_approval_make_a_personal_node() {
 }
 
 #[tokio::test]
-async fn requested_tags_must_all_be_the_users_to_give() {
+async fn user_must_own_all_requested_tags() {
     let world = World::new();
     world.user("alice").await;
     world.user("bob").await;
@@ -41,7 +41,7 @@ async fn requested_tags_must_all_be_the_users_to_give() {
 }
 
 #[tokio::test]
-async fn errors_about_logins_are_headscales() {
+async fn login_errors_match_headscale() {
     let world = World::new();
     world.user("alice").await;
     let prefix = "auth ID has invalid prefix: expected prefix \"hskey-authreq-\"";
@@ -61,7 +61,7 @@ async fn errors_about_logins_are_headscales() {
 }
 
 #[tokio::test]
-async fn a_decided_login_cannot_be_decided_again() {
+async fn login_decision_is_final() {
     let world = World::new();
     world.user("alice").await;
     let login = world.login("laptop", &[]).await;
@@ -75,7 +75,7 @@ async fn a_decided_login_cannot_be_decided_again() {
 }
 
 #[tokio::test]
-async fn a_debug_node_can_be_registered() {
+async fn debug_node_can_be_registered() {
     let world = World::new();
     world.user("alice").await;
     let body = json!({"user": "alice", "key": NOWHERE, "name": "debug", "routes": ["10.0.0.0/8"]});
@@ -87,7 +87,7 @@ async fn a_debug_node_can_be_registered() {
 }
 
 #[tokio::test]
-async fn one_pending_login_is_shown_by_its_id_and_what_is_none_is_refused() {
+async fn pending_login_lookup_by_id() {
     let world = World::new();
     let login = world.login("laptop", &[]).await;
     world.login("phone", &[]).await;

@@ -4,7 +4,7 @@ use super::*;
 use quorumscale_state::Endpoint;
 
 #[tokio::test]
-async fn a_node_looks_as_in_headscale() {
+async fn node_json_matches_headscale() {
     let world = World::new();
     let alice = world.user("alice").await;
     let id = world.join("Alice's Laptop", Owner::User(alice)).await;
@@ -29,7 +29,7 @@ async fn a_node_looks_as_in_headscale() {
 }
 
 #[tokio::test]
-async fn it_is_told_how_a_node_is_connected() {
+async fn node_connection_is_reported() {
     let world = World::new();
     let alice = world.user("alice").await;
     let id = world.join("laptop", Owner::User(alice)).await;
@@ -53,7 +53,7 @@ async fn it_is_told_how_a_node_is_connected() {
 }
 
 #[tokio::test]
-async fn a_tagged_node_is_listed_under_tagged_devices() {
+async fn tagged_node_is_listed_under_tagged_devices() {
     let world = World::new();
     let alice = world.user("alice").await;
     world.join("own", Owner::User(alice)).await;
@@ -77,7 +77,7 @@ async fn a_tagged_node_is_listed_under_tagged_devices() {
 }
 
 #[tokio::test]
-async fn approved_routes_are_replaced_and_served_when_announced() {
+async fn approved_routes_are_served_if_advertised() {
     let world = World::new();
     let alice = world.user("alice").await;
     let id = world.join("router", Owner::User(alice)).await;
@@ -95,7 +95,7 @@ async fn approved_routes_are_replaced_and_served_when_announced() {
 }
 
 #[tokio::test]
-async fn a_node_is_renamed() {
+async fn rename_changes_node_name() {
     let world = World::new();
     let alice = world.user("alice").await;
     world.join("one", Owner::User(alice)).await;
@@ -111,7 +111,7 @@ async fn a_node_is_renamed() {
 }
 
 #[tokio::test]
-async fn tags_are_given_if_the_policy_defines_them() {
+async fn tags_must_be_defined_in_policy() {
     let world = World::new();
     let alice = world.user("alice").await;
     world.join("one", Owner::User(alice)).await;
@@ -133,7 +133,7 @@ async fn tags_are_given_if_the_policy_defines_them() {
 }
 
 #[tokio::test]
-async fn an_expired_node_is_not_online_though_its_client_stays_connected() {
+async fn expired_node_is_offline_while_connected() {
     let world = World::new();
     let alice = world.user("alice").await;
     let node = world.join("one", Owner::User(alice)).await;
@@ -147,7 +147,7 @@ async fn an_expired_node_is_not_online_though_its_client_stays_connected() {
 }
 
 #[tokio::test]
-async fn a_node_expires_now_later_or_never() {
+async fn node_expires_now_later_or_never() {
     let world = World::new();
     let alice = world.user("alice").await;
     world.join("one", Owner::User(alice)).await;
@@ -167,7 +167,7 @@ async fn a_node_expires_now_later_or_never() {
 }
 
 #[tokio::test]
-async fn a_node_is_deleted() {
+async fn delete_removes_node() {
     let world = World::new();
     let alice = world.user("alice").await;
     world.join("one", Owner::User(alice)).await;
@@ -180,7 +180,7 @@ async fn a_node_is_deleted() {
 }
 
 #[tokio::test]
-async fn addresses_are_backfilled_only_when_confirmed() {
+async fn backfill_requires_confirmation() {
     let world = World::new();
     let refused = (400, "backfilling node IPs: not confirmed, aborting".into());
     assert_eq!(world.error("POST", "/node/backfillips", Value::Null).await, refused);

@@ -45,7 +45,7 @@ async fn policy(client: &Client) {
 }
 
 #[tokio::test]
-async fn a_secret_gives_tokens_for_an_hour_and_is_shown_once() {
+async fn client_secret_issues_one_hour_tokens() {
     let client = Client::new().await;
     let (id, secret) = client_of(&client, &["auth_keys", "devices:core:read"], &["tag:ci"]).await;
     assert!(secret.starts_with(&format!("hskey-client-{id}-")), "who has the secret needs no id: {secret}");
@@ -64,7 +64,7 @@ async fn a_secret_gives_tokens_for_an_hour_and_is_shown_once() {
 
 /// Tailscale clients recognize an OAuth secret only by this prefix.
 #[tokio::test]
-async fn a_secret_may_begin_as_tailscales_clients_know_them() {
+async fn tailscale_secret_prefix_is_accepted() {
     let client = Client::new().await;
     let (_, secret) = client_of(&client, &["auth_keys"], &["tag:ci"]).await;
     let secret = secret.replacen("hskey-client-", "tskey-client-", 1);
@@ -76,7 +76,7 @@ async fn a_secret_may_begin_as_tailscales_clients_know_them() {
 }
 
 #[tokio::test]
-async fn who_has_no_good_secret_gets_an_error_of_rfc_6749() {
+async fn token_errors_follow_rfc_6749() {
     let client = Client::new().await;
     let (id, secret) = client_of(&client, &["auth_keys"], &["tag:ci"]).await;
     let other = format!("hskey-client-{id}-{}", "0".repeat(64));
@@ -101,7 +101,7 @@ async fn who_has_no_good_secret_gets_an_error_of_rfc_6749() {
 }
 
 #[tokio::test]
-async fn a_token_does_what_its_scopes_say_and_nothing_else() {
+async fn token_is_limited_to_its_scopes() {
     let client = Client::new().await;
     let operations = crate::v2::operations();
     let needed = |operation: &crate::Operation| {
@@ -138,7 +138,7 @@ async fn a_token_does_what_its_scopes_say_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn a_token_for_one_kind_of_keys_is_none_for_the_other() {
+async fn key_scopes_are_separate_per_type() {
     let client = Client::new().await;
     assert_eq!(makes_key(&client, &["tag:ci"]).await.0, 200);
     let (id, secret) = client_of(&client, &["oauth_keys"], &[]).await;
@@ -167,7 +167,7 @@ async fn a_token_for_one_kind_of_keys_is_none_for_the_other() {
 }
 
 #[tokio::test]
-async fn a_token_is_no_api_key() {
+async fn token_is_not_an_api_key() {
     let client = Client::new().await;
     let (_, secret) = client_of(&client, &["all"], &[]).await;
     let program = program(&client, &secret, "").await;
@@ -178,7 +178,7 @@ async fn a_token_is_no_api_key() {
 }
 
 #[tokio::test]
-async fn a_token_gives_its_tags_and_those_that_the_policy_lets_them_own() {
+async fn token_assigns_only_permitted_tags() {
     let client = Client::new().await;
     policy(&client).await;
     let (_, secret) = client_of(&client, &["auth_keys", "devices:core"], &["tag:k8s-operator", "tag:one"]).await;
@@ -206,7 +206,7 @@ async fn a_token_gives_its_tags_and_those_that_the_policy_lets_them_own() {
 }
 
 #[tokio::test]
-async fn no_program_makes_a_client_that_may_do_more_than_itself() {
+async fn token_cannot_create_broader_client() {
     let client = Client::new().await;
     policy(&client).await;
     let (_, secret) = client_of(&client, &["oauth_keys", "auth_keys"], &["tag:k8s"]).await;
@@ -226,7 +226,7 @@ async fn no_program_makes_a_client_that_may_do_more_than_itself() {
 }
 
 #[tokio::test]
-async fn who_may_not_look_at_clients_cannot_tell_that_there_is_one() {
+async fn clients_are_hidden_without_read_scope() {
     let client = Client::new().await;
     let (id, _) = client_of(&client, &["policy_file"], &[]).await;
     makes_key(&client, &["tag:ci"]).await;
@@ -245,7 +245,7 @@ async fn who_may_not_look_at_clients_cannot_tell_that_there_is_one() {
 }
 
 #[tokio::test]
-async fn tokens_end_with_their_client() {
+async fn deleting_client_revokes_tokens() {
     let client = Client::new().await;
     let (id, secret) = client_of(&client, &["devices:core:read"], &[]).await;
     let program = program(&client, &secret, "").await;
@@ -257,7 +257,7 @@ async fn tokens_end_with_their_client() {
 }
 
 #[tokio::test]
-async fn a_deletion_that_is_repeated_gets_the_first_answer() {
+async fn retried_deletion_is_idempotent() {
     let client = Client::new().await;
     let (id, _) = client_of(&client, &["all"], &[]).await;
     for _ in 0..2 {
@@ -267,7 +267,7 @@ async fn a_deletion_that_is_repeated_gets_the_first_answer() {
 }
 
 #[tokio::test]
-async fn what_a_program_changes_is_recorded_by_its_clients_name() {
+async fn token_changes_are_audited_as_client() {
     let client = Client::new().await;
     policy(&client).await;
     let (id, secret) = client_of(&client, &["auth_keys"], &["tag:k8s"]).await;
@@ -284,7 +284,7 @@ async fn what_a_program_changes_is_recorded_by_its_clients_name() {
 }
 
 #[tokio::test]
-async fn secrets_that_are_none_are_limited_by_address_and_good_ones_are_not() {
+async fn invalid_secrets_are_limited_by_address() {
     let client = Client::new().await;
     let (id, secret) = client_of(&client, &["auth_keys"], &["tag:ci"]).await;
     let limits = Limits { failed_keys_per_minute: 3, ..Limits::default() };

@@ -40,7 +40,7 @@ const HEADSCALES: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
-fn headscales_operations_have_headscales_names() {
+fn operation_ids_match_headscale() {
     let document = document(&operations());
     for (id, method, path) in HEADSCALES {
         assert_eq!(document["paths"][path][method]["operationId"], *id, "{method} {path}");
@@ -67,7 +67,7 @@ fn every_operation_is_described() {
 }
 
 #[test]
-fn every_reference_leads_to_a_schema_with_a_name_of_its_own() {
+fn references_resolve_to_named_schemas() {
     let document = document(&operations());
     let text = document.to_string();
     let mut used = BTreeSet::new();
@@ -98,7 +98,7 @@ fn request_schemas_follow_their_types() {
 }
 
 #[tokio::test]
-async fn nobody_needs_a_key_for_the_description() {
+async fn document_needs_no_authentication() {
     let world = World::new();
     for api in [world.api.clone(), world.network()] {
         let get = async |path: &str| {

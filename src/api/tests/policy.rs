@@ -6,7 +6,7 @@ const GOOD: &str = r#"// who may do what
 {"tagOwners":{"tag:web":["alice@"],},"acls":[{"action":"accept","src":["*"],"dst":["*:*"]}],}"#;
 
 #[tokio::test]
-async fn a_policy_is_set_and_read_back_with_its_comments() {
+async fn policy_round_trips_with_comments() {
     let world = World::new();
     let none = (404, "loading ACL from database: acl policy not found".into());
     assert_eq!(world.error("GET", "/policy", Value::Null).await, none);
@@ -23,7 +23,7 @@ async fn a_policy_is_set_and_read_back_with_its_comments() {
 }
 
 #[tokio::test]
-async fn a_bad_policy_is_refused_with_its_fault_and_changes_nothing() {
+async fn invalid_policy_is_rejected() {
     let world = World::new();
     let bad = json!({"policy": r#"{"acl": []}"#});
     let (status, text) = world.error("POST", "/policy/check", bad.clone()).await;
@@ -36,7 +36,7 @@ async fn a_bad_policy_is_refused_with_its_fault_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn an_empty_policy_does_not_open_the_tailnet() {
+async fn empty_policy_is_rejected() {
     let world = World::new();
     set(&world, GOOD).await;
     for empty in [json!({}), json!({"policy": ""}), json!({"policy": " // nothing\n"})] {
@@ -50,7 +50,7 @@ async fn an_empty_policy_does_not_open_the_tailnet() {
 }
 
 #[tokio::test]
-async fn a_policy_from_a_file_is_read_but_not_set() {
+async fn file_mode_policy_is_read_only() {
     let world = World::with(PolicyMode::File);
     for (method, path, body) in
         [("PUT", "/policy", json!({"policy": GOOD})), ("POST", "/policy/rollback", json!({"version": 1}))]
@@ -70,7 +70,7 @@ async fn set(world: &World, text: &str) {
 }
 
 #[tokio::test]
-async fn every_policy_is_kept_with_its_author_and_what_it_changed() {
+async fn history_has_author_and_summary() {
     let world = World::new();
     assert_eq!(world.ok("GET", "/policy/history", Value::Null).await, json!({"versions": []}));
     set(&world, "{\n\"groups\": {}\n}").await;
@@ -91,7 +91,7 @@ async fn every_policy_is_kept_with_its_author_and_what_it_changed() {
 }
 
 #[tokio::test]
-async fn a_difference_is_unified_and_by_default_from_the_version_before() {
+async fn diff_defaults_to_previous_version() {
     let world = World::new();
     set(&world, "{\n\"groups\": {}\n}\n").await;
     set(&world, "{\n\"hosts\": {}\n}\n").await;
@@ -109,7 +109,7 @@ async fn a_difference_is_unified_and_by_default_from_the_version_before() {
 }
 
 #[tokio::test]
-async fn a_rollback_is_a_new_version_with_the_old_text_that_is_checked_again() {
+async fn rollback_revalidates_and_adds_version() {
     let world = World::new();
     set(&world, "{\"groups\": {\"group:a\": [\"alice@\"]}}").await;
     set(&world, "{}").await;
@@ -133,7 +133,7 @@ async fn a_rollback_is_a_new_version_with_the_old_text_that_is_checked_again() {
 }
 
 #[tokio::test]
-async fn a_proposed_policy_is_compared_with_the_one_in_force() {
+async fn compare_proposed_with_active_policy() {
     let world = World::new();
     let alice = world.user("alice").await;
     let bob = world.user("bob").await;

@@ -17,7 +17,7 @@ fn asked(tags: Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_key_for_machines_is_shown_with_its_secret_once_and_revoked_by_its_deletion() {
+async fn auth_key_create_show_and_revoke() {
     let client = Client::new().await;
     let created = client.ok("POST", KEYS, asked(json!(["tag:test"]))).await;
     let secret = created["key"].as_str().unwrap().to_owned();
@@ -63,7 +63,7 @@ async fn a_key_for_machines_is_shown_with_its_secret_once_and_revoked_by_its_del
 }
 
 #[tokio::test]
-async fn a_key_without_tags_belongs_to_the_user_who_owns_the_api_key() {
+async fn untagged_key_belongs_to_api_key_owner() {
     let client = Client::new().await;
     client.world.user("alice").await;
     for body in [json!({}), asked(Value::Null), json!({"keyType": "auth", "capabilities": null})] {
@@ -84,7 +84,7 @@ async fn a_key_without_tags_belongs_to_the_user_who_owns_the_api_key() {
 }
 
 #[tokio::test]
-async fn a_repetition_that_asks_for_another_lifetime_is_another_request() {
+async fn retry_with_different_lifetime_is_rejected() {
     let client = Client::new().await;
     let create = async |seconds: Option<u64>| {
         let asked = json!({"expirySeconds": seconds, "capabilities": {"devices": {"create": {"tags": ["tag:ci"]}}}});
@@ -99,7 +99,7 @@ async fn a_repetition_that_asks_for_another_lifetime_is_another_request() {
 }
 
 #[tokio::test]
-async fn a_key_with_tags_names_who_made_it() {
+async fn tagged_key_records_its_creator() {
     let world = World::new();
     world.user("alice").await;
     let created = world.ok("POST", "/preauthkey", json!({"user": "1", "aclTags": ["tag:web"]})).await;
@@ -114,7 +114,7 @@ async fn a_key_with_tags_names_who_made_it() {
 }
 
 #[tokio::test]
-async fn settings_can_be_looked_at_and_not_changed() {
+async fn v2_settings_are_read_only() {
     let client = Client::new().await;
     let path = "/tailnet/-/settings";
     let settings = client.ok("GET", path, Value::Null).await;

@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn a_user_looks_as_in_headscale() {
+async fn user_json_matches_headscale() {
     let world = World::new();
     let body = json!({"name": "bob", "displayName": "Bob B", "email": "bob@example.com", "pictureUrl": "http://x/p"});
     let answer = world.ok("POST", "/user", body).await;
@@ -18,7 +18,7 @@ async fn a_user_looks_as_in_headscale() {
 }
 
 #[tokio::test]
-async fn users_are_listed_by_name_else_email_else_id() {
+async fn user_filter_precedence() {
     let world = World::new();
     world.user("alice").await;
     world.ok("POST", "/user", json!({"name": "bob", "email": "b@x"})).await;
@@ -38,7 +38,7 @@ async fn users_are_listed_by_name_else_email_else_id() {
 }
 
 #[tokio::test]
-async fn a_user_is_renamed_and_deleted() {
+async fn rename_and_delete_user() {
     let world = World::new();
     world.user("carol").await;
     let renamed = world.ok("POST", "/user/1/rename/ka%2Brol", Value::Null).await;
@@ -48,7 +48,7 @@ async fn a_user_is_renamed_and_deleted() {
 }
 
 #[tokio::test]
-async fn errors_about_users_are_headscales() {
+async fn user_errors_match_headscale() {
     let world = World::new();
     let alice = world.user("alice").await;
     world.join("laptop", Owner::User(alice)).await;
@@ -67,7 +67,7 @@ async fn errors_about_users_are_headscales() {
 }
 
 #[tokio::test]
-async fn a_name_that_no_policy_could_use_is_refused() {
+async fn invalid_user_name_is_rejected() {
     let world = World::new();
     let (status, text) = world.error("POST", "/user", json!({"name": "alice@"})).await;
     assert_eq!(status, 400);

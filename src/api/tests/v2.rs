@@ -48,7 +48,7 @@ impl Client {
 }
 
 #[tokio::test]
-async fn a_device_is_a_node_by_other_names() {
+async fn device_json_mirrors_node() {
     let client = Client::new().await;
     let alice = client.world.user("alice").await;
     let id = client.world.join("laptop", Owner::User(alice)).await;
@@ -74,7 +74,7 @@ async fn a_device_is_a_node_by_other_names() {
 }
 
 #[tokio::test]
-async fn a_device_is_changed_as_terraform_does_it() {
+async fn terraform_device_updates() {
     let client = Client::new().await;
     let alice = client.world.user("alice").await;
     client.world.join("laptop", Owner::User(alice)).await;
@@ -103,7 +103,7 @@ async fn a_device_is_changed_as_terraform_does_it() {
 }
 
 #[tokio::test]
-async fn a_user_counts_its_devices() {
+async fn user_includes_device_count() {
     let client = Client::new().await;
     let alice = client.world.user("alice").await;
     let id = client.world.join("laptop", Owner::User(alice)).await;
@@ -118,7 +118,7 @@ async fn a_user_counts_its_devices() {
 }
 
 #[tokio::test]
-async fn a_policy_is_replaced_only_if_nobody_changed_it() {
+async fn policy_update_honors_if_match() {
     let client = Client::new().await;
     let path = "/tailnet/-/acl";
     let first = client.ask("GET", path, &[("accept", "application/hujson")], "").await;
@@ -138,7 +138,7 @@ async fn a_policy_is_replaced_only_if_nobody_changed_it() {
 }
 
 #[tokio::test]
-async fn it_asks_for_the_same_rights() {
+async fn v2_enforces_same_permissions() {
     let client = Client::new().await;
     let key = client.world.ok("POST", "/apikey", json!({"role": "read-only"})).await["apiKey"].clone();
     let reader = Client { authorization: format!("Bearer {}", key.as_str().unwrap()), ..client };

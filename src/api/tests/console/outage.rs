@@ -71,7 +71,7 @@ async fn outage_session_never_writes_or_exports() {
 }
 
 #[tokio::test]
-async fn only_the_socket_starts_one() {
+async fn only_socket_starts_outage_session() {
     let world = World::new();
     let (api, key) = (world.network(), text(&world.ok("POST", "/apikey", json!({})).await, "/apiKey"));
     let (session, unused) = (sign_in(&api, &key).await.unwrap(), link(&world).await);
@@ -102,7 +102,7 @@ async fn link_works_once_on_one_replica() {
 }
 
 #[tokio::test]
-async fn socket_ends_a_session_and_all_is_audited() {
+async fn socket_sign_out_is_audited() {
     let survivor = Survivor::new().await;
     let listed = survivor.world.ok("GET", "/console/sessions?stale=true", Value::Null).await;
     assert_eq!(listed["sessions"][0]["isOutage"], true);
