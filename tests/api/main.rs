@@ -52,12 +52,12 @@ fn schemathesis(cluster: &Cluster, config: Option<&str>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn schemathesis_finds_nothing_at_a_new_replica() {
+async fn schemathesis_passes_on_empty_replica() {
     schemathesis(&replica().await, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn schemathesis_finds_nothing_at_a_replica_with_users_nodes_keys_and_a_policy() {
+async fn schemathesis_passes_on_populated_replica() {
     let cluster = replica().await;
     settled::fill(&cluster).await;
     schemathesis(&cluster, Some("settled.toml"));
@@ -66,7 +66,7 @@ async fn schemathesis_finds_nothing_at_a_replica_with_users_nodes_keys_and_a_pol
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_made_from_the_description_lets_machines_join_in_all_four_ways() {
+async fn generated_client_registers_nodes() {
     let cluster = Cluster::start(3).await;
     let client = cluster.dir().join("client");
     succeeds(
