@@ -1,4 +1,4 @@
-//! Floods, and the clients that come meanwhile. (Each from an address of its own.)
+//! Tests that floods do not affect other clients. The flood and the client use different loopback addresses.
 
 use super::machine::testing::limited_router;
 use super::noise::Initiator;
@@ -19,7 +19,7 @@ use tokio::time::timeout;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
-/// Where the flood comes from, and the client.
+/// The source addresses of the flood and of the legitimate client.
 const FLOOD: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 66);
 const CLIENT: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 7);
 
@@ -40,7 +40,7 @@ impl World {
         Self { cluster, server }
     }
 
-    /// A reusable key that lets machines in.
+    /// Creates a reusable auth key.
     async fn key(&self, prefix: &str) -> String {
         let create = Command::CreatePreAuthKey {
             prefix: prefix.into(),
@@ -62,7 +62,7 @@ impl World {
         socket.connect(self.server.addr).await.unwrap()
     }
 
-    /// Begins a handshake, and does nothing more about it.
+    /// Starts a handshake and leaves it half open.
     async fn half_open(&self, from: Ipv4Addr) -> TcpStream {
         let initiator = Initiator::new(&PrivateKey::generate(), &self.server.key, 142);
         let mut tcp = self.tcp(from).await;
@@ -123,7 +123,7 @@ async fn a_flood_of_half_open_handshakes_makes_no_other_address_wait() {
     }
     let client = within(world.connect(CLIENT, &PrivateKey::generate())).await;
     assert_eq!(client.ask("GET", "/machine/whoami", "").await.0, StatusCode::OK);
-    // Those over the limit wait, they are not refused: as soon as the first two go, the next are answered.
+    // Handshakes over the limit are queued rather than rejected, and proceed when the first two close.
     let mut third = flood.remove(2);
     assert!(timeout(Duration::from_millis(50), third.read_u8()).await.is_err(), "the third waits");
     drop(flood.drain(..2));
@@ -190,7 +190,7 @@ async fn keys_that_open_nothing_are_limited_by_address_and_good_ones_are_not() {
         assert_eq!(status, StatusCode::TOO_MANY_REQUESTS, "{answer}");
         assert!((1..=60).contains(&retry_after.unwrap()), "{retry_after:?}");
     }
-    // Neither another address, nor a good key of the same, nor another kind of request.
+    // Other addresses, valid keys and other kinds of requests are not limited.
     let client = world.connect(CLIENT, &PrivateKey::generate()).await;
     assert_eq!(register(&client, Some(&bad)).await.0, StatusCode::OK);
     assert_eq!(register(&flood, Some(&key)).await.2["MachineAuthorized"], true);
@@ -250,7 +250,7 @@ async fn logouts_of_nodes_that_are_not_there_are_limited_by_address_and_limit_no
     assert_eq!(limited, StatusCode::TOO_MANY_REQUESTS);
     assert_eq!(register(&flood, None).await.0, StatusCode::TOO_MANY_REQUESTS);
     assert_eq!(register(&flood, Some(&key)).await.2["MachineAuthorized"], true, "a key is another kind");
-    // Now it is a node.
+    // The machine is now registered, so the limit no longer applies.
     assert_eq!(flood.ask("POST", "/machine/register", log_out.to_string()).await.0, StatusCode::OK);
     let client = world.connect(CLIENT, &PrivateKey::generate()).await;
     assert!(register(&client, None).await.2["AuthURL"].as_str().is_some_and(|url| !url.is_empty()));

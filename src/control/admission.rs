@@ -1,8 +1,7 @@
-//! Whose handshake comes next, and who may stay.
+//! Admission control for Noise handshakes and connections.
 //!
-//! A machine that has a node has proven in its handshake that it is that machine, so
-//! after a whole office's outage its thousand clients are not limited by their one
-//! address: only the work under way is bounded. Everybody else is counted by address.
+//! The handshake authenticates the machine key, so registered machines are limited per machine. This lets a whole
+//! office reconnect from one address after an outage. All other clients are limited per address.
 
 use super::noise::{self, Accepted, HandshakeError};
 use quorumscale_cluster::Cluster;
@@ -10,21 +9,20 @@ use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, FairQueue, Limits,
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use std::net::IpAddr;
 
-/// Handshakes of one machine under way: a client dials several servers at once, and has
-/// up to three connections. Who repeats what it has heard of a node's handshake gets no
-/// further with more.
+/// The maximum number of concurrent handshakes per machine. A client dials several servers at once and keeps up to
+/// three connections. The limit also bounds the effect of replaying a node's handshake.
 const PER_MACHINE: usize = 8;
 
-/// What the connections of one replica share.
+/// The limiters shared by all connections of a replica.
 pub(super) struct Admission {
-    /// The work of answering. It leaves a part of the processors to everything else.
+    /// Bounds concurrent handshake computations, to leave CPU time for other work.
     answering: FairQueue<SourceNetwork>,
     of_strangers: FairQueue<SourceNetwork>,
     of_nodes: FairQueue<MachineKey>,
     strangers: ConnectionLimiter,
 }
 
-/// A handshake that was answered, and is under way until this is dropped.
+/// Counts a handshake as in progress until dropped.
 pub(super) struct HandshakePermit(#[expect(dead_code, reason = "held until it is dropped")] HandshakeSlot);
 
 #[expect(dead_code, reason = "held until it is dropped")]
@@ -33,9 +31,9 @@ enum HandshakeSlot {
     Node(QueueSlot<MachineKey>),
 }
 
-/// Whether a connection may stay when there are too many of strangers.
+/// Tracks a connection that may be evicted when there are too many unregistered clients.
 pub(super) struct StrangerPermit {
-    /// `None`: a node's.
+    /// `None` if the machine has a node.
     guest: Option<ConnectionPermit>,
     machine: MachineKey,
 }
@@ -52,17 +50,17 @@ impl Admission {
         }
     }
 
-    /// Answers a handshake when it is this address's turn.
+    /// Computes the handshake response, scheduling fairly across client addresses.
     pub async fn respond(&self, key: &PrivateKey, initiation: &[u8], ip: IpAddr) -> Result<Accepted, HandshakeError> {
         let _turn = self.answering.enter(SourceNetwork::of(ip)).await;
         let result = noise::respond(key, initiation);
-        // Everything that is ready runs before the next handshake. Otherwise the clients that are connected would wait
-        // for thousands of handshakes at each step of a request.
+        // Let other tasks run before the next handshake. Otherwise, connected clients would wait behind thousands of
+        // handshakes at each step of a request.
         tokio::task::yield_now().await;
         result
     }
 
-    /// Waits until the answer may go out.
+    /// Waits for a handshake slot. The response must not be sent until this returns.
     pub async fn underway(
         &self,
         cluster: &Cluster,
@@ -81,8 +79,7 @@ impl Admission {
 }
 
 impl StrangerPermit {
-    /// Returns when the connection has to make room for others; not for a machine that
-    /// got a node meanwhile.
+    /// Completes when the connection is evicted. Never completes if the machine has registered a node in the meantime.
     pub async fn ends(&self, cluster: &Cluster) {
         if let Some(guest) = &self.guest {
             guest.evicted().await;

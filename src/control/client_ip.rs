@@ -1,12 +1,12 @@
-//! Where a request came from.
+//! Determines the client address of a request.
 
 use axum::extract::ConnectInfo;
 use http::Extensions;
 use quorumscale_web::ClientIp;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-/// The client's address: behind trusted proxies if a layer above looked for them
-/// ([`ClientIp`]), else the connection's peer, else (a unix socket, say) `0.0.0.0`.
+/// Returns the client's address. Prefers [`ClientIp`], which accounts for trusted proxies, then the peer address. Falls
+/// back to `0.0.0.0`, for example on a Unix socket.
 pub(super) fn client_ip(extensions: &Extensions) -> IpAddr {
     let found = extensions.get::<ClientIp>().map(|ip| ip.0);
     let connected = || extensions.get::<ConnectInfo<SocketAddr>>().map(|info| info.0.ip());

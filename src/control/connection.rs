@@ -1,5 +1,4 @@
-//! One Noise connection: HTTP/2 inside, until either side has enough
-//! (docs/contributing/protocol.md, "Early payload" and "HTTP/2").
+//! Serves HTTP/2 over a Noise connection (docs/contributing/protocol.md, "Early payload" and "HTTP/2").
 
 use super::Shared;
 use super::admission::{HandshakePermit, StrangerPermit};
@@ -22,30 +21,29 @@ use tokio::sync::OwnedSemaphorePermit;
 use tower::ServiceExt;
 
 static TIMEOUTS: Timeouts = Timeouts {
-    // A client that lost its own race of dials may never begin.
+    // A client that dials several servers in parallel may never use this connection.
     preface: Duration::from_secs(10),
     body: Duration::from_secs(30),
-    // A dead client is noticed in less than the 120 s after which its own watchdog would act. The system finds out
-    // sooner, and for much less, where the client is at the other end of the connection itself; behind a proxy only
-    // pings do.
+    // Detects a dead client before the client's own 120 s watchdog would fire. On a direct connection, the kernel
+    // detects it sooner and more cheaply, but behind a proxy only pings can.
     ping_interval: Duration::from_secs(90),
     ping: Duration::from_secs(20),
     drain: Duration::from_secs(3),
 };
 
-/// Who is at the other end of a connection: an extension of each request on it.
+/// The client of a connection. Added to each request as an extension.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClientMachine {
-    /// Proven by the handshake.
+    /// Authenticated by the handshake.
     pub machine_key: MachineKey,
-    /// Of the handshake; requests bring their own.
+    /// The version from the handshake. Each request also carries its own.
     pub version: CapVer,
-    /// Where it dialled from.
+    /// The client's source address.
     pub ip: IpAddr,
 }
 
-/// What goes out before HTTP/2: a challenge that clients expect, and that nobody answers yet. So
-/// one is enough, and a connection is spared a multiplication on the curve.
+/// The payload sent before HTTP/2. Clients expect a challenge but do not respond to it yet, so all connections share
+/// one. This saves a scalar multiplication per connection.
 pub(super) static EARLY_PAYLOAD: LazyLock<Vec<u8>> = LazyLock::new(early_payload);
 
 fn early_payload() -> Vec<u8> {
@@ -58,7 +56,7 @@ fn early_payload() -> Vec<u8> {
     payload
 }
 
-/// What a connection holds of the replica's limits.
+/// The permits held by a connection.
 pub(super) struct Permits {
     pub handshake: HandshakePermit,
     pub stranger: StrangerPermit,
@@ -70,7 +68,7 @@ struct MachineHandler {
     shared: Arc<Shared>,
     peer: ClientMachine,
     activity: ClientActivity,
-    /// Held until the client has shown that it has the keys. Boxed, since the handler lives much longer.
+    /// Held until the client proves that it has the session keys. Boxed because the handler lives much longer.
     handshake: Option<Box<HandshakePermit>>,
     _permit: OwnedSemaphorePermit,
     _gauge: ConnectionGauge,
@@ -92,18 +90,18 @@ impl Handler for MachineHandler {
         self.activity.take_ping_request()
     }
 
-    /// A client whose stream alone ended would ask again on the connection that it has. So a server that is going to
-    /// stop closes a connection when the first response on it ends, which is its stream, as a rule.
+    /// If only its map stream ended, a client would retry on the same connection. During shutdown, the connection
+    /// therefore closes as soon as any response ends, which is usually the map stream.
     fn keeps_connection(&self) -> bool {
         !self.shared.cluster.leaving().is_cancelled()
     }
 }
 
-/// What ends a connection that its client would keep.
+/// The server's reason for closing a connection.
 enum CloseReason {
     /// Requests in progress may finish.
     Stopping,
-    /// The whole connection goes at once, so that its client asks another replica.
+    /// Closes the connection immediately, so that the client fails over to another replica.
     Abort(&'static str),
 }
 
@@ -116,8 +114,8 @@ async fn close_reason(shared: Arc<Shared>, stranger: StrangerPermit) -> CloseRea
     }
 }
 
-/// Starts a task that serves requests until the client goes, the quorum is lost, or the server stops. `first` goes out
-/// before HTTP/2.
+/// Spawns a task that serves requests until the client disconnects, the quorum is lost, or the server stops. `first` is
+/// sent before HTTP/2.
 pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     shared: Arc<Shared>,
     stream: NoiseStream<S>,
@@ -125,7 +123,7 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     peer: ClientMachine,
     permits: Permits,
 ) {
-    // In this set it is polled only when it is woken, and not for everything that happens on the connection.
+    // `FuturesUnordered` polls the future only when its own waker fires, rather than on every connection event.
     let mut closing = FuturesUnordered::from_iter([close_reason(shared.clone(), permits.stranger).boxed()]);
     let handler = MachineHandler {
         shared,
@@ -137,7 +135,7 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     };
     let mut http = quorumscale_http2::Connection::new(stream, handler, first, &TIMEOUTS);
     let machine = peer.machine_key;
-    // Not an async block, which would have room for the connection twice.
+    // An async block would reserve space for the connection twice.
     tokio::spawn(std::future::poll_fn(move |cx| {
         match closing.poll_next_unpin(cx) {
             Poll::Ready(Some(CloseReason::Abort(why))) => {
@@ -154,7 +152,7 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     }));
 }
 
-/// A connection in the metrics.
+/// Counts a connection in the metrics until dropped.
 struct ConnectionGauge(metrics::Gauge);
 
 impl ConnectionGauge {

@@ -1,5 +1,5 @@
-//! Lets the answer to an upgrade wait for what follows it, so that both go out as one: each message
-//! of a handshake costs both sides more than the bytes in it.
+//! Coalesces the HTTP upgrade response and the handshake response into one write. During a handshake, the overhead of a
+//! packet outweighs the cost of its contents.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -8,17 +8,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Whether what is written to a [`Corked`] transport waits. An extension of the requests on it.
+/// Controls whether a [`Corked`] transport buffers writes. Added to each request as an extension.
 #[derive(Clone, Debug, Default)]
 pub struct Cork(Arc<AtomicBool>);
 
 impl Cork {
-    /// From now on what is written waits.
+    /// Starts buffering writes.
     pub(super) fn put(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    /// What waits goes out with what is written next.
+    /// Stops buffering. Buffered data is sent with the next write or flush.
     pub(super) fn pull(&self) {
         self.0.store(false, Ordering::Relaxed);
     }
@@ -28,16 +28,16 @@ impl Cork {
     }
 }
 
-/// A transport whose writes can wait for the next one.
+/// A transport that can hold back writes and send them together with a later one.
 pub struct Corked<S> {
     io: S,
     cork: Cork,
-    /// An answer's head, at most.
+    /// Buffered data, at most one response head.
     kept: Vec<u8>,
 }
 
 impl<S> Corked<S> {
-    /// Nothing waits until the cork is put in.
+    /// Wraps `io`. Writes pass through until `cork` is engaged.
     pub fn new(io: S, cork: Cork) -> Self {
         Self { io, cork, kept: Vec::new() }
     }

@@ -1,4 +1,4 @@
-//! Whatever strangers send to the outer endpoints.
+//! Fuzz tests for input from unauthenticated clients.
 
 use super::noise::Initiator;
 use super::noise::{NoiseStream, respond};
@@ -70,7 +70,7 @@ fn fuzz_http_upgrades() {
         format!("websocket||X-Tailscale-Handshake={}", handshake.replace('+', "%2B")).into_bytes(),
         b"||v=142".to_vec(),
     ];
-    // It is cloned for each request; what a panic leaves of it is not used.
+    // The router is cloned for each request and is not reused after a panic.
     let app = std::panic::AssertUnwindSafe(outer(cluster));
     bolero::check!().with_type::<Bent>().for_each(|input| {
         let app = &app;
@@ -82,7 +82,7 @@ fn fuzz_http_upgrades() {
             let request = Request::builder().method("GET").uri(format!("{path}?{query}"));
             let request = request.header("upgrade", protocol).header("connection", "upgrade");
             let request = request.header("x-tailscale-handshake", header);
-            // What hyper would refuse never gets there.
+            // Skip requests that hyper would reject before routing.
             let Ok(request) = request.body(Body::empty()) else { continue };
             let status = runtime.block_on(app.0.clone().oneshot(request)).unwrap().status();
             assert!(!status.is_server_error(), "{status}: {:?}", String::from_utf8_lossy(&bytes));

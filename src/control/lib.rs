@@ -34,33 +34,31 @@ use std::sync::Arc;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
-/// How many Noise connections one replica holds, so that a flood of them cannot
-/// take all its memory. A node holds one to three.
+/// The maximum number of Noise connections per replica, which bounds memory use during a flood. A node uses one to
+/// three.
 pub const MAX_CONNECTIONS: usize = 100_000;
 
-/// What the edge works with.
+/// The dependencies and settings of the control endpoints.
 #[derive(Clone)]
 pub struct Options {
     pub cluster: Cluster,
     pub hub: Hub,
-    /// The compiled policies: which SSH session needs somebody's approval.
+    /// Used to choose address pools and to decide which SSH sessions need approval.
     pub policies: Arc<CompiledPolicies>,
-    /// This replica's own URL, without a slash at its end: login pages are below it.
+    /// This replica's URL, without a trailing slash. Login URLs are built from it.
     pub server_url: Live<String>,
-    /// What strangers may do.
+    /// Limits for unauthenticated clients.
     pub limits: Limits,
-    /// Whether people log in by themselves, with an OpenID provider.
+    /// Whether users log in through an identity provider.
     pub by_provider: Live<bool>,
-    /// When it is cancelled, open connections are told to go elsewhere, and end.
+    /// Canceling this token closes open connections gracefully.
     pub stop: CancellationToken,
 }
 
-/// `/key` and `/ts2021`. The server that serves it must allow HTTP/1.1 upgrades.
-/// Who the client is comes from a request's extensions: [`ClientIp`](quorumscale_web::ClientIp)
-/// if a layer above has put one there, else `ConnectInfo<SocketAddr>`.
+/// Returns a router for `/key` and `/ts2021`. The HTTP server must allow HTTP/1.1 upgrades. The client address is read
+/// from the [`ClientIp`](quorumscale_web::ClientIp) extension if present, or else from `ConnectInfo<SocketAddr>`.
 ///
-/// Must be called inside a Tokio runtime: it starts a task that follows the
-/// cluster's changes as long as the router exists.
+/// Must be called from a Tokio runtime, because it spawns a task that watches the cluster until the router is dropped.
 pub fn router(options: Options) -> Router {
     let shared = Arc::new(Shared {
         machine: machine::router(&options),
@@ -80,11 +78,11 @@ fn routes(shared: Arc<Shared>) -> Router {
         .with_state(shared)
 }
 
-/// What the outer endpoints share.
+/// State shared by `/key` and `/ts2021`.
 struct Shared {
     cluster: Cluster,
     quorum: watch::Receiver<bool>,
-    /// What is served inside a Noise connection.
+    /// The routes served inside Noise connections.
     machine: Router,
     stop: CancellationToken,
     connections: Arc<Semaphore>,

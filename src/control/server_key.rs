@@ -1,4 +1,4 @@
-//! `GET /key`: by what key clients know this server (docs/contributing/protocol.md, "Server key").
+//! `GET /key`: returns the server's public keys (docs/contributing/protocol.md, "Server key").
 
 use super::Shared;
 use axum::Json;
@@ -8,7 +8,7 @@ use http::{StatusCode, header};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Older clients do not speak Noise.
+/// The first capability version that supports Noise.
 const FIRST_NOISE_VERSION: u32 = 39;
 
 #[derive(Deserialize)]
@@ -25,7 +25,7 @@ struct ServerPublicKeys {
     public_key: String,
 }
 
-/// The keys, or an error as Headscale words it. Answered without a quorum too: the keys never change.
+/// Returns the public keys. Errors use Headscale's wording. The keys never change, so this works without a quorum.
 pub(super) async fn get(State(shared): State<Arc<Shared>>, Query(parameters): Query<Parameters>) -> Response {
     let Some(version) = parameters.v.filter(|v| !v.is_empty()) else {
         return (StatusCode::BAD_REQUEST, "capability version must be set").into_response();

@@ -1,4 +1,4 @@
-//! A server on a socket and a client of it, for this module's tests.
+//! A test server and a client for it.
 
 use super::admission::Admission;
 use super::noise::Initiator;
@@ -24,7 +24,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
-/// A cluster of one, set up as Headscale's example is.
+/// Returns a single-replica cluster with the settings of Headscale's example configuration.
 pub fn cluster() -> Cluster {
     Cluster::in_memory(Settings {
         prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
@@ -36,7 +36,7 @@ pub fn cluster() -> Cluster {
     })
 }
 
-/// The outer endpoints, with nothing inside.
+/// Returns a router for `/key` and `/ts2021` that has no `/machine` routes.
 pub fn outer(cluster: Cluster) -> Router {
     app(cluster, Router::new(), Limits::default()).0
 }
@@ -49,7 +49,7 @@ fn app(cluster: Cluster, machine: Router, limits: Limits) -> (Router, watch::Sen
     (routes(Arc::new(shared)), quorum, stop)
 }
 
-/// The outer endpoints on a socket of their own.
+/// Serves `/key` and `/ts2021` on a loopback port.
 pub struct Server {
     pub addr: SocketAddr,
     pub key: [u8; 32],
@@ -73,7 +73,7 @@ impl Server {
         Self { addr, key, quorum, stop }
     }
 
-    /// Sends a request's head, and gives the response's head and the connection.
+    /// Sends a raw request head, and returns the response head and the connection.
     pub async fn raw(&self, head: &str) -> (String, TcpStream) {
         let mut tcp = TcpStream::connect(self.addr).await.unwrap();
         tcp.write_all(head.as_bytes()).await.unwrap();
@@ -86,7 +86,7 @@ impl Server {
         (String::from_utf8(response).unwrap(), tcp)
     }
 
-    /// As a native client upgrades; the response frame is still to be read.
+    /// Upgrades a connection as a native client does, without reading the handshake response.
     pub async fn upgrade(&self, initiation: &[u8]) -> (String, TcpStream) {
         let handshake = base64::engine::general_purpose::STANDARD.encode(initiation);
         self.raw(&format!(
@@ -97,7 +97,7 @@ impl Server {
         .await
     }
 
-    /// A Noise connection on which nothing was read yet.
+    /// Opens a Noise connection without reading the early payload.
     pub async fn noise(&self, machine: &PrivateKey) -> NoiseStream<TcpStream> {
         let initiator = Initiator::new(machine, &self.key, 142);
         let (head, tcp) = self.upgrade(&initiator.initiation).await;
@@ -106,21 +106,21 @@ impl Server {
         initiator.connect(tcp).await.unwrap()
     }
 
-    /// A client whose machine has this key.
+    /// Connects an HTTP/2 client with the given machine key.
     pub async fn connect(&self, machine: &PrivateKey) -> Client {
         Client::over(self.noise(machine).await).await
     }
 }
 
-/// What speaks HTTP/2 on a Noise connection.
+/// An HTTP/2 client on a Noise connection.
 pub struct Client {
     sender: SendRequest<Full<Bytes>>,
-    /// Done when the connection is.
+    /// Completes when the connection closes.
     pub closed: tokio::task::JoinHandle<()>,
 }
 
 impl Client {
-    /// On a Noise connection on which nothing was read yet.
+    /// Reads the early payload from a new Noise connection and starts HTTP/2.
     pub async fn over(mut stream: NoiseStream<TcpStream>) -> Self {
         let mut magic = [0; 5];
         stream.read_exact(&mut magic).await.unwrap();
@@ -138,7 +138,7 @@ impl Client {
         Client { sender, closed }
     }
 
-    /// The response's head; its body is still to be read.
+    /// Sends a request, and returns the response without reading its body.
     pub async fn start(
         &self,
         method: &str,
@@ -150,7 +150,7 @@ impl Client {
         self.sender.clone().send_request(request).await
     }
 
-    /// The status and the whole body.
+    /// Sends a request, and returns the response's status and body.
     pub async fn ask(&self, method: &str, path: &str, body: impl Into<Bytes>) -> (StatusCode, String) {
         let response = self.start(method, path, body).await.unwrap();
         let status = response.status();

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-/// Far more than anything here takes.
+/// A generous timeout that passing tests never reach.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 async fn server() -> Server {
@@ -25,7 +25,7 @@ async fn server() -> Server {
     Server::start(cluster, machine).await
 }
 
-/// What follows the head of a response with a length.
+/// Reads a response body according to the `Content-Length` in `head`.
 async fn body(head: &str, mut tcp: TcpStream) -> String {
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).unwrap_or("0");
     let mut body = vec![0; length.parse().unwrap()];
@@ -167,7 +167,7 @@ async fn what_comes_in_one_packet_with_the_upgrade_is_not_lost() {
     let server = server().await;
     let initiator = Initiator::new(&PrivateKey::generate(), &server.key, 142);
     let handshake = base64::engine::general_purpose::STANDARD.encode(&initiator.initiation);
-    // A frame that ends the connection as soon as it is read.
+    // Append an invalid frame, which closes the connection as soon as it is read.
     let head = format!(
         "POST /ts2021 HTTP/1.1\r\nHost: x\r\nUpgrade: tailscale-control-protocol\r\nConnection: upgrade\r\n\
          X-Tailscale-Handshake: {handshake}\r\n\r\n\u{1}\0\0"
@@ -198,7 +198,7 @@ async fn without_a_quorum_there_is_no_upgrade() {
     assert!(head.starts_with("HTTP/1.1 503 ") && head.contains("retry-after: 5\r\n"), "{head}");
     let text = body(&head, tcp).await;
     assert!(text.contains("the cluster has no leader"), "{text}");
-    // The key stays what it is.
+    // `/key` works without a quorum.
     assert!(get(&server, "/key?v=142").await.0.starts_with("HTTP/1.1 200 "));
     server.quorum.send_replace(true);
     server.connect(&PrivateKey::generate()).await;
@@ -218,7 +218,7 @@ async fn a_replica_whose_earlier_run_is_on_record_sends_clients_elsewhere_until_
     server.connect(&PrivateKey::generate()).await;
 }
 
-/// An endpoint that never answers, and tells when its request is dropped.
+/// Returns an endpoint that never responds, and a channel that reports when its request is dropped.
 fn endless() -> (Router, mpsc::Receiver<&'static str>) {
     struct Ends(mpsc::Sender<&'static str>);
     impl Drop for Ends {
@@ -302,7 +302,7 @@ async fn stopping_closes_connections() {
     assert!(server.upgrade(&initiator.initiation).await.0.starts_with("HTTP/1.1 503 "));
 }
 
-/// One binary message of a WebSocket client, masked with zeros, up to 125 bytes.
+/// Sends a binary WebSocket message of up to 125 bytes with an all-zero mask.
 async fn send_message(tcp: &mut TcpStream, bytes: &[u8]) {
     tcp.write_all(&[0x82, 0x80 | bytes.len() as u8, 0, 0, 0, 0]).await.unwrap();
     tcp.write_all(bytes).await.unwrap();
@@ -340,7 +340,7 @@ async fn browsers_come_in_through_a_web_socket() {
     let first = read_message(&mut tcp).await;
     let (response, settings) = first.split_at(51);
 
-    // The client's first record, in messages that are cut anywhere.
+    // Split the client's first record across messages at arbitrary points.
     let keys = initiator.finish(response).unwrap();
     let (mut wire, io) = tokio::io::duplex(4096);
     let mut noise = NoiseStream::new(io, &keys, &[]);

@@ -1,4 +1,4 @@
-//! `/ts2021`: from HTTP/1.1 to a Noise connection (docs/contributing/protocol.md, "Upgrade").
+//! `/ts2021`: upgrades an HTTP/1.1 connection to Noise (docs/contributing/protocol.md, "Upgrade").
 
 use super::Shared;
 use super::client_ip::client_ip;
@@ -23,20 +23,20 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 use tokio_util::io::{CopyToBytes, SinkWriter, StreamReader};
 
-/// The protocol's name: for `Upgrade`, and as a WebSocket subprotocol.
+/// The protocol name, used in the `Upgrade` header and as the WebSocket subprotocol.
 const PROTOCOL: &str = "tailscale-control-protocol";
-/// Where the client's initiation frame is, in base64: a header, or a WebSocket's query.
+/// The header, or WebSocket query parameter, that holds the base64-encoded initiation frame.
 const HANDSHAKE: &str = "X-Tailscale-Handshake";
-/// The longest text of it that is decoded; a real one has 136 characters.
+/// The maximum length of an encoded initiation. A valid one has 136 characters.
 const MAX_HANDSHAKE: usize = 1024;
-/// How long the transport may take for the answer to the upgrade, or to a failed handshake.
+/// The timeout for completing the upgrade or sending a handshake error.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest WebSocket message that is read: a Noise frame, or a few of them.
+/// The maximum size of a WebSocket message, enough for several Noise frames.
 const MAX_WEBSOCKET_MESSAGE: usize = 64 * 1024;
-/// When a client that was turned away may come again, in seconds.
+/// The `Retry-After` value of 503 responses, in seconds.
 const RETRY_AFTER: &str = "5";
 
-/// Answers the upgrade, and leaves a task behind that serves the connection.
+/// Handles an upgrade request and spawns a task that serves the connection.
 pub(super) async fn ts2021(State(shared): State<Arc<Shared>>, request: Request) -> Response {
     match admit(&shared, request).await {
         Ok(response) => response,
@@ -47,14 +47,14 @@ pub(super) async fn ts2021(State(shared): State<Arc<Shared>>, request: Request) 
     }
 }
 
-/// Why there is no upgrade.
+/// The reason that an upgrade was rejected.
 #[derive(Debug, thiserror::Error)]
 enum UpgradeError {
     #[error("{0}")]
     Unavailable(Unavailable),
     #[error("this cluster is not set up yet: try again in a moment")]
     NotSetUp,
-    /// Its sessions would be taken for those of its earlier run.
+    /// New sessions would be mistaken for those of the replica's previous run.
     #[error(
         "this replica has just started, and the others do not know it yet: ask another one, or try again in a moment"
     )]
@@ -85,7 +85,7 @@ impl IntoResponse for UpgradeError {
     }
 }
 
-/// A handshake that was answered, one way or the other, and is still to be sent.
+/// A handshake whose response or error has not been sent yet.
 struct PendingUpgrade {
     shared: Arc<Shared>,
     result: Result<Accepted, HandshakeError>,
@@ -93,8 +93,8 @@ struct PendingUpgrade {
     permits: Permits,
 }
 
-/// Before the upgrade: a client takes the first of its addresses that completes
-/// one, so refusing is what moves it on to a replica with a quorum.
+/// Checks that this replica can serve clients. A client uses the first address that completes an upgrade, so rejecting
+/// the upgrade makes it fail over to a healthy replica.
 fn serves(shared: &Shared) -> Result<(), UpgradeError> {
     if shared.cluster.is_removed() {
         return Err(UpgradeError::Unavailable(Unavailable::Removed(shared.cluster.id())));
@@ -125,7 +125,7 @@ async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, U
     let ip = client_ip(request.extensions());
     let result = shared.admission.respond(&key, &initiation, ip).await;
     let (handshake, stranger) = shared.admission.underway(&shared.cluster, ip, &result).await;
-    // It may have waited for a while.
+    // Check again, since the request may have been queued for a while.
     serves(shared)?;
     let connection = shared.connections.clone().try_acquire_owned().map_err(|_| UpgradeError::Full)?;
     let admitted =
@@ -134,14 +134,14 @@ async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, U
         return upgrade_web_socket(admitted, request).await;
     }
     let upgraded = hyper::upgrade::on(&mut request);
-    // The answer to the upgrade goes out with that to the handshake.
+    // Send the upgrade response and the handshake response in one write.
     let cork = request.extensions().get::<Cork>().cloned().unwrap_or_default();
     cork.put();
     tokio::spawn(async move {
         let upgraded = timeout(HANDSHAKE_TIMEOUT, upgraded).await;
         cork.pull();
         match upgraded {
-            // What the client sent after its request is still in there.
+            // `io` still holds any bytes that the client sent after its request.
             Ok(Ok(io)) => admitted.serve(TokioIo::new(io), &connection::EARLY_PAYLOAD).await,
             Ok(Err(error)) => tracing::debug!(%error, "upgrade to Noise failed"),
             Err(_) => tracing::debug!("upgrade to Noise took too long"),
@@ -178,11 +178,11 @@ async fn upgrade_web_socket(admitted: PendingUpgrade, request: Request) -> Resul
     if upgrade.selected_protocol().is_none() {
         return Err(UpgradeError::WebSocket(format!("the WebSocket subprotocol {PROTOCOL} is needed")));
     }
-    // Without an early payload, as the Go server does it on this path.
+    // Like the Go server, send no early payload over WebSockets.
     Ok(upgrade.on_upgrade(|socket| async move { admitted.serve(byte_stream(socket), &[]).await }))
 }
 
-/// The binary messages of a WebSocket as a stream of bytes: where they are cut means nothing.
+/// Adapts a WebSocket's binary messages to a byte stream, ignoring message boundaries.
 fn byte_stream(socket: WebSocket) -> impl AsyncRead + AsyncWrite + Unpin + Send + 'static {
     let (sink, stream) = socket.split();
     let binary = stream.filter_map(async |message| match message {
@@ -196,7 +196,8 @@ fn byte_stream(socket: WebSocket) -> impl AsyncRead + AsyncWrite + Unpin + Send 
 }
 
 impl PendingUpgrade {
-    /// Sends what the handshake came to, and starts to serve the connection. `first` goes out before HTTP/2.
+    /// Sends the handshake response and starts serving the connection, or sends the error. `first` is sent before
+    /// HTTP/2.
     async fn serve(self, mut io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, first: &[u8]) {
         let accepted = match self.result {
             Ok(accepted) => accepted,

@@ -1,20 +1,19 @@
-//! The text of a pre-authenticated key.
+//! Parses auth keys.
 
 use quorumscale_state::{SecretHash, key_parts};
 use quorumscale_tailcfg::AuthKeyText;
 use quorumscale_util::sensitive::Sensitive;
 use sha2::{Digest, Sha256};
 
-/// What such a key starts with.
 const PREFIX: &str = "hskey-auth-";
-/// Characters of the part that is shown, and of the part that is secret.
+/// The lengths of the public prefix and of the secret.
 const SHOWN: usize = 12;
 const SECRET: usize = 64;
 
-/// Hex digits of the keys that Headscale made before 0.28, which are all secret.
+/// The length of keys created by Headscale before 0.28. They are hexadecimal and have no public prefix.
 const OLD: usize = 48;
 
-/// A text was no pre-authenticated key. It is not repeated: it may be most of a secret.
+/// The input is not a valid auth key. The message omits the input, which may contain most of a secret.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum NotAnAuthKey {
     #[error(
@@ -22,7 +21,7 @@ pub(super) enum NotAnAuthKey {
          preauthkeys create\" prints it"
     )]
     Form,
-    /// Clients exchange a secret for a key only if they know it as one.
+    /// Clients exchange an OAuth secret for an auth key only if they recognize its prefix.
     #[error(
         "invalid pre auth key: this is an OAuth client's secret; write \"tskey-client-\" in place of \"hskey-client-\", and \
          \"?baseURL=\" with this server's URL behind it, so that the client gets a key with it"
@@ -30,16 +29,16 @@ pub(super) enum NotAnAuthKey {
     ClientSecret,
 }
 
-/// How state knows a key: by its shown part, and a hash of its secret one.
+/// A parsed auth key. The state identifies it by its prefix and the hash of its secret.
 pub(super) struct AuthKey {
     pub prefix: String,
     pub hash: SecretHash,
-    /// For a key that was imported, until it was used once.
+    /// Needed to verify an imported key on first use.
     pub secret: Sensitive<String>,
 }
 
 impl AuthKey {
-    /// Reads a key as a client sends it.
+    /// Parses a key sent by a client.
     pub fn parse(text: &AuthKeyText) -> Result<Self, NotAnAuthKey> {
         let text = text.trim();
         if text.starts_with("hskey-client-") {
@@ -61,8 +60,8 @@ impl AuthKey {
         Self { prefix, hash: SecretHash::of(&secret), secret }
     }
 
-    /// The same key as Headscale 0.30 has kept it, if it was made before 0.28: by a part of its hash, with all of it as
-    /// the secret.
+    /// Converts a key created before Headscale 0.28 to the form that 0.30 stores: the prefix is derived from the key's
+    /// hash, and the whole key is the secret. Returns `None` for newer keys.
     pub fn as_migrated(&self) -> Option<Self> {
         let text = Sensitive::new(format!("{}{}", self.prefix, *self.secret));
         let hash = hex::encode(Sha256::digest(text.as_bytes()));

@@ -31,7 +31,7 @@ struct FeatureRequest {
     node_key: Option<NodeKey>,
 }
 
-/// `tailcfg.QueryFeatureResponse`. Without `ShouldWait`, the command ends after it has printed the text.
+/// `tailcfg.QueryFeatureResponse`. Without `ShouldWait`, the command prints the text and exits.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct FeatureResponse {

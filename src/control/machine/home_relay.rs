@@ -1,11 +1,11 @@
-//! The home relay of a node that joins.
+//! Chooses the initial home relay of a new node.
 
 use super::ClientMachine;
 use quorumscale_state::State;
 use quorumscale_tailcfg::{Hostinfo, NodeKey};
 
-/// Clients register without `NetInfo`, and measure their network afterwards. What the machine said of it through its
-/// latest node holds until then: a second user's node would have no home relay, and others would not reach it.
+/// Fills in `NetInfo` from the machine's most recently active node. Clients register before they probe their network,
+/// so a second user's node would otherwise be unreachable until it reports a home relay.
 pub(super) fn complete(view: &State, peer: &ClientMachine, node_key: &NodeKey, sent: Hostinfo) -> Hostinfo {
     let comes_back = view.node_by_key(node_key).is_some();
     if comes_back || sent.net_info.is_some() {

@@ -1,4 +1,4 @@
-//! What a client hears about its own node.
+//! Builds the registration response for a node.
 
 use super::node_lookup::now;
 use quorumscale_netmap::profile;
@@ -22,7 +22,7 @@ pub(super) fn answer_for(view: &State, node: &Node) -> RegisterResponse {
     }
 }
 
-/// Nothing of a user that is gone.
+/// Returns the owner's profile, or empty values if the user was deleted.
 fn identity(view: &State, owner: UserId) -> (RegisteredUser, Login) {
     let Some(shown) = profile(view, owner) else { return Default::default() };
     let user = RegisteredUser {

@@ -1,5 +1,5 @@
-//! Waiting for somebody's verdict about a pending login or an SSH session (docs/contributing/protocol.md, "Logins that wait for a
-//! person" and "SSH checks").
+//! Waits for decisions on pending logins and SSH checks
+//! (docs/contributing/protocol.md, "Logins that wait for a person" and "SSH checks").
 
 use quorumscale_cluster::{Cluster, FeedEvent, Subscription};
 use quorumscale_state::{AuthId, Change, LoginDecision, SshVerdict, State};
@@ -12,12 +12,11 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How often a waiter looks by itself, beside being woken.
+/// How often a waiter polls the state, in addition to being notified.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Wakes who waits for a login that was decided, on whichever replica. One task
-/// follows the cluster's changes for all waiters, so that a change costs nothing
-/// to those whom it does not concern.
+/// Notifies waiters when their login is decided on any replica. A single task watches the cluster's changes, so each
+/// change wakes only the waiters that it affects.
 pub(super) struct LoginWaiters {
     waiting: Mutex<HashMap<AuthId, Waiting>>,
 }
@@ -29,21 +28,20 @@ struct Waiting {
 }
 
 impl LoginWaiters {
-    /// Starts to follow; ends by itself when the result is dropped.
+    /// Spawns the watcher task, which exits after the returned value is dropped.
     pub fn follow(cluster: &Cluster) -> Arc<Self> {
         let logins = Arc::new(Self { waiting: Mutex::default() });
         tokio::spawn(supervised(wake(Arc::downgrade(&logins), cluster.changes())));
         logins
     }
 
-    /// Waits until the login is decided or gone, at most for `time_limit`. The view
-    /// that comes back has whatever ended the wait.
+    /// Waits up to `time_limit` for the login to be decided or removed. Returns a view that includes the outcome.
     pub async fn decided(&self, cluster: &Cluster, id: &AuthId, time_limit: Duration) -> Arc<State> {
         let waits = |view: &State| view.login(id).is_some_and(|login| login.verdict == LoginDecision::Waiting);
         self.until(cluster, id, time_limit, waits).await
     }
 
-    /// As [`LoginWaiters::decided`], for an SSH session.
+    /// Waits for an SSH check in the same way as [`LoginWaiters::decided`].
     pub async fn ssh_decided(&self, cluster: &Cluster, id: &AuthId, time_limit: Duration) -> Arc<State> {
         let waits = |view: &State| view.ssh_check(id).is_some_and(|check| check.verdict == SshVerdict::Waiting);
         self.until(cluster, id, time_limit, waits).await
@@ -60,7 +58,7 @@ impl LoginWaiters {
         let deadline = Instant::now() + time_limit;
         loop {
             let mut woken = pin!(waiter.notify.notified());
-            // From here on no verdict is missed, so look only now.
+            // Register for notifications before reading the state, so that no decision is missed.
             woken.as_mut().enable();
             let view = cluster.view();
             if !waits(&view) || Instant::now() >= deadline {

@@ -1,20 +1,19 @@
-//! Questions to the leader about what this replica does not know: so many for each
-//! address, then "later".
+//! Rate-limits leader lookups for unknown nodes and logins per client address.
 
 use super::ClientMachine;
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{FailureLimiter, Limits, SourceNetwork};
 
-/// One kind of question. A machine that has a node is never limited; any other machine's
-/// question takes the leader's time whatever comes of it, so each of them counts.
+/// Limits one kind of lookup. Registered machines are exempt. For other machines, every lookup counts, because it loads
+/// the leader whatever its result.
 pub(super) struct LookupLimiter {
     cluster: Cluster,
     budget: FailureLimiter,
-    /// For the metrics.
+    /// The metrics label.
     what: &'static str,
 }
 
-/// The address asked too often just now: again after so many seconds.
+/// The address is rate-limited. Contains the number of seconds to wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many requests from this address were for nodes and logins that are not there: try again in {0} seconds")]
 pub(super) struct RetryLater(pub u64);
@@ -24,7 +23,7 @@ impl LookupLimiter {
         Self { cluster: cluster.clone(), budget: FailureLimiter::new(limits.lookups_per_minute), what }
     }
 
-    /// Counts one more, or refuses it.
+    /// Records a lookup, or returns an error if the address is over its limit.
     pub fn ask(&self, peer: &ClientMachine) -> Result<(), RetryLater> {
         if self.cluster.view().nodes_of_machine(&peer.machine_key).next().is_some() {
             return Ok(());

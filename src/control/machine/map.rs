@@ -1,5 +1,5 @@
-//! `POST /machine/map`: what a node says about itself, and what it sees of its
-//! tailnet (docs/contributing/protocol.md, "Map request").
+//! `POST /machine/map`: a node reports its state and receives its network map
+//! (docs/contributing/protocol.md, "Map request").
 
 use super::ClientMachine;
 use super::lookup_limiter::{LookupLimiter, RetryLater};
@@ -21,10 +21,10 @@ use quorumscale_tailcfg::{Hostinfo, MapRequest};
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// The longest name that DNS has, with a port.
+/// The maximum length of a DNS name plus a port.
 const MAX_HOST: usize = 253 + 6;
 
-/// What map requests need.
+/// The state of the endpoint.
 pub(super) struct MapHandler {
     pub cluster: Cluster,
     pub hub: Hub,
@@ -33,7 +33,7 @@ pub(super) struct MapHandler {
     pub reports: ReportOrder,
 }
 
-/// Reads a map request, and answers it.
+/// Handles a map request.
 pub(super) async fn endpoint(
     State(maps): State<Arc<MapHandler>>,
     Extension(peer): Extension<ClientMachine>,
@@ -57,22 +57,22 @@ pub(super) async fn endpoint(
     }
 }
 
-/// The connection that a request came on.
+/// Details of the connection that carried a request.
 struct ConnectionInfo<'a> {
     activity: ClientActivity,
-    /// What the client calls this server.
+    /// The host name that the client uses for this server.
     host: Option<&'a str>,
 }
 
-/// What the client calls this server, if a name can be that long.
+/// Returns the request's authority, unless it is too long to be a host name.
 fn host(uri: &Uri) -> Option<&str> {
     uri.authority().map(Authority::as_str).filter(|host| host.len() <= MAX_HOST)
 }
 
-/// Why a map request came to nothing.
+/// An error from handling a map request.
 #[derive(Debug, thiserror::Error)]
 enum MapError {
-    /// No node of this machine has this key.
+    /// The node key is unknown or belongs to another machine.
     #[error("node not found")]
     NotFound,
     #[error("this machine has too many map streams open: at most {max} are served", max = super::stream_limiter::MAX_STREAMS)]
@@ -96,7 +96,7 @@ impl IntoResponse for MapError {
             MapError::Write(WriteError::Refused(
                 Refused::NodeNotFound | Refused::NodeKeyUnknown | Refused::MachineMismatch,
             )) => StatusCode::NOT_FOUND,
-            // Without `Retry-After`, as for registrations: a client may soon be answered elsewhere.
+            // As with registrations, omit `Retry-After`: another replica may be able to serve the client right away.
             MapError::Write(WriteError::Unavailable(_)) => StatusCode::SERVICE_UNAVAILABLE,
             MapError::Write(WriteError::Refused(refused)) if refused.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
             MapError::Write(WriteError::Refused(_)) => StatusCode::BAD_REQUEST,
@@ -147,7 +147,7 @@ impl MapHandler {
         Ok(map.into_response())
     }
 
-    /// Frames until the client has enough, which dropping the body tells the hub.
+    /// Opens a map stream. Dropping the response body closes the stream in the hub.
     async fn stream(
         &self,
         update: NodeUpdate,
@@ -164,7 +164,7 @@ impl MapHandler {
     }
 }
 
-/// What a request says about its node, and what it leaves as it is.
+/// Converts a request to a node update. Fields that are `None` keep their stored values.
 fn update(node: &Node, request: MapRequest) -> NodeUpdate {
     let endpoints: Vec<_> = request.endpoints.iter().map(|&(addr, kind)| Endpoint { addr, kind }).collect();
     let mut update = NodeUpdate {
@@ -172,7 +172,8 @@ fn update(node: &Node, request: MapRequest) -> NodeUpdate {
         node_key: request.node_key,
         cap_ver: request.version,
         disco_key: request.disco_key,
-        // A stream that starts may not know its endpoints yet; a lite update does.
+        // A client may open a stream before it has discovered endpoints. Only in a lite update does an empty list clear
+        // them.
         endpoints: Some(endpoints).filter(|endpoints| !request.stream || !endpoints.is_empty()),
         hostinfo: request.hostinfo.map(|hostinfo| complete(node, hostinfo)),
     };
@@ -182,8 +183,8 @@ fn update(node: &Node, request: MapRequest) -> NodeUpdate {
     update
 }
 
-/// What a stream's request adds to what lite updates have said lately. A client that was started anew has another disco
-/// key, and whatever it says is newer.
+/// Drops the parts of a stream request that recent lite updates may have superseded. A new disco key means that the
+/// client restarted, in which case the request is newer and is kept whole.
 fn without_older(node: &Node, sent: NodeUpdate) -> NodeUpdate {
     let is_restarted = sent.disco_key.is_some_and(|key| !key.is_zero() && node.disco_key.is_some_and(|old| old != key));
     if is_restarted {
@@ -202,8 +203,8 @@ fn without_older(node: &Node, sent: NodeUpdate) -> NodeUpdate {
     }
 }
 
-/// Tailscale's Rust client sends nothing but `NetInfo` in some updates: the rest
-/// then stays as it was, the host's name above all.
+/// Merges a partial `Hostinfo` into the stored one. Tailscale's Rust client sends only `NetInfo` in some updates, which
+/// must not erase the host name and other fields.
 fn complete(node: &Node, sent: Hostinfo) -> Hostinfo {
     if !sent.hostname.is_empty() {
         return sent;

@@ -22,7 +22,7 @@ const MACHINE: MachineKey = MachineKey([1; 32]);
 const OTHER_MACHINE: MachineKey = MachineKey([2; 32]);
 const KEY: NodeKey = NodeKey([1; 32]);
 const DISCO: DiscoKey = DiscoKey([5; 32]);
-/// Far more than anything here takes.
+/// A generous timeout that passing tests never reach.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A replica with one node, `web1`.
@@ -90,7 +90,7 @@ impl World {
         post(&self.router, machine, "/machine/map", ask(more)).await
     }
 
-    /// A stream's body.
+    /// Opens a map stream and returns its frames.
     async fn stream(&self, more: Value) -> Frames {
         let mut all = json!({"Stream": true, "KeepAlive": true});
         all.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
@@ -99,7 +99,7 @@ impl World {
         Frames { body: response.into_body(), read: Vec::new() }
     }
 
-    /// Waits until the hub has so many streams.
+    /// Waits until the hub has `count` streams.
     async fn until_streams(&self, count: usize) {
         let wait = async {
             while self.hub.streams() != count {
@@ -116,7 +116,7 @@ fn ask(more: Value) -> String {
     request.to_string()
 }
 
-/// The messages of a response, as a client takes them apart.
+/// Splits a response body into map messages, as a client does.
 struct Frames {
     body: Body,
     read: Vec<u8>,
@@ -198,7 +198,7 @@ async fn a_stream_that_knows_less_does_not_wipe_what_is_known() {
     assert_eq!(node.hostinfo.preferred_derp, Some(901));
 }
 
-/// A client writes the request for its stream before it has a connection, and news go out on the same one.
+/// A client builds its stream request before it connects, so newer updates can arrive first.
 #[tokio::test]
 async fn a_stream_does_not_bring_back_what_its_node_has_updated_since() {
     let report = |port: u16, relay: u32, version: &str| {
@@ -214,10 +214,10 @@ async fn a_stream_does_not_bring_back_what_its_node_has_updated_since() {
     assert_eq!(stored(&world), (1, Some(901), "1.0".into()), "nothing newer is there");
     let mut lite = report(2, 902, "2.0");
     lite["OmitPeers"] = json!(true);
-    // At the same time, in the order in which they come in.
+    // Concurrent requests are applied in order of arrival.
     let (_, _second) = tokio::join!(world.map(MACHINE, lite), world.stream(report(1, 901, "1.0")));
     assert_eq!(stored(&world), (2, Some(902), "2.0".into()));
-    // A client that was started anew says what holds now.
+    // The request of a restarted client is always the newest.
     let mut restarted = report(3, 903, "3.0");
     restarted["DiscoKey"] = json!(DiscoKey([6; 32]));
     let _third = world.stream(restarted).await;
@@ -283,7 +283,7 @@ async fn a_node_that_nobody_knows_is_not_found_in_any_mode() {
     assert_eq!(world.node().endpoints.len(), 0);
 }
 
-/// Clients from capability version 147 on waited for as long as it said, though another replica could answer.
+/// Clients with capability version 147 or later honor `Retry-After` even if another replica is available.
 #[tokio::test]
 async fn without_a_quorum_a_client_is_not_told_to_wait() {
     let world = World::new().await;
@@ -336,7 +336,7 @@ async fn maps_of_nodes_that_are_not_there_are_limited_by_address_and_a_nodes_are
     let seconds: u64 = answer.headers["retry-after"].to_str().unwrap().parse().unwrap();
     assert!((1..=60).contains(&seconds), "{seconds}");
     assert_eq!(world.map(elsewhere, json!({})).await.status, StatusCode::NOT_FOUND);
-    // A node's own maps, and its mistakes, are in no such bound.
+    // Requests from a registered machine are not limited, even if they fail.
     for _ in 0..10 {
         assert_eq!(world.map(MACHINE, json!({})).await.status, StatusCode::OK);
         let other_key = json!({"NodeKey": NodeKey([99; 32])});

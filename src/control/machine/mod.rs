@@ -1,8 +1,8 @@
-//! What a client may ask on its Noise connection: `/machine/…` (docs/contributing/protocol.md, "Registration", "Maps" and
-//! "Other requests inside of Noise").
+//! The `/machine/…` endpoints served inside a Noise connection
+//! (docs/contributing/protocol.md, "Registration", "Maps" and "Other requests inside of Noise").
 //!
-//! The connection has proven the client's machine key; a request's node key must
-//! belong to it. Requests are not routed by authority: clients use several.
+//! The handshake authenticates the client's machine key, and the node key in a request must belong to that machine.
+//! Routing ignores the authority, because clients use several different ones.
 
 mod auth_key;
 mod error_text;
@@ -46,7 +46,7 @@ use std::sync::Arc;
 /// The maximum size of a feature query or a DNS challenge in bytes. Real ones have fewer than 500.
 const MAX_CERTIFICATE_REQUEST: usize = 4096;
 
-/// Every endpoint; requests carry a [`ClientMachine`] as an extension.
+/// Returns a router for all endpoints. Requests must carry a [`ClientMachine`] extension.
 pub(super) fn router(options: &Options) -> Router {
     let cluster = &options.cluster;
     let server_url = options.server_url.clone();
@@ -109,7 +109,7 @@ fn certificates(cluster: &Cluster, certificates: Live<Certificates>, limits: Lim
         .with_state(Arc::new(publisher))
 }
 
-/// What clients may ask of Tailscale's service and not of this one; README.md lists the same.
+/// Endpoints of Tailscale's service that this server does not implement. Keep in sync with README.md.
 const NOT_OFFERED: [(&str, &str); 4] = [
     ("/machine/set-device-attr", "attributes that a device sets itself"),
     ("/machine/audit-log", "audit logs of clients"),
@@ -117,7 +117,7 @@ const NOT_OFFERED: [(&str, &str); 4] = [
     ("/machine/c2n", "c2n requests from clients"),
 ];
 
-/// The endpoints that need nothing of this replica.
+/// Returns a router for the stateless endpoints.
 fn others() -> Router {
     let mut router = Router::new()
         .route("/machine/whoami", get(whoami))

@@ -1,14 +1,13 @@
-//! Finding the node that a client speaks for.
+//! Looks up the node that a request refers to.
 
 use quorumscale_cluster::{Cluster, Unavailable};
 use quorumscale_state::{Node, State, Time};
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 use std::sync::Arc;
 
-/// The node with this key, as this replica knows it if that is good enough for
-/// `good`, else as the whole cluster does: a client may have registered, or
-/// logged in again, on another replica a millisecond ago. So a good answer is
-/// free, and a bad one is never premature.
+/// Looks up a node by key. Uses the local view if its node satisfies `good`, and otherwise falls back to a linearizable
+/// read, because the client may have just registered or logged in on another replica. Successful lookups are therefore
+/// cheap, and failures are never based on stale data.
 pub(super) async fn find(
     cluster: &Cluster,
     key: &NodeKey,

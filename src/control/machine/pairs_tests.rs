@@ -1,5 +1,4 @@
-//! Every pair of who asks and whose node: what a machine may do to its own node, and that it
-//! can do nothing to anybody else's.
+//! Authorization tests for every pair of requesting machine and target node. A machine may act only on its own node.
 
 use super::testing::{Answer, get, machine_router, post, revocations};
 use super::{certificates, maps};
@@ -20,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Whose machines there are. Each has a node, but for the stranger.
+/// The machines under test. All except `Stranger` have a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Who {
     AlicesLaptop = 1,
@@ -44,7 +43,7 @@ impl Who {
         NodeKey([self as u8; 32])
     }
 
-    /// A node key that its machine has made for a login, and nobody else has seen.
+    /// Returns a new node key for the machine's next login.
     fn next_key(self) -> NodeKey {
         NodeKey([100 + self as u8; 32])
     }
@@ -53,7 +52,7 @@ impl Who {
         format!("{self:?}").to_lowercase()
     }
 
-    /// The reusable key that it has, as far as it was given one. The stranger found alice's.
+    /// Returns the prefix of the machine's reusable auth key. `Stranger` uses alice's.
     fn auth_key(self) -> &'static str {
         match self {
             AlicesLaptop | AlicesPhone | Stranger => "aaaaaaaaaaaa",
@@ -194,8 +193,7 @@ fn login_id(answer: &Value) -> AuthId {
     answer["AuthURL"].as_str().unwrap().rsplit('/').next().unwrap().parse().unwrap()
 }
 
-/// Runs `attempt` for each who asks and each whose node, the machine's own left out, and
-/// looks whether the node is as it was.
+/// Runs `attempt` for each machine against every other machine's node, and checks that the node is unchanged.
 async fn for_every_pair(attempt: impl AsyncFn(&World, Who, Who)) {
     let world = World::new().await;
     for asks in ALL {
@@ -257,7 +255,7 @@ async fn nobody_rotates_another_machines_key() {
     for_every_pair(async |world, asks, whose| {
         let more = json!({"OldNodeKey": whose.node_key()});
         let answer = world.register(asks, NodeKey([200 + asks as u8; 32]), more).await;
-        // It is asked to log in, as itself.
+        // The client gets a login for its own machine.
         assert_eq!(answer["Error"], "");
         let view = world.cluster.view();
         assert_eq!(view.login(&login_id(&answer)).unwrap().machine_key, asks.machine());
@@ -270,7 +268,7 @@ async fn a_followup_belongs_to_the_machine_that_began_it() {
     let world = World::new().await;
     for asks in ALL {
         for whose in WITH_NODES.into_iter().filter(|whose| *whose != asks) {
-            // The machine logs in anew, and the other one has its URL and its next key.
+            // One machine logs in again, and the other has obtained its login URL and new node key.
             let key = NodeKey([whose as u8 * 8 + asks as u8; 32]);
             let begun = world.register(whose, key, json!({})).await;
             let id = login_id(&begun);
@@ -296,7 +294,7 @@ async fn a_login_with_the_key_of_a_node_does_not_become_that_node() {
         for whose in WITH_NODES.into_iter().filter(|whose| *whose != asks) {
             let key = whose.next_key();
             let asked = world.register(asks, key, json!({})).await;
-            // Meanwhile the machine whose key that is goes over to it.
+            // Meanwhile, the key's real owner rotates to it.
             let node = world.node(whose);
             let joined = world.register(whose, key, with(whose.auth_key())).await;
             assert_eq!((&joined["Error"], &joined["MachineAuthorized"]), (&json!(""), &json!(true)), "{joined}");

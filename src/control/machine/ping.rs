@@ -1,4 +1,4 @@
-//! `HEAD /machine/ping/{name}`: a client gives the sign of life that it was asked for (docs/contributing/protocol.md, "Pings").
+//! `HEAD /machine/ping/{name}`: a client responds to a ping request (docs/contributing/protocol.md, "Pings").
 
 use super::ClientMachine;
 use axum::Extension;
@@ -6,7 +6,7 @@ use axum::extract::{Path, State};
 use http::StatusCode;
 use quorumscale_netmap::Hub;
 
-/// Says whether somebody waited for it, from this machine.
+/// Records the response. Returns 404 if no such ping is pending for this machine.
 pub(super) async fn endpoint(
     State(hub): State<Hub>,
     Extension(peer): Extension<ClientMachine>,

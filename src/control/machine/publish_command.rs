@@ -7,12 +7,12 @@ use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-/// The timeout of the program. Some DNS providers need a minute.
+/// The program's timeout. Some DNS providers take a minute to respond.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// How often the program's status is checked.
 const POLL: Duration = Duration::from_millis(50);
 
-/// The records may not be published. The client shows the message.
+/// The program failed, so the records may not have been published. The client displays the message.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PublishError {
     #[error("dns.challenge_command cannot be run: {0}")]
@@ -41,7 +41,7 @@ fn run(mut command: Command, limit: Duration) -> Result<(), PublishError> {
             Some(status) => return Err(PublishError::Failed(status)),
             None if Instant::now() < until => std::thread::sleep(POLL),
             None => {
-                // These fail if the program has just ended.
+                // These fail if the program has just exited.
                 let _ = kill_process_group(Pid::from_child(&child), Signal::KILL);
                 let _ = child.wait();
                 return Err(PublishError::Timeout);

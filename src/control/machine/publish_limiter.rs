@@ -16,20 +16,20 @@ const MAX_NODES: usize = 1024;
 /// How long a request waits for its turn.
 const MAX_WAIT: Duration = Duration::from_secs(60);
 
-/// Hands out turns in order of arrival.
+/// Grants permits in FIFO order.
 pub(super) struct PublishLimiter {
     /// Each request holds one strong reference to its node's lock.
     nodes: Mutex<HashMap<NodeId, Weak<AsyncMutex<()>>>>,
     running: Arc<Semaphore>,
 }
 
-/// A turn to publish. Dropping it lets the next request run.
+/// A permit to publish. Dropping it lets the next request run.
 pub(super) struct PublishPermit {
     _node: OwnedMutexGuard<()>,
     _running: OwnedSemaphorePermit,
 }
 
-/// A request did not get a turn.
+/// The queue is full, or the request timed out while waiting.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PublishBusy {
     #[error("this node already has {MAX_PER_NODE} certificate challenges in progress: try again in a minute")]

@@ -1,4 +1,4 @@
-//! `POST /machine/register`: a node joins, comes back, logs in anew or logs out
+//! `POST /machine/register`: a node registers, reconnects, reauthenticates or logs out
 //! (docs/contributing/protocol.md, "Registration" and "Order of decisions").
 
 use super::ClientMachine;
@@ -29,27 +29,27 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The largest `Hostinfo` of a login that waits: anybody can have some of those.
+/// The maximum size of a pending login's `Hostinfo`. Unauthenticated clients can create pending logins.
 const MAX_WAITING_HOSTINFO: usize = 64 * 1024;
-/// How long a followup is held before it is answered with the same URL: shorter
-/// than proxies give up, and long, since Tailscale's Rust client asks again at once.
+/// How long a followup request is held before the same login URL is returned. This is below typical proxy timeouts, but
+/// still long because Tailscale's Rust client retries immediately.
 pub(super) const FOLLOWUP_TIMEOUT: Duration = Duration::from_secs(75);
-/// What a registration needs.
+/// The state of the endpoint.
 pub(super) struct Registrar {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,
-    /// This replica's own, without a slash at its end.
+    /// This replica's URL, without a trailing slash.
     pub server_url: Live<String>,
     pub logins: Arc<LoginWaiters>,
     pub limits: Limits,
-    /// Keys that opened nothing, by the address that they came from.
+    /// Rate-limits invalid auth keys per client address.
     pub failed_keys: FailureLimiter,
     pub lookups: LookupLimiter,
-    /// [`FOLLOWUP_TIMEOUT`], but for tests.
+    /// [`FOLLOWUP_TIMEOUT`], except in tests.
     pub time_limit: Duration,
 }
 
-/// Reads a registration, and answers it.
+/// Handles a registration request.
 pub(super) async fn endpoint(
     extract::State(registrar): extract::State<Arc<Registrar>>,
     Extension(peer): Extension<ClientMachine>,
@@ -59,7 +59,7 @@ pub(super) async fn endpoint(
         Ok(request) => request,
         Err(error) => {
             tracing::info!(machine = ?peer.machine_key, ip = %peer.ip, %error, "refused a registration");
-            // The client shows only the error of a successful response, and its user can fix this one.
+            // Clients display an error only if the status is 200, and the user can fix this one.
             return match error {
                 RequestError::Limit { .. } => refusal(&error.to_string()),
                 _ => bad_request(&error),
@@ -76,13 +76,13 @@ pub(super) async fn endpoint(
     }
 }
 
-/// For map requests too: an error that is the client's, as text.
+/// Returns a plain-text 400 response. Also used for map requests.
 pub(super) fn bad_request(error: &RequestError) -> Response {
     (StatusCode::BAD_REQUEST, error.to_string()).into_response()
 }
 
 impl Registrar {
-    /// Decides about one request.
+    /// Processes a registration request.
     pub async fn register(
         &self,
         peer: &ClientMachine,
@@ -116,8 +116,8 @@ impl Registrar {
         }
     }
 
-    /// Whether this replica has never heard of what the request is about. Keys that open
-    /// nothing are counted by themselves.
+    /// Returns true if the request refers to a node or login that is unknown locally and so needs a leader lookup.
+    /// Invalid auth keys have their own limit.
     fn asks_the_leader(&self, request: &RegisterRequest, logs_out: bool) -> bool {
         let view = self.cluster.view();
         if view.node_by_key(&request.node_key).is_some() {
@@ -130,9 +130,8 @@ impl Registrar {
         }
     }
 
-    /// A time in the past: the client logs out. Who is not known is out already, so
-    /// that a repetition after a lost answer is answered in the same way, and does
-    /// not bring back the node with the auth key that clients send along.
+    /// Logs out a node, which clients request by sending an expiry in the past. An unknown node counts as logged out.
+    /// This makes retries idempotent, and keeps the auth key that clients include from recreating the node.
     async fn log_out(&self, peer: &ClientMachine, node_key: &NodeKey) -> Result<RegisterResponse, RegisterError> {
         let logged_out = || RegisterResponse { node_key_expired: true, ..RegisterResponse::default() };
         let (_, node) = find(&self.cluster, node_key, |_, _| true).await?;
@@ -151,8 +150,7 @@ impl Registrar {
         }
     }
 
-    /// A client that comes back with a key that it had, and nothing else to say.
-    /// `None`: nobody knows the key.
+    /// Handles a client that reconnects with an existing node key. Returns `None` if the key is unknown.
     async fn known(
         &self,
         peer: &ClientMachine,
@@ -174,9 +172,8 @@ impl Registrar {
         Ok(view.node_by_key(node_key).map(|node| answer_for(&view, node)))
     }
 
-    /// A client that was sent to somebody for a decision asks what became of it,
-    /// maybe on another replica than the one that sent it, or that decided.
-    /// `None`: that login is gone, or not this client's.
+    /// Waits for the outcome of a pending login, which may have been started or decided on another replica. Returns
+    /// `None` if the login no longer exists or belongs to another client.
     async fn follow_up(
         &self,
         peer: &ClientMachine,
@@ -206,9 +203,9 @@ impl Registrar {
         }
     }
 
-    /// A key that opens nothing is counted for the address that it came from; a good one
-    /// never is, and is never made to wait for those. A machine that is in needs none: its
-    /// key may have been deleted, or never have been this cluster's.
+    /// Registers a node with an auth key. Invalid keys count against the client's address, while valid keys are never
+    /// counted or delayed. A machine that is already logged in does not need a valid key, since its key may have been
+    /// deleted or may come from another server.
     async fn with_key(
         &self,
         peer: &ClientMachine,
@@ -238,14 +235,15 @@ impl Registrar {
         Err(refused)
     }
 
-    /// Whether the machine proves by its machine key and node key that a node is its own.
+    /// Returns true if the node key belongs to this machine and the node is logged in.
     fn is_in(&self, peer: &ClientMachine, node_key: &NodeKey) -> bool {
         let view = self.cluster.view();
         view.node_by_key(node_key).is_some_and(|node| is_logged_in(&view, node, &peer.machine_key))
     }
 
-    /// A machine that is in, with a text that is no key, or while a replica runs an older release, which would want a
-    /// good one. Its node stays as it is, but for an expiry that comes sooner. `None`: it is not in.
+    /// Handles a logged-in machine whose auth key is malformed, or was rejected because a replica runs an older
+    /// release. Leaves the node unchanged, except to shorten its expiry. Returns `None` if the machine is not logged
+    /// in.
     async fn without_key(
         &self,
         peer: &ClientMachine,
@@ -268,7 +266,7 @@ impl Registrar {
         key: AuthKey,
     ) -> Result<RegisterResponse, RegisterError> {
         if !self.is_good(peer, &key) {
-            // A look at the leader, or a write that comes to nothing.
+            // Checking this key costs a leader lookup or a failed write, so apply the rate limit first.
             let known = match self.may_fail(SourceNetwork::of(peer.ip)) {
                 Ok(()) => self.exists(peer, &key).await,
                 Err(busy) => Err(busy),
@@ -288,8 +286,8 @@ impl Registrar {
         };
         match self.write_registration(peer, &key, registration).await {
             Ok(done) => self.registered(done, is_new_key),
-            // Another owner's node on this machine has this node key. The client makes a new one when it hears
-            // that this one has expired, and asks again with the same auth key, which has to be good for that.
+            // The node key belongs to another owner's node on this machine. Reporting it as expired makes the client
+            // generate a new one and retry with the same auth key, which must therefore still be usable.
             Err(WriteError::Refused(refused @ Refused::NodeKeyOfOtherOwner)) => match self.opens(&key) {
                 true => Ok(RegisterResponse { node_key_expired: true, ..RegisterResponse::default() }),
                 false => Err(RegisterError::BadKey(refused.to_string())),
@@ -298,7 +296,7 @@ impl Registrar {
         }
     }
 
-    /// Where a replica runs an older release, machines join by that one's rules.
+    /// Writes the registration. Falls back to the previous release's rules while the cluster runs mixed versions.
     async fn write_registration(
         &self,
         peer: &ClientMachine,
@@ -318,22 +316,22 @@ impl Registrar {
         }
     }
 
-    /// Whether this replica sees nothing against the key: what decides is the write. A
-    /// machine that has a node may come back with the key that it used up.
+    /// Returns true if the key looks usable in the local view. The write makes the final decision. A registered machine
+    /// may reuse a key that it has already used up.
     fn is_good(&self, peer: &ClientMachine, key: &AuthKey) -> bool {
         let view = self.cluster.view();
         let is_known = view.pre_auth_key_by_prefix(&key.prefix).is_some_and(|known| known.hash.is(&key.hash));
         is_known && (self.opens(key) || view.nodes_of_machine(&peer.machine_key).next().is_some())
     }
 
-    /// Whether a new machine could join with the key, as far as this replica knows.
+    /// Returns true if a new machine could register with the key, according to the local view.
     fn opens(&self, key: &AuthKey) -> bool {
         let view = self.cluster.view();
         let known = view.pre_auth_key_by_prefix(&key.prefix).filter(|known| known.hash.is(&key.hash));
         known.is_some_and(|known| !known.used && known.expiration.is_none_or(|end| now(&view) < end))
     }
 
-    /// Refuses who has failed too often just now.
+    /// Returns an error if the address has sent too many invalid keys recently.
     fn may_fail(&self, source: SourceNetwork) -> Result<(), RegisterError> {
         let Some(wait) = self.failed_keys.wait(source) else { return Ok(()) };
         metrics::counter!("quorumscale_limited_total", "what" => "auth keys").increment(1);
@@ -342,15 +340,15 @@ impl Registrar {
         Err(RegisterError::Busy { text, seconds })
     }
 
-    /// Where the policy wants a new node's address to come from.
+    /// Returns the IP pools that the policy assigns to the key's owner.
     fn pools(&self, key: &AuthKey) -> Vec<Ipv4Net> {
         let view = self.cluster.view();
         let known = view.pre_auth_key_by_prefix(&key.prefix);
         known.map(|known| self.policies.in_force(&view).ip_pools(&known.owner)).unwrap_or_default()
     }
 
-    /// A key that was never made is refused without a write: anybody can send
-    /// those, and the log is for what may change something.
+    /// Checks that the key exists. Unknown keys are rejected without a write, so that unauthenticated clients cannot
+    /// fill the Raft log.
     async fn exists(&self, peer: &ClientMachine, key: &AuthKey) -> Result<(), RegisterError> {
         let is_known =
             |view: &State| view.pre_auth_key_by_prefix(&key.prefix).is_some_and(|known| known.hash.is(&key.hash));
@@ -364,25 +362,25 @@ impl Registrar {
         Err(RegisterError::BadKey(Refused::AuthKeyInvalid.to_string()))
     }
 
-    /// Whether it is a key that was imported, and is used here for the first time.
+    /// Verifies and adopts an imported key on its first use. Returns true if the secret matches.
     async fn is_first_use(&self, peer: &ClientMachine, view: &State, key: &AuthKey) -> Result<bool, RegisterError> {
         let Some(known) = view.pre_auth_key_by_prefix(&key.prefix) else { return Ok(false) };
         let Some(slow) = known.hash.slow() else { return Ok(false) };
-        // Others of this address may have begun since it was looked at, and each check is much work.
+        // Check the limit again: the hash is expensive, and other requests from this address may have started since.
         let source = SourceNetwork::of(peer.ip);
         self.may_fail(source)?;
         let adopted = first_use::adopt(&self.cluster, AdoptedKey::PreAuth(known.id), slow, &key.secret);
         self.failed_keys.attempt(source, adopted).await.map_err(|error| RegisterError::Unavailable(error.to_string()))
     }
 
-    /// What to say about a node that a write gave.
+    /// Builds the response to a successful registration write.
     fn registered(&self, done: Done, is_new_key: bool) -> Result<RegisterResponse, RegisterError> {
         let view = self.cluster.view();
         match done {
             Done::Node(id) => match view.node(id) {
                 Some(node) if is_new_key => answer_for_new_key(&view, node),
                 Some(node) => Ok(answer_for(&view, node)),
-                // It may be gone again by now, which the client will find out.
+                // The node was deleted in the meantime. The client finds out on its next request.
                 None => Ok(RegisterResponse { machine_authorized: true, ..RegisterResponse::default() }),
             },
             other => Err(RegisterError::Unavailable(format!("unexpected outcome of a registration: {other:?}"))),
@@ -405,13 +403,13 @@ impl Registrar {
         }
     }
 
-    /// Nobody has decided about this client yet: somebody has to.
+    /// Creates a pending login and returns its URL.
     async fn start_login(
         &self,
         peer: &ClientMachine,
         request: RegisterRequest,
     ) -> Result<RegisterResponse, RegisterError> {
-        // Whether its tags are allowed depends on who approves; whether they can be tags does not.
+        // Validate only the syntax here. Whether the tags are permitted depends on who approves the login.
         for tag in &request.hostinfo.request_tags {
             tag.parse::<Tag>().map_err(|error| {
                 RegisterError::Refused(format!("requested tags [{tag}] are invalid or not permitted: {error}"))
@@ -444,8 +442,8 @@ impl Registrar {
         Ok(answer)
     }
 
-    /// All replicas have to decide alike about a login, so bounds above the usual ones are
-    /// in the command.
+    /// Returns the command that starts a login. Limits above the defaults are included in the command, so that all
+    /// replicas apply it identically.
     fn bounded(&self, login: PendingLogin) -> Command {
         let Limits { pending_logins_per_address: per_source, pending_logins: in_all, .. } = self.limits;
         match per_source <= MAX_LOGINS_PER_SOURCE && in_all <= MAX_LOGINS {
@@ -454,7 +452,7 @@ impl Registrar {
         }
     }
 
-    /// Refuses what would be refused, without a write: anybody can ask for logins.
+    /// Checks the pending login limits locally, so that a flood of unauthenticated requests causes no writes.
     fn has_room(&self, source: IpAddr, now: Time) -> Result<(), RegisterError> {
         let Limits { pending_logins_per_address, pending_logins, .. } = self.limits;
         let view = self.cluster.view();
@@ -467,8 +465,8 @@ impl Registrar {
         }
     }
 
-    /// Sends the client's user to the page for this login, on this replica: the one
-    /// that the client named before may be dead.
+    /// Returns a response with the login URL. The URL points to this replica, because the one that issued the previous
+    /// URL may be down.
     fn ask(&self, id: &AuthId) -> RegisterResponse {
         RegisterResponse { auth_url: format!("{}/register/{id}", self.server_url), ..RegisterResponse::default() }
     }
@@ -485,12 +483,12 @@ fn answer_for_new_key(view: &State, node: &Node) -> Result<RegisterResponse, Reg
     }
 }
 
-/// For the record of registrations.
+/// Returns the request context for the audit log.
 fn origin(peer: &ClientMachine, by: String) -> RequestContext {
     Origin::new(by, peer.ip.to_string()).into()
 }
 
-/// The id in a URL that some replica made.
+/// Extracts the auth ID from a login URL issued by any replica.
 fn auth_id(url: &str) -> Option<AuthId> {
     let path = url.split(['?', '#']).next()?;
     path.trim_end_matches('/').rsplit('/').next()?.parse().ok()

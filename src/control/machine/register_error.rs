@@ -1,4 +1,4 @@
-//! Registrations that come to nothing.
+//! Registration errors and their HTTP responses.
 
 use super::error_text::MAX_ERROR;
 use super::lookup_limiter::RetryLater;
@@ -9,23 +9,22 @@ use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_state::Refused;
 use quorumscale_tailcfg::{CapVer, RegisterResponse, one_line};
 
-/// The first clients that understand a 429 (docs/contributing/protocol.md, "Rate limits").
+/// The first capability version that handles status 429 (docs/contributing/protocol.md, "Rate limits").
 const UNDERSTANDS_429: CapVer = CapVer(137);
 
-/// Why a registration came to nothing.
+/// An error from handling a registration request.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RegisterError {
-    /// For the person at the machine.
+    /// The request was rejected. The client shows the message to its user.
     #[error("{0}")]
     Refused(String),
-    /// For that person too: the key that it was given opens nothing. Whoever tries many
-    /// is limited.
+    /// The auth key is invalid. The message is shown to the user, and the failure counts toward the rate limit.
     #[error("{0}")]
     BadKey(String),
-    /// Try again after so many seconds.
+    /// The client is rate-limited and should retry after `seconds`.
     #[error("{text}")]
     Busy { text: String, seconds: u64 },
-    /// Nobody can say now.
+    /// The cluster cannot process the request right now.
     #[error("{0}")]
     Unavailable(String),
 }
@@ -51,7 +50,7 @@ impl From<WriteError> for RegisterError {
             WriteError::Refused(
                 Refused::AuthKeyInvalid | Refused::AuthKeyExpired | Refused::AuthKeyRevoked | Refused::AuthKeyUsed,
             ) => RegisterError::BadKey(text),
-            // Passing by itself: a client asks again.
+            // The client retries temporary errors.
             WriteError::Refused(refused) if refused.is_temporary() => RegisterError::Unavailable(text),
             WriteError::Refused(_) => RegisterError::Refused(text),
         }
@@ -59,7 +58,7 @@ impl From<WriteError> for RegisterError {
 }
 
 impl RegisterError {
-    /// As an answer that a client of this version shows to its user.
+    /// Converts the error to a response that a client of this version displays.
     pub fn answer(self, version: CapVer) -> Response {
         let text = self.to_string();
         match self {
@@ -68,8 +67,8 @@ impl RegisterError {
                 (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response()
             }
             RegisterError::Refused(_) | RegisterError::BadKey(_) | RegisterError::Busy { .. } => refusal(&text),
-            // With `Retry-After`, clients from capability version 147 on take it for a limit: they say so in place of
-            // the reason, and do not try sooner.
+            // Omit `Retry-After`. Clients with capability version 147 or later treat it as a rate limit: they hide the
+            // actual reason and wait for the full period.
             RegisterError::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, text).into_response(),
         }
     }

@@ -1,7 +1,7 @@
-//! Which of a node's reports is the newest.
+//! Keeps a stale stream request from overwriting a node's newer lite updates.
 //!
-//! A client writes the request for its stream, and only then makes the connection that it goes out on, which may take a
-//! while. Lite updates that it wrote later go out on the same connection, so the two come in any order.
+//! A client builds its stream request before it dials, which can take a while. Lite updates that it builds later use
+//! the same connection, so the two can arrive in either order.
 
 use quorumscale_state::NodeId;
 use std::collections::HashMap;
@@ -9,12 +9,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::OwnedMutexGuard;
 
-/// Clients write the request for a stream anew when it has had no answer for so long.
+/// Clients rebuild a stream request that has received no response for this long.
 const RECENT: Duration = Duration::from_secs(120);
-/// Below this many nodes nothing is forgotten.
+/// Entries are not pruned until the map has this many.
 const FEW: usize = 1024;
 
-/// When this replica had the last lite update of each node.
+/// Tracks when this replica last received a lite update from each node.
 #[derive(Default)]
 pub(super) struct ReportOrder {
     nodes: Mutex<HashMap<NodeId, LastUpdate>>,
@@ -22,11 +22,11 @@ pub(super) struct ReportOrder {
 
 type LastUpdate = Arc<tokio::sync::Mutex<Option<Instant>>>;
 
-/// While it is held, nothing else that the node reports is written.
+/// A guard that serializes a node's updates.
 pub(super) struct ReportTurn(OwnedMutexGuard<Option<Instant>>);
 
 impl ReportOrder {
-    /// Waits until what the node reported before is applied.
+    /// Waits until the node's earlier updates have been applied.
     pub async fn turn(&self, node: NodeId) -> ReportTurn {
         let last = self.of(node);
         ReportTurn(last.lock_owned().await)
@@ -34,7 +34,7 @@ impl ReportOrder {
 
     fn of(&self, node: NodeId) -> LastUpdate {
         let mut nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
-        // The map grows to twice of what is recent, so that the look at all of it is seldom.
+        // Prune only when the map is about to grow, to amortize the cost of the scan.
         if nodes.len() >= FEW && nodes.len() == nodes.capacity() {
             nodes.retain(|_, last| last.try_lock().map_or(true, |last| is_recent(*last)));
         }
@@ -43,12 +43,12 @@ impl ReportOrder {
 }
 
 impl ReportTurn {
-    /// Notes that this is a lite update.
+    /// Records that a lite update was applied.
     pub fn is_update(&mut self) {
         *self.0 = Some(Instant::now());
     }
 
-    /// Whether a stream's request may be older than a lite update that was applied.
+    /// Returns true if a stream request may be older than the last lite update.
     pub fn may_be_late(&self) -> bool {
         is_recent(*self.0)
     }

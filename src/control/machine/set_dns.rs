@@ -24,8 +24,8 @@ use std::time::Duration;
 
 /// How long a response is published. CAs validate within minutes.
 const LIFETIME: Duration = Duration::from_secs(60 * 60);
-/// How long to wait until all replicas have the record, because a CA may query any of them immediately. A replica that
-/// does not answer in time is probably down, and does not answer the CA either.
+/// How long to wait for the record to reach all replicas, because a CA may query any of them immediately. A replica
+/// that takes longer is probably down and cannot respond to the CA either.
 const PUBLISHED: Duration = Duration::from_secs(3);
 
 /// The state of the endpoint.
@@ -36,7 +36,7 @@ pub(super) struct Publisher {
     pub limiter: PublishLimiter,
 }
 
-/// The used fields of `tailcfg.SetDNSRequest`.
+/// The fields of `tailcfg.SetDNSRequest` that this server uses.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct SetDnsRequest {
@@ -78,7 +78,7 @@ pub(super) async fn endpoint(
 /// A record was not published.
 #[derive(Debug, thiserror::Error)]
 enum SetDnsError {
-    /// No node of this machine has this key.
+    /// The node key is unknown or belongs to another machine.
     #[error("node not found")]
     NodeNotFound,
     #[error(transparent)]
@@ -87,7 +87,7 @@ enum SetDnsError {
     Busy(#[from] PublishBusy),
     #[error("the server is stopping: try again")]
     Interrupted,
-    /// Another name, or another type of record. The text is the node's own name for challenges.
+    /// The record has the wrong name or type. Contains the name that the node may set.
     #[error("this node may set TXT records of {0} alone, for certificates")]
     NotItsOwn(String),
     #[error(transparent)]

@@ -1,9 +1,9 @@
-//! `GET /machine/ssh/action/{src}/to/{dst}`: the machine that an SSH session goes to asks
-//! what to do with it (docs/contributing/protocol.md, "SSH checks").
+//! `GET /machine/ssh/action/{src}/to/{dst}`: the destination of an SSH session asks whether to accept it
+//! (docs/contributing/protocol.md, "SSH checks").
 //!
-//! It asks first for the session, and is sent to itself again with the id of a check; that
-//! request is held until somebody has decided, maybe through another replica. What the
-//! policy says is looked up each time: nothing of it is taken from the request.
+//! If the session needs approval, the first response delegates to this endpoint again with the ID of a check. The
+//! second request is held until the check is decided, possibly on another replica. The policy is evaluated for every
+//! request, so the client cannot supply the rule.
 
 use super::ClientMachine;
 use super::login_waiters::LoginWaiters;
@@ -21,25 +21,25 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a session waits for its verdict, as a login does.
+/// How long a check remains pending. Matches the default lifetime of a login.
 const LIFETIME: Duration = Duration::from_secs(15 * 60);
-/// How long a request is held before it is sent to itself again: shorter than proxies
-/// give up. The client asks again at once.
+/// How long a request is held before the client is asked to repeat it, which it does immediately. This is below typical
+/// proxy timeouts.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(75);
-/// The longest account name that is kept; longer ones are none on any system.
+/// The maximum length of an account name. No system allows longer ones.
 const MAX_LOCAL_USER: usize = 256;
 
-/// What decides about SSH sessions.
+/// The state of the endpoint.
 pub(super) struct SshSessions {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,
-    /// This replica's own, without a slash at its end.
+    /// This replica's URL, without a trailing slash.
     pub server_url: Live<String>,
     pub logins: Arc<LoginWaiters>,
-    /// Whether people log in by themselves, with an OpenID provider.
+    /// Whether users log in through an identity provider.
     pub by_provider: Live<bool>,
     pub lookups: LookupLimiter,
-    /// [`TIMEOUT`], but for tests.
+    /// [`TIMEOUT`], except in tests.
     pub time_limit: Duration,
 }
 
@@ -51,7 +51,7 @@ pub(super) struct SshActionQuery {
     auth_id: String,
 }
 
-/// `tailcfg.SSHAction`, as far as it is used.
+/// The fields of `tailcfg.SSHAction` that this server uses.
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct SshAction {
@@ -75,7 +75,7 @@ fn is_false(flag: &bool) -> bool {
     !flag
 }
 
-/// Decides about one request. What a client should ask again later is not 200.
+/// Handles an action request. Errors that the client should retry use a status other than 200.
 pub(super) async fn endpoint(
     extract::State(sessions): extract::State<Arc<SshSessions>>,
     Extension(peer): Extension<ClientMachine>,
@@ -103,13 +103,13 @@ pub(super) async fn endpoint(
     }
 }
 
-/// Why there is no action.
+/// An error from handling an action request.
 enum SshActionError {
-    /// The destination is no node.
+    /// The destination node does not exist.
     NoSuchNode,
-    /// It is not the machine that asks.
+    /// The destination node belongs to another machine.
     NotYours,
-    /// No node, and its address asks too often.
+    /// The machine is not registered, and its address is rate-limited.
     Later(RetryLater),
     Unavailable(String),
 }
@@ -143,7 +143,7 @@ impl SshSessions {
                     Ok(SshAction { hold_and_delegate: session.url(&id), ..SshAction::default() })
                 }
                 Some(SshVerdict::Rejected) => Ok(refuse("This session was rejected by an administrator.")),
-                // The policy may be another one by now.
+                // The policy may have changed while the request waited.
                 Some(SshVerdict::Approved) => self.decide(&view, &session, true).await,
                 None => self.decide(&view, &session, false).await,
             };
@@ -151,7 +151,7 @@ impl SshSessions {
         self.decide(&view, &session, false).await
     }
 
-    /// The check that a request names, if it is this session's.
+    /// Returns the ID of the check named in the request, if the check belongs to this session.
     fn known(&self, view: &State, session: &SshSession, auth_id: &str) -> Option<AuthId> {
         let id: AuthId = auth_id.parse().ok()?;
         let check = view.ssh_check(&id)?;
@@ -161,7 +161,7 @@ impl SshSessions {
         is_its.then_some(id)
     }
 
-    /// By the policy that is in force, and what was approved under it.
+    /// Evaluates the session against the current policy and its approvals.
     async fn decide(
         &self,
         view: &State,
@@ -178,7 +178,7 @@ impl SshSessions {
         }
     }
 
-    /// Somebody has to decide.
+    /// Starts a check, and returns an action that holds the session until the check is decided.
     async fn ask(&self, view: &State, session: &SshSession<'_>, period: Duration) -> Result<SshAction, SshActionError> {
         let now = Time::now();
         let check = SshCheck {
@@ -210,7 +210,7 @@ impl SshSessions {
                 hold_and_delegate: session.url(&id),
                 ..SshAction::default()
             }),
-            // It would ask again and again.
+            // Reject the session, because the client would retry an error indefinitely.
             Err(WriteError::Refused(
                 refused @ (Refused::TooManySshChecks(_) | Refused::NodeNotFound | Refused::Conflict(_)),
             )) => Ok(refuse(&refused.to_string())),
@@ -219,7 +219,7 @@ impl SshSessions {
     }
 }
 
-/// What is asked about.
+/// The session that a request refers to.
 struct SshSession<'a> {
     source: NodeId,
     destination: NodeId,
@@ -227,13 +227,13 @@ struct SshSession<'a> {
 }
 
 impl SshSession<'_> {
-    /// In Headscale's words: scripts take `auth_id` from these lines, and approve it with `auth approve`.
+    /// Logs a check in Headscale's format. Scripts read `auth_id` from these lines and pass it to `auth approve`.
     fn log(&self, auth_id: &AuthId, message: &str) {
         let Self { source, destination, local_user } = self;
         tracing::info!(%auth_id, src_node_id = %source, dst_node_id = %destination, ?local_user, "{message}");
     }
 
-    /// The way back here for this check. Clients use its path alone.
+    /// Returns the URL that the client polls for this check. Clients ignore its host.
     fn url(&self, id: &AuthId) -> String {
         let Self { source, destination, local_user } = self;
         let local_user: String = local_user.bytes().map(escape).collect();
@@ -248,7 +248,7 @@ impl SshSession<'_> {
         Some(refuse(&format!("The {end} node has no access to the tailnet.")))
     }
 
-    /// Whether an earlier approval still holds, for as long as the rule says now.
+    /// Returns true if an earlier approval is still valid under the rule's current check period.
     fn is_approved(&self, view: &State, period: Duration) -> bool {
         let now = now(view);
         let approval = view.ssh_approval(self.source, self.destination);
@@ -256,7 +256,7 @@ impl SshSession<'_> {
     }
 }
 
-/// Percent-encoding by RFC 3986; also keeps `$`, which clients would fill in, out of the URL.
+/// Percent-encodes a byte (RFC 3986). This also escapes `$`, which clients would expand as a variable.
 fn escape(byte: u8) -> String {
     match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => char::from(byte).to_string(),

@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 
 const SOURCE: MachineKey = MachineKey([1; 32]);
 const DESTINATION: MachineKey = MachineKey([2; 32]);
-/// Far more than anything here takes.
+/// A generous timeout that passing tests never reach.
 const ENOUGH: Duration = Duration::from_secs(10);
 
-/// Two replicas of one cluster, with the laptop of alice and a tagged server.
+/// Two replicas of one cluster, with alice's laptop and a tagged server.
 struct World {
     cluster: Cluster,
     one: Router,
@@ -58,7 +58,7 @@ impl World {
         get(router, DESTINATION, path).await.json()
     }
 
-    /// Asks for a session, which has to be approved: the way to its verdict.
+    /// Requests a session that needs approval, and returns the pending check.
     async fn hold(&self, router: &Router) -> Hold {
         let action = self.ask(router, &self.path("deploy")).await;
         let url = action["holdAndDelegate"].as_str().unwrap_or_else(|| panic!("no hold: {action}"));
@@ -116,7 +116,7 @@ async fn a_session_waits_on_one_replica_for_an_approval_on_another_which_is_reme
     let world = World::new(ENOUGH, CHECK).await;
     let hold = world.hold(&world.one).await;
     assert!(hold.message.contains(&format!("http://127.0.0.1:8080/auth/{}", hold.id)), "{}", hold.message);
-    // The client comes back to the other replica, as after the death of the first.
+    // The client polls the other replica, as it would after a failover.
     let waits = world.ask(&world.two, &hold.path);
     let (action, ()) = tokio::join!(waits, world.decide(&hold, true));
     assert_eq!(action, accepted());
@@ -161,7 +161,7 @@ async fn only_the_destination_may_ask_and_it_cannot_use_the_check_of_others() {
     assert_eq!(status(DESTINATION, &nobody).await, StatusCode::NOT_FOUND);
     assert_eq!(status(DESTINATION, "/machine/ssh/action/x/to/2").await, StatusCode::BAD_REQUEST);
 
-    // An approved check of this session is none for another one.
+    // An approved check is not valid for a different session.
     let hold = world.hold(&world.one).await;
     world.decide(&hold, true).await;
     world.policy(r#""action": "check""#).await;

@@ -1,12 +1,12 @@
-//! How many map streams one machine holds.
+//! Limits the number of map streams per machine.
 
 use quorumscale_tailcfg::MachineKey;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Streams of one machine at a time. A client has one, and for a moment two while
-/// it replaces it; a machine with several profiles has one for each that is up.
+/// The maximum number of concurrent streams per machine. A client has one per active profile, and briefly two while it
+/// replaces a stream.
 pub(super) const MAX_STREAMS: u32 = 16;
 
 /// Counts streams by machine.
@@ -15,14 +15,14 @@ pub(super) struct StreamLimiter {
     open: Arc<Mutex<HashMap<MachineKey, u32>>>,
 }
 
-/// One stream's place; dropping it gives it back.
+/// Counts a stream as open until dropped.
 pub(super) struct StreamPermit {
     streams: StreamLimiter,
     machine: MachineKey,
 }
 
 impl StreamLimiter {
-    /// A place for one more stream; `None`: the machine has [`MAX_STREAMS`].
+    /// Returns a permit, or `None` if the machine already has [`MAX_STREAMS`] streams.
     pub fn enter(&self, machine: MachineKey) -> Option<StreamPermit> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         let count = open.entry(machine).or_default();

@@ -1,4 +1,4 @@
-//! The inner endpoints without a connection, for tests.
+//! Helpers for testing the `/machine` endpoints without a Noise connection.
 
 use super::lookup_limiter::LookupLimiter;
 use super::{ClientMachine, LoginWaiters, Registrar, SshSessions, certificates, registrations, ssh_actions};
@@ -19,12 +19,12 @@ use serde_json::Value;
 use std::time::Duration;
 use tower::ServiceExt;
 
-/// Registrations, SSH sessions, certificates, and what needs no state.
+/// Returns a router for the registration, SSH, certificate and stateless endpoints.
 pub fn machine_router(cluster: &Cluster, server_url: &str, time_limit: Duration) -> Router {
     limited_router(cluster, server_url, time_limit, Limits::default())
 }
 
-/// The same with other limits than the usual ones.
+/// Returns the same router with custom limits.
 pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration, limits: Limits) -> Router {
     let server_url: Live<String> = server_url.trim_end_matches('/').into();
     let logins = LoginWaiters::follow(cluster);
@@ -54,7 +54,7 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
         .layer(axum::middleware::map_response(super::error_text::bound))
 }
 
-/// What came back.
+/// A fully buffered response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,
@@ -70,7 +70,7 @@ impl Answer {
     }
 }
 
-/// Posts `body` as the machine with this key; the response's body is still to be read.
+/// Posts `body` as `machine`, and returns the response without reading its body.
 pub async fn request(router: &Router, machine: MachineKey, path: &str, body: impl Into<Body>) -> Response {
     let mut request = Request::post(path).body(body.into()).unwrap();
     let ip = [192, 0, 2, machine.0[0]].into();
@@ -79,7 +79,7 @@ pub async fn request(router: &Router, machine: MachineKey, path: &str, body: imp
     router.clone().oneshot(request).await.unwrap()
 }
 
-/// Gets `path` as the machine with this key.
+/// Gets `path` as `machine`.
 pub async fn get(router: &Router, machine: MachineKey, path: &str) -> Answer {
     let mut request = Request::get(path).body(Body::empty()).unwrap();
     let ip = [192, 0, 2, machine.0[0]].into();
@@ -88,7 +88,7 @@ pub async fn get(router: &Router, machine: MachineKey, path: &str) -> Answer {
     whole(router.clone().oneshot(request).await.unwrap()).await
 }
 
-/// Posts `body` as the machine with this key, and reads the whole answer.
+/// Posts `body` as `machine`, and reads the whole response.
 pub async fn post(router: &Router, machine: MachineKey, path: &str, body: impl Into<Body>) -> Answer {
     whole(request(router, machine, path, body).await).await
 }

@@ -1,14 +1,14 @@
-//! ChaCha20-Poly1305, in the fastest form that this processor has. Most records are short, and there portable
-//! code spends its time on tables that only long ones need.
+//! ChaCha20-Poly1305, using the fastest implementation that the CPU supports. Most records are short, and the portable
+//! implementation spends most of its time on precomputation that only pays off for long ones.
 
 use super::processor::IS_FAST;
 use chacha20poly1305::aead::inout::InOutBuf;
 use chacha20poly1305::{AeadInOut, ChaCha20Poly1305, KeyInit, Tag};
 
-/// What authentication adds.
+/// The length of the authentication tag.
 pub(super) const TAG: usize = 16;
 
-/// A key.
+/// A keyed cipher.
 pub(super) enum Aead {
     Fast(graviola::aead::ChaCha20Poly1305),
     Portable(ChaCha20Poly1305),
@@ -27,7 +27,7 @@ impl Aead {
         Self::Portable(ChaCha20Poly1305::new(&(*key).into()))
     }
 
-    /// Encrypts in place, and gives the tag. A record is never too long for it.
+    /// Encrypts `text` in place and returns the tag. Records never exceed the cipher's length limit.
     pub fn seal(&self, nonce: [u8; 12], text: &mut [u8]) -> [u8; TAG] {
         match self {
             Self::Fast(key) => {
@@ -42,7 +42,7 @@ impl Aead {
         }
     }
 
-    /// Decrypts in place. `false`: somebody changed it, and what is there now means nothing.
+    /// Decrypts `text` in place. Returns false if authentication fails, leaving `text` unspecified.
     pub fn open(&self, nonce: [u8; 12], text: &mut [u8], tag: &[u8; TAG]) -> bool {
         match self {
             Self::Fast(key) => key.decrypt(&nonce, &[], text, tag).is_ok(),

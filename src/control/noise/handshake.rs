@@ -4,37 +4,37 @@ use super::record::DirectionKeys;
 use super::resolver::resolver;
 use quorumscale_tailcfg::{CapVer, MachineKey, PrivateKey};
 
-/// The pattern that clients speak.
+/// The Noise protocol name.
 pub(super) const PATTERN: &str = "Noise_IK_25519_ChaChaPoly_BLAKE2s";
-/// What the version follows in the prologue.
+/// The prologue, to which the client's version is appended.
 pub(super) const PROLOGUE: &str = "Tailscale Control Protocol v";
 
 const TYPE_INITIATION: u8 = 1;
 const TYPE_RESPONSE: u8 = 2;
 const TYPE_ERROR: u8 = 3;
-/// Version, type and length of an initiation.
+/// The length of an initiation's version, type and length fields.
 pub(super) const INITIATION_HEADER: usize = 5;
 /// Ephemeral key, encrypted static key, and the tag of an empty payload.
 pub(super) const INITIATION_BODY: usize = 32 + 48 + 16;
 const RESPONSE_HEADER: usize = 3;
 /// Ephemeral key and the tag of an empty payload.
 const RESPONSE_BODY: usize = 32 + 16;
-/// A whole response frame.
+/// The total length of a response frame.
 pub(super) const RESPONSE: usize = RESPONSE_HEADER + RESPONSE_BODY;
 
-/// Why a handshake came to nothing. The text goes to the client, unauthenticated.
+/// A handshake error. The message is sent to the client without authentication.
 #[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
-    /// The frame has another length than an initiation.
+    /// The frame has the wrong length for an initiation.
     #[error("malformed handshake: {0} bytes instead of {expected}", expected = INITIATION_HEADER + INITIATION_BODY)]
     Length(usize),
-    /// Its header is not an initiation's.
+    /// The header has the wrong type or length field.
     #[error("malformed handshake: not an initiation frame")]
     Header,
     /// The client is older than [`CapVer::MIN`].
     #[error("unsupported client version {0}: Tailscale 1.80 or newer is needed")]
     Version(u16),
-    /// Decryption failed: most often, the client has another key for this server.
+    /// Decryption failed, usually because the client has the wrong server key.
     #[error("handshake failed: the client does not use this server's key, or the frame was changed on its way")]
     Crypto(#[from] snow::Error),
     /// The client has no machine key.
@@ -43,10 +43,10 @@ pub enum HandshakeError {
 }
 
 impl HandshakeError {
-    /// The frame that tells the client.
+    /// Returns the error frame to send to the client.
     pub fn frame(&self) -> Vec<u8> {
         let text = self.to_string();
-        // Far shorter than a frame may be, whatever the text.
+        // All messages are far shorter than the maximum frame size.
         let length = u16::try_from(text.len()).unwrap_or(0);
         let mut frame = vec![TYPE_ERROR];
         frame.extend_from_slice(&length.to_be_bytes());
@@ -55,18 +55,18 @@ impl HandshakeError {
     }
 }
 
-/// A handshake that succeeded.
+/// The result of a successful handshake.
 #[derive(Debug)]
 pub struct Accepted {
-    /// Who the client is.
+    /// The client's authenticated identity.
     pub machine_key: MachineKey,
     pub version: CapVer,
-    /// The frame to answer.
+    /// The response frame to send.
     pub response: [u8; RESPONSE],
     pub keys: DirectionKeys,
 }
 
-/// Answers a client's initiation frame.
+/// Processes a client's initiation frame and computes the response.
 pub fn respond(key: &PrivateKey, initiation: &[u8]) -> Result<Accepted, HandshakeError> {
     let (version, message) = parse(initiation)?;
     let prologue = format!("{PROLOGUE}{version}");
@@ -88,8 +88,8 @@ pub fn respond(key: &PrivateKey, initiation: &[u8]) -> Result<Accepted, Handshak
     Ok(Accepted { machine_key, version: CapVer(version.into()), response, keys })
 }
 
-/// The version and the Noise message of an initiation. The version is looked at
-/// first, since an older client's frame may have another shape.
+/// Splits an initiation into its version and Noise message. Checks the version before the length, because older clients
+/// may use a different layout.
 fn parse(frame: &[u8]) -> Result<(u16, &[u8]), HandshakeError> {
     let Some((header, message)) = frame.split_first_chunk::<INITIATION_HEADER>() else {
         return Err(HandshakeError::Length(frame.len()));

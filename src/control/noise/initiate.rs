@@ -1,4 +1,4 @@
-//! The client's side of the handshake: for the load driver, and for tests.
+//! The client side of the handshake, used by the load driver and by tests.
 
 use super::NoiseStream;
 use super::handshake::{INITIATION_BODY, INITIATION_HEADER, PATTERN, PROLOGUE, RESPONSE};
@@ -8,14 +8,14 @@ use quorumscale_tailcfg::PrivateKey;
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 
-/// What a server says first on a new connection, before HTTP/2.
+/// The magic bytes of the early payload, which the server sends before HTTP/2.
 const EARLY_MAGIC: &[u8; 5] = b"\xff\xff\xffTS";
-/// The longest early payload that is read.
+/// The maximum size of the early payload.
 const MAX_EARLY: u32 = 10 << 20;
-/// The type of a frame in which the server says why it refuses.
+/// The frame type of a handshake error.
 const TYPE_ERROR: u8 = 3;
 
-/// Why a server's answer to a handshake is none.
+/// An error from the client side of a handshake.
 #[derive(Debug, thiserror::Error)]
 pub enum InitiateError {
     #[error("the server refused the handshake: {0}")]
@@ -33,12 +33,12 @@ pub enum InitiateError {
 /// A client that has started its handshake.
 pub struct Initiator {
     handshake: snow::HandshakeState,
-    /// The frame for the server.
+    /// The frame to send to the server.
     pub initiation: Vec<u8>,
 }
 
 impl Initiator {
-    /// For the server with this public key. The version goes into what is authenticated.
+    /// Starts a handshake with the server whose public key is `server`. The prologue authenticates `version`.
     pub fn new(machine: &PrivateKey, server: &[u8; 32], version: u16) -> Self {
         let prologue = format!("{PROLOGUE}{version}");
         let pattern = PATTERN.parse().expect("the pattern is a Noise pattern");
@@ -57,7 +57,7 @@ impl Initiator {
         Self { handshake, initiation }
     }
 
-    /// The keys, from the server's response frame.
+    /// Derives the session keys from the server's response frame.
     pub fn finish(mut self, response: &[u8]) -> Result<DirectionKeys, InitiateError> {
         let (header, body) = response.split_first_chunk::<3>().ok_or(InitiateError::NoResponse([0; 3]))?;
         if *header != [2, 0, 48] {
@@ -68,7 +68,7 @@ impl Initiator {
         Ok(DirectionKeys { receive: server, send: client })
     }
 
-    /// Reads the response, and goes on encrypted.
+    /// Reads the server's response and returns the encrypted stream.
     pub async fn connect<S>(self, mut io: S) -> Result<NoiseStream<S>, InitiateError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -87,7 +87,7 @@ impl Initiator {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> NoiseStream<S> {
-    /// Reads what a server says before HTTP/2, and forgets it.
+    /// Reads and discards the early payload.
     pub async fn skip_early_payload(&mut self) -> Result<(), InitiateError> {
         let mut magic = [0; EARLY_MAGIC.len()];
         self.read_exact(&mut magic).await?;

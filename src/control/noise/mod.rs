@@ -1,4 +1,4 @@
-//! The Noise transport that clients speak inside `/ts2021` (docs/contributing/protocol.md, "Noise").
+//! The Noise transport behind `/ts2021` (docs/contributing/protocol.md, "Noise").
 
 mod aead;
 mod handshake;

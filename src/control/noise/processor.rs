@@ -1,10 +1,10 @@
-//! Which of two implementations of the same cryptography this processor runs.
+//! Detects CPU features to choose between the fast and the portable cryptography.
 
 use std::sync::LazyLock;
 
-/// Whether it has what `graviola` needs, which is several times as fast as portable code: its arithmetic is
-/// s2n-bignum's, in assembler and formally proven. Servers have had it since about 2014; on others that crate
-/// would panic.
+/// Whether the CPU has the features that `graviola` requires. That crate uses formally verified assembly from
+/// s2n-bignum and is several times faster than portable code, but it panics on unsupported CPUs. Server CPUs have had
+/// these features since about 2014.
 pub(super) static IS_FAST: LazyLock<bool> = LazyLock::new(detect);
 
 #[cfg(target_arch = "x86_64")]

@@ -1,18 +1,18 @@
-//! Records: what is encrypted, one frame at a time. Not a Noise library's
-//! transport, since nonces count in big-endian here.
+//! Encrypts and decrypts records. A standard Noise transport cannot be used, because Tailscale encodes nonces in
+//! big-endian order.
 
 use super::aead::Aead;
 pub(super) use super::aead::TAG;
 
 /// The largest frame, header included.
 pub const MAX_FRAME: usize = 4096;
-/// Type and length.
+/// The length of a frame's type and length fields.
 pub(super) const HEADER: usize = 3;
-/// The most that one frame carries.
+/// The maximum plaintext size of a frame.
 pub const MAX_PLAINTEXT: usize = MAX_FRAME - HEADER - TAG;
 const TYPE_RECORD: u8 = 4;
 
-/// The keys of a connection's two directions.
+/// The session keys, one for each direction.
 pub struct DirectionKeys {
     pub receive: [u8; 32],
     pub send: [u8; 32],
@@ -24,7 +24,7 @@ impl std::fmt::Debug for DirectionKeys {
     }
 }
 
-/// A record that cannot be; the connection is over.
+/// A record error. All of these are fatal to the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     #[error("a frame of type {0} where a record was expected")]
@@ -33,7 +33,7 @@ pub enum RecordError {
     Length(u16),
     #[error("a record was changed on its way")]
     Forged,
-    /// After 2⁶⁴-1 records.
+    /// The connection has carried 2⁶⁴-1 records.
     #[error("this connection has no nonce left")]
     Exhausted,
 }
@@ -44,7 +44,7 @@ impl From<RecordError> for std::io::Error {
     }
 }
 
-/// How many bytes follow a record's header.
+/// Validates a record header and returns the length of the ciphertext that follows it.
 pub(super) fn ciphertext_len(header: [u8; HEADER]) -> Result<usize, RecordError> {
     if header[0] != TYPE_RECORD {
         return Err(RecordError::Type(header[0]));
@@ -56,7 +56,7 @@ pub(super) fn ciphertext_len(header: [u8; HEADER]) -> Result<usize, RecordError>
     }
 }
 
-/// One direction's cipher.
+/// The cipher state for one direction.
 pub(super) struct Cipher {
     aead: Aead,
     counter: u64,
@@ -67,7 +67,7 @@ impl Cipher {
         Self { aead: Aead::new(key), counter: 0 }
     }
 
-    /// Encrypts a frame in place: room for the header, plaintext, room for the tag.
+    /// Encrypts a frame in place. `frame` holds space for the header, the plaintext, and space for the tag.
     pub fn seal(&mut self, frame: &mut [u8]) -> Result<(), RecordError> {
         let nonce = self.nonce()?;
         let body = frame.len() - HEADER;
@@ -80,14 +80,14 @@ impl Cipher {
         Ok(())
     }
 
-    /// Decrypts what follows a header, in place; the plaintext is in front of the tag.
+    /// Decrypts a frame's body in place, leaving the plaintext in front of the tag.
     pub fn open(&mut self, ciphertext: &mut [u8]) -> Result<(), RecordError> {
         let nonce = self.nonce()?;
         let (text, tag) = ciphertext.split_last_chunk_mut::<TAG>().ok_or(RecordError::Forged)?;
         self.aead.open(nonce, text, tag).then_some(()).ok_or(RecordError::Forged)
     }
 
-    /// Four zero bytes, and the number of the record in big-endian.
+    /// Returns the next nonce: four zero bytes followed by the big-endian record counter.
     fn nonce(&mut self) -> Result<[u8; 12], RecordError> {
         if self.counter == u64::MAX {
             return Err(RecordError::Exhausted);
@@ -99,22 +99,22 @@ impl Cipher {
     }
 }
 
-/// Encrypts full records one after the other, for `benches/hot.rs`.
+/// Encrypts full-size records for `benches/hot.rs`.
 pub struct RecordEncryptor {
     cipher: Cipher,
     frame: Vec<u8>,
 }
 
 impl RecordEncryptor {
-    /// Plaintext bytes of a full record.
+    /// The plaintext size of a full record.
     pub const BYTES: usize = MAX_PLAINTEXT;
 
-    /// With the key of one direction.
+    /// Creates an encryptor with the given session key.
     pub fn new(key: &[u8; 32]) -> Self {
         Self { cipher: Cipher::new(key), frame: vec![0; MAX_FRAME] }
     }
 
-    /// Encrypts what is there.
+    /// Encrypts the internal buffer as one full record.
     pub fn seal_full(&mut self) {
         self.cipher.seal(&mut self.frame).expect("a connection has nonces for centuries");
     }

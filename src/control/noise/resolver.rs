@@ -1,4 +1,4 @@
-//! X25519 and BLAKE2s for handshakes: nearly all that one costs.
+//! Fast X25519 and BLAKE2s, which account for nearly all the cost of a handshake.
 
 use super::processor::IS_FAST;
 use graviola::key_agreement::x25519::{PublicKey, StaticPrivateKey};
@@ -7,12 +7,12 @@ use snow::resolvers::{BoxedCryptoResolver, CryptoResolver, DefaultResolver};
 use snow::types::{Cipher, Dh, Hash, Random};
 use zeroize::Zeroizing;
 
-/// What a handshake is made of.
+/// Returns the fastest handshake primitives that the CPU supports.
 pub(super) fn resolver() -> BoxedCryptoResolver {
     if *IS_FAST { Box::new(FastResolver) } else { Box::new(DefaultResolver) }
 }
 
-/// The default but for the curve and the hash.
+/// Overrides the default resolver's curve and hash.
 struct FastResolver;
 
 impl CryptoResolver for FastResolver {
@@ -68,7 +68,7 @@ impl Hash for Blake2s {
     }
 }
 
-/// A pair of keys.
+/// An X25519 key pair.
 #[derive(Default)]
 struct X25519 {
     private: Zeroizing<[u8; 32]>,
@@ -108,7 +108,8 @@ impl Dh for X25519 {
         &*self.private
     }
 
-    /// `theirs` may be longer than a key. One that would lead to a secret that everybody knows is refused.
+    /// Computes the shared secret from the first 32 bytes of `theirs`. Rejects low-order points, which would yield a
+    /// predictable secret.
     fn dh(&self, theirs: &[u8], out: &mut [u8]) -> Result<(), snow::Error> {
         let theirs = theirs.first_chunk::<32>().ok_or(snow::Error::Dh)?;
         let private = StaticPrivateKey::from_array(&self.private);

@@ -1,4 +1,4 @@
-//! A byte stream over records.
+//! An encrypted byte stream on top of Noise records.
 
 use super::record::{Cipher, DirectionKeys, HEADER, MAX_FRAME, MAX_PLAINTEXT, RecordError, TAG, ciphertext_len};
 use quorumscale_netmap::ClientActivity;
@@ -9,30 +9,28 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// How much is encrypted ahead of what the transport takes: enough that one write
-/// carries many records, and a client that reads slowly holds no more.
+/// The maximum amount of buffered ciphertext. It lets one write carry many records, and bounds the memory that a slow
+/// reader can tie up.
 const WRITE_BUFFER: usize = 16 * MAX_FRAME;
 
 thread_local! {
-    /// Where bytes are received: thousands of idle connections wait for some, and few get any.
+    /// A read buffer shared by all connections on the thread, since most of them are idle.
     static RECEIVED: RefCell<[u8; MAX_FRAME]> = const { RefCell::new([0; MAX_FRAME]) };
 }
 
-/// Encrypts what is written and decrypts what is read. What is written goes out
-/// when it is flushed, or when [`WRITE_BUFFER`] is full, in records as large as
-/// they may be. A record that was tampered with ends both directions.
+/// A stream that encrypts writes and decrypts reads. Writes are packed into records of maximum size, and are sent on
+/// flush or when [`WRITE_BUFFER`] is full. A record that fails authentication breaks both directions.
 pub struct NoiseStream<S> {
     io: S,
     reader: Reader,
     writer: Writer,
     activity: ClientActivity,
-    /// Why nothing goes any more.
+    /// The fatal error, if one has occurred.
     broken: Option<RecordError>,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> NoiseStream<S> {
-    /// A stream over `io`, on which `first` (the end of the handshake) goes out
-    /// with the first record, as it is.
+    /// Creates a stream over `io`. `first`, the last handshake message, is sent unmodified along with the first record.
     pub fn new(io: S, keys: &DirectionKeys, first: &[u8]) -> Self {
         Self {
             io,
@@ -43,12 +41,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> NoiseStream<S> {
         }
     }
 
-    /// Counts what comes from the other side.
+    /// Returns a handle that tracks incoming traffic.
     pub fn activity(&self) -> ClientActivity {
         self.activity.clone()
     }
 
-    /// Receives what there is, and says how many bytes; 0: the transport ended.
+    /// Reads from the transport. Returns the number of bytes read, or 0 at EOF.
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         self.reader.rest();
         RECEIVED.with_borrow_mut(|space| {
@@ -64,7 +62,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> NoiseStream<S> {
         self.broken.map_or(Ok(()), |error| Err(error.into()))
     }
 
-    /// Remembers that the stream is over, if it is.
+    /// Marks the stream as broken if `result` is an error.
     fn noting<T>(&mut self, result: Result<T, RecordError>) -> io::Result<T> {
         result.map_err(|error| {
             self.broken = Some(error);
@@ -134,13 +132,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for NoiseStream<S> {
     }
 }
 
-/// One frame's worth of bytes: ciphertext, decrypted where it lies. Nothing, while nothing comes.
+/// Buffers up to one frame and decrypts it in place. Holds no allocation while idle.
 struct Reader {
     cipher: Cipher,
     buffer: Vec<u8>,
-    /// Decrypted, not yet taken.
+    /// The range of plaintext that has not been read yet.
     plain: Range<usize>,
-    /// From where on it is received, and not yet decrypted.
+    /// The offset of the first byte that has not been decrypted yet.
     raw: usize,
 }
 
@@ -149,7 +147,7 @@ impl Reader {
         Self { cipher, buffer: Vec::new(), plain: 0..0, raw: 0 }
     }
 
-    /// Hands out plaintext; `false`: there is none.
+    /// Copies plaintext to `out`. Returns false if none is available.
     fn take(&mut self, out: &mut ReadBuf<'_>) -> bool {
         let amount = self.plain.len().min(out.remaining());
         out.put_slice(&self.buffer[self.plain.start..][..amount]);
@@ -157,7 +155,7 @@ impl Reader {
         amount > 0
     }
 
-    /// Decrypts the next frame; `false`: it is not there yet as a whole.
+    /// Decrypts the next frame. Returns false if the frame is incomplete.
     fn open_next(&mut self) -> Result<bool, RecordError> {
         let raw = &mut self.buffer[self.raw..];
         let Some((header, rest)) = raw.split_first_chunk_mut::<HEADER>() else { return Ok(false) };
@@ -170,38 +168,38 @@ impl Reader {
         Ok(true)
     }
 
-    /// How much more of a frame there may be.
+    /// Returns how many more bytes can be buffered.
     fn room(&self) -> usize {
         MAX_FRAME - (self.buffer.len() - self.raw)
     }
 
-    /// Takes what was received, after all plaintext was taken.
+    /// Appends received bytes. All plaintext must have been read first.
     fn receive(&mut self, bytes: &[u8]) {
         self.buffer.drain(..self.raw);
         self.buffer.extend_from_slice(bytes);
         (self.plain, self.raw) = (0..0, 0);
     }
 
-    /// Gives back the buffer between two frames.
+    /// Frees the buffer if it has been fully consumed.
     fn rest(&mut self) {
         if self.raw == self.buffer.len() && self.plain.is_empty() {
             (self.buffer, self.plain, self.raw) = (Vec::new(), 0..0, 0);
         }
     }
 
-    /// The transport ended: well only between two frames.
+    /// Handles EOF, which is an error in the middle of a frame.
     fn at_end(&self) -> io::Result<()> {
         if self.raw == self.buffer.len() { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 }
 
-/// Encrypted frames on their way out, and the record that is being filled.
+/// Buffers outgoing frames, including the record that is being filled.
 struct Writer {
     cipher: Cipher,
     buffer: Vec<u8>,
-    /// How much of `buffer` the transport has taken.
+    /// The number of bytes of `buffer` already written to the transport.
     sent: usize,
-    /// Where the unfinished record's frame starts; it is the last thing in `buffer`.
+    /// The offset of the unfinished record, which is always last in `buffer`.
     open: Option<usize>,
 }
 
@@ -210,7 +208,7 @@ impl Writer {
         Self { cipher, buffer: first.to_vec(), sent: 0, open: None }
     }
 
-    /// Takes of each part in turn what there is room for; 0: the buffer is full.
+    /// Buffers as much of `parts` as fits. Returns the number of bytes accepted, or 0 if the buffer is full.
     fn push_all(&mut self, parts: &[IoSlice<'_>]) -> Result<usize, RecordError> {
         let mut taken = 0;
         for part in parts {
@@ -255,8 +253,8 @@ impl Writer {
         self.cipher.seal(&mut self.buffer[start..])
     }
 
-    /// Gives the transport every finished frame. No record is unfinished then: a
-    /// full buffer has room for none, and a flush finishes it first.
+    /// Writes all buffered frames to the transport. No record is unfinished at this point: a full buffer has no room
+    /// for one, and a flush finishes it first.
     fn poll_drain<S: AsyncWrite + Unpin>(&mut self, io: &mut S, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         assert!(self.open.is_none(), "only finished records are sent");
         while self.sent < self.buffer.len() {

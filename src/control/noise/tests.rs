@@ -15,7 +15,7 @@ fn pair(buffer: usize) -> (NoiseStream<DuplexStream>, NoiseStream<DuplexStream>)
     (NoiseStream::new(a, &ONE_WAY, &[]), NoiseStream::new(b, &OTHER_WAY, &[]))
 }
 
-/// A record made without this module's code.
+/// Builds a record independently of the code under test.
 fn record(key: u8, counter: u64, plaintext: &[u8]) -> Vec<u8> {
     let mut nonce = [0; 12];
     nonce[4..].copy_from_slice(&counter.to_be_bytes());
