@@ -1,4 +1,4 @@
-//! Moves bytes between a transport and the protocol, and keeps the connection's timeouts.
+//! Drives the protocol over a transport and enforces the connection's timeouts.
 
 use super::Handler;
 use super::error::{ConnectionError, ErrorCode};
@@ -13,27 +13,27 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// How long a connection waits for its client.
+/// The timeouts of a connection.
 pub struct Timeouts {
-    /// For the first bytes of HTTP/2.
+    /// How long to wait for the client's connection preface.
     pub preface: Duration,
-    /// For the rest of a request after its head.
+    /// How long to wait for a request's body after its headers.
     pub body: Duration,
-    /// How long the client may be silent before it is pinged.
+    /// How long the client may be idle before it is pinged.
     pub ping_interval: Duration,
     pub ping: Duration,
-    /// For the responses in progress when the connection closes.
+    /// How long in-flight responses may take during a graceful shutdown.
     pub drain: Duration,
 }
 
-/// Nothing is read while so many bytes wait for the transport, since frames that are read cause more.
+/// Reading pauses while this much output is buffered, because incoming frames can generate more output.
 const MAX_OUTPUT: usize = 2 * SEND_BUFFER;
-/// The most that is read at a time: one Noise record.
+/// The size of a read, which matches one Noise record.
 const READ: usize = 4096;
-/// Reads before responses get their turn.
+/// The maximum number of consecutive reads before responses are polled.
 const READS_PER_TURN: usize = 16;
 
-/// A connection. As a future, it serves requests until it ends.
+/// An HTTP/2 connection. Polling it as a future serves requests until the connection closes.
 pub struct Connection<T, H> {
     transport: T,
     protocol: Protocol<H>,
@@ -41,9 +41,9 @@ pub struct Connection<T, H> {
     input: Vec<u8>,
     needs_flush: bool,
     timeouts: &'static Timeouts,
-    /// What the connection waits for, and until when.
+    /// The event that the connection is waiting for, and its deadline.
     awaited: (Awaited, Instant),
-    /// Is not moved when a deadline becomes later, but set again when it fires.
+    /// When the deadline is extended, the timer is not reset until it fires.
     timer: Pin<Box<Sleep>>,
 }
 
@@ -56,7 +56,7 @@ enum Awaited {
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
-    /// `first` is sent before HTTP/2.
+    /// Creates a connection. `first` is sent before any HTTP/2 frames.
     pub fn new(transport: T, handler: H, first: &[u8], timeouts: &'static Timeouts) -> Self {
         let deadline = Instant::now() + timeouts.preface;
         Self {
@@ -70,14 +70,14 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
         }
     }
 
-    /// Refuses further requests. The connection ends after the responses that are in progress.
+    /// Starts a graceful shutdown. New requests are refused, and the connection closes after in-flight responses.
     pub fn close(&mut self) {
         self.protocol.go_away(ErrorCode::NoError, "");
     }
 
     fn poll_serve(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
         if !self.protocol.has_begun() {
-            // The end of the handshake goes out whatever the client has sent.
+            // Send the handshake response first, even if the client's input turns out to be invalid.
             let _ = self.poll_send(cx)?;
         }
         loop {
@@ -89,7 +89,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
             let may_write_more = self.protocol.output.len() >= SEND_BUFFER;
             let is_blocked = self.poll_send(cx)?.is_pending();
             if !is_blocked && self.protocol.is_closing() && !self.protocol.has_streams() {
-                // Everything is sent, so it does not matter whether this succeeds.
+                // All output has been sent, so a failed shutdown is harmless.
                 let _ = Pin::new(&mut self.transport).poll_shutdown(cx);
                 return Poll::Ready(Ok(()));
             }
@@ -104,7 +104,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
         }
     }
 
-    /// Reads and processes frames. Is ready with `true` if there may be more, and with `false` at the transport's end.
+    /// Reads and processes frames. Returns `true` if more input may be available, and `false` at EOF.
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, ConnectionError>> {
         for _ in 0..READS_PER_TURN {
             if self.protocol.output.len() >= MAX_OUTPUT {
@@ -131,7 +131,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
         Poll::Ready(Ok(true))
     }
 
-    /// Is ready when the transport has sent all output.
+    /// Writes and flushes all buffered output.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let output = &mut self.protocol.output;
         while !output.is_empty() {
@@ -149,7 +149,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler> Connection<T, H> {
         Poll::Ready(Ok(()))
     }
 
-    /// Is ready if the timer has fired, after doing what was due.
+    /// Polls the timer and handles expired deadlines. Returns `Ready` if the timer fired.
     fn poll_timer(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
         if self.protocol.is_closing() && self.awaited.0 != Awaited::LastResponse {
             self.awaited = (Awaited::LastResponse, Instant::now() + self.timeouts.drain);
@@ -184,7 +184,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin, H: Handler + Unpin> Future for Connectio
         let ended = ready!(self.poll_serve(cx));
         if let Err(ConnectionError::Protocol(error)) = &ended {
             self.protocol.go_away(error.code, error.reason);
-            // One attempt: a client that breaks the protocol is not waited for.
+            // Try to send GOAWAY once, but don't wait for a misbehaving client.
             let _ = self.poll_send(cx);
         }
         Poll::Ready(ended)

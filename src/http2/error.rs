@@ -1,8 +1,8 @@
-//! Why a stream or a connection ends before its time.
+//! Stream and connection errors.
 
 use std::io;
 
-/// The codes of RFC 9113, section 7, that this server sends.
+/// The error codes that this server sends (RFC 9113, section 7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorCode {
     NoError = 0,
@@ -16,7 +16,7 @@ pub enum ErrorCode {
     EnhanceYourCalm = 11,
 }
 
-/// The client broke the protocol or exceeded a limit, and its connection ends.
+/// A protocol or limit violation by the client, which closes the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct ProtocolError {
@@ -29,13 +29,13 @@ impl ProtocolError {
         Self { code, reason }
     }
 
-    /// Returns an error with the general code.
+    /// Creates an error with the code `PROTOCOL_ERROR`.
     pub const fn general(reason: &'static str) -> Self {
         Self::new(ErrorCode::Protocol, reason)
     }
 }
 
-/// Why a connection did not end in order.
+/// The reason that a connection closed abnormally.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectionError {
     #[error(transparent)]

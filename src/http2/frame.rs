@@ -4,7 +4,7 @@ use super::error::{ErrorCode, ProtocolError};
 
 /// The length of a frame's header.
 pub const HEADER: usize = 9;
-/// The longest payload in both directions: the smallest limit that the protocol allows.
+/// The maximum payload size in both directions. This is the lowest limit that the protocol allows.
 pub const MAX_PAYLOAD: usize = 16 * 1024;
 
 pub const DATA: u8 = 0;
@@ -33,16 +33,16 @@ pub const MAX_HEADER_LIST_SIZE: u16 = 6;
 
 const WRONG_SIZE: ProtocolError = ProtocolError::new(ErrorCode::FrameSize, "a frame has the wrong size");
 
-/// A frame whose size and stream are valid for its type.
+/// A frame whose size and stream ID are valid for its type.
 #[derive(Clone, Copy, Debug)]
 pub struct Frame<'a> {
     pub kind: u8,
     flags: u8,
-    /// 0: the connection.
+    /// The stream ID, or 0 for the connection.
     pub stream: u32,
-    /// Without padding and priority.
+    /// The payload without padding and priority fields.
     pub payload: &'a [u8],
-    /// The payload's length as it was sent, which counts for flow control.
+    /// The payload length on the wire, which is used for flow control.
     pub length: usize,
 }
 
@@ -102,7 +102,7 @@ impl<'a> Frame<'a> {
     }
 }
 
-/// Reads a stream's id or a window's increment, whose highest bit is reserved.
+/// Parses a stream ID or window increment, ignoring the reserved high bit.
 pub fn u31(bytes: &[u8]) -> u32 {
     bytes.iter().fold(0, |number, byte| number << 8 | u32::from(*byte)) & i32::MAX as u32
 }
@@ -117,7 +117,7 @@ pub fn write(output: &mut Vec<u8>, kind: u8, flags: u8, stream: u32, payload: &[
     output.extend_from_slice(payload);
 }
 
-/// Appends a frame that ends a stream at once.
+/// Appends a `RST_STREAM` frame.
 pub fn write_reset(output: &mut Vec<u8>, stream: u32, code: ErrorCode) {
     write(output, RST_STREAM, 0, stream, &(code as u32).to_be_bytes());
 }

@@ -8,7 +8,7 @@ use http::{Method, Request, Uri, response, uri};
 /// The size limit of a request's headers, after decoding.
 pub const MAX_HEADERS: usize = 16 * 1024;
 
-/// Why a header block is no request. The connection goes on.
+/// The reason that a header block is not a valid request. This affects only the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BadHead {
     Malformed,
@@ -57,7 +57,7 @@ impl Fields {
 
     fn request(mut self) -> Option<Request<()>> {
         self.uri.scheme.as_ref().and(self.uri.path_and_query.as_ref())?;
-        // A `Uri` has both or neither.
+        // A `Uri` cannot have a scheme without an authority.
         self.uri.scheme.take_if(|_| self.uri.authority.is_none());
         let mut request = Request::new(());
         *request.method_mut() = self.method?;
@@ -68,7 +68,7 @@ impl Fields {
     }
 }
 
-/// Returns whether a body has the length that its request declares, if it declares one.
+/// Returns true if `length` matches the request's `Content-Length`, or if the header is absent.
 pub fn has_declared_length(request: &Request<()>, length: usize) -> bool {
     let is_right = |value: &HeaderValue| value.to_str().is_ok_and(|text| text.parse() == Ok(length));
     request.headers().get_all(CONTENT_LENGTH).iter().all(is_right)

@@ -1,15 +1,15 @@
-//! Header compression (RFC 7541). Requests are decoded completely; responses have few headers, and are not compressed.
+//! Header compression (RFC 7541). Decoding is fully supported. Responses have few headers and are not compressed.
 
 use super::error::{ErrorCode, ProtocolError};
 use super::huffman;
 use bytes::Bytes;
 use std::collections::VecDeque;
 
-/// The size of the dynamic table until a client has read the server's settings, which ask for none.
+/// The size of the dynamic table until the client applies the server's settings, which disable it.
 const INITIAL_TABLE_SIZE: usize = 4096;
-/// What each field counts beside its name and value.
+/// The overhead that each field adds to the table size, in addition to its name and value.
 pub const FIELD_OVERHEAD: usize = 32;
-/// The start of a block that says that the sender uses no dynamic table.
+/// A size update that sets the dynamic table's size to zero.
 pub const NO_TABLE: u8 = 0x20;
 
 const INVALID: ProtocolError = ProtocolError::new(ErrorCode::Compression, "a header block cannot be decoded");
@@ -34,9 +34,9 @@ const STATIC_TABLE: [(&str, &str); 61] = [
 /// A name and its value.
 type Entry = (Bytes, Bytes);
 
-/// Decodes the header blocks of one connection, which must all be given to it in order.
+/// Decodes the header blocks of one connection. It must receive every block, in order.
 pub struct Decoder {
-    /// The newest first.
+    /// The dynamic table, newest entry first.
     table: VecDeque<Entry>,
     size: usize,
     max_size: usize,
@@ -49,7 +49,8 @@ impl Default for Decoder {
 }
 
 impl Decoder {
-    /// Calls `field` with each name and value. What is in a table is never copied, so a small block cannot cause much work.
+    /// Calls `field` with each name and value. Table entries are never copied, so a small block cannot cause a large
+    /// amount of work.
     pub fn decode(&mut self, mut block: &[u8], mut field: impl FnMut(&[u8], &[u8])) -> Result<(), ProtocolError> {
         let block = &mut block;
         while block.first().is_some_and(|first| first & 0xe0 == NO_TABLE) {
@@ -101,7 +102,7 @@ impl Decoder {
     }
 }
 
-/// Reads a number that starts in the low `bits` of the first byte. More than four further bytes are refused.
+/// Decodes an integer whose prefix is the low `bits` of the first byte. Rejects more than four continuation bytes.
 fn integer(block: &mut &[u8], bits: u32) -> Option<usize> {
     let mask = (1 << bits) - 1;
     let mut number = usize::from(*block.split_off_first()?) & mask;
@@ -125,7 +126,7 @@ fn string(block: &mut &[u8]) -> Option<Bytes> {
     if is_coded { huffman::decode(bytes).map(Bytes::from) } else { Some(Bytes::copy_from_slice(bytes)) }
 }
 
-/// Appends a field that uses no table.
+/// Appends a literal field without indexing.
 pub fn encode(block: &mut Vec<u8>, name: &str, value: &[u8]) {
     block.push(0);
     for text in [name.as_bytes(), value] {

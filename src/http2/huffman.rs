@@ -1,7 +1,7 @@
 //! Decodes HPACK's Huffman code (RFC 7541, appendix B).
 
-/// The length in bits of the code of each byte. The code is canonical, so the lengths determine it. The one code that is
-/// left, 30 bits of 1, must not occur.
+/// The code length of each byte, in bits. The code is canonical, so the lengths fully determine it. The remaining code,
+/// EOS (thirty 1 bits), must not appear in the input.
 const LENGTHS: [u8; 256] = [
     13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28,
     28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7, 8, 15, 6, 12,
@@ -15,7 +15,7 @@ const LENGTHS: [u8; 256] = [
 ];
 const MAX_LENGTH: usize = 30;
 
-/// How many codes have each length, and the bytes in the order of their codes.
+/// The number of codes of each length, and the bytes sorted by code.
 const CODE: ([u32; MAX_LENGTH + 1], [u8; 256]) = {
     let (mut counts, mut bytes) = ([0; MAX_LENGTH + 1], [0; 256]);
     let (mut length, mut next) = (1, 0);
@@ -38,7 +38,7 @@ const CODE: ([u32; MAX_LENGTH + 1], [u8; 256]) = {
 pub fn decode(coded: &[u8]) -> Option<Vec<u8>> {
     let (counts, bytes) = &CODE;
     let mut decoded = Vec::with_capacity(coded.len() * 8 / 5);
-    // Of the bits since the last byte: their number and value, and the first code of that length with its position.
+    // The length and value of the current partial code, and the first code of that length and its index in `bytes`.
     let (mut length, mut code, mut first, mut position) = (0, 0, 0, 0);
     for bit in coded.iter().flat_map(|byte| (0..8).rev().map(move |n| u32::from(byte >> n & 1))) {
         (length, code, first) = (length + 1, code << 1 | bit, first << 1);

@@ -1,11 +1,11 @@
-//! The server side of HTTP/2 (RFC 9113) inside of Noise connections.
+//! A minimal HTTP/2 server (RFC 9113) for Noise connections.
 //!
-//! Every node keeps a connection, which is idle nearly all the time. The crate `h2` keeps 28 KiB of buffers for each,
-//! whose sizes cannot be set, and needs a second task for the map stream. Here a connection is one task, and has
-//! buffers only while bytes are on their way. Only clients that have completed the Noise handshake get here.
+//! Every node keeps a connection open, and it is almost always idle. The `h2` crate keeps 28 KiB of fixed-size buffers
+//! per connection and needs a second task for the map stream. This implementation uses one task per connection and
+//! allocates buffers only while data is in flight. Only clients that have completed the Noise handshake can reach it.
 //!
-//! A request is read completely before its handler starts. There is no push, no priority and no `CONNECT`. Frames for
-//! closed streams are discarded.
+//! Each request is read completely before its handler starts. Server push, priorities and `CONNECT` are not supported.
+//! Frames for closed streams are discarded.
 
 #![forbid(unsafe_code)]
 
@@ -27,17 +27,17 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::Request;
 
-/// The application on one connection.
+/// Handles the requests of one connection.
 pub trait Handler {
-    /// The client has sent its first bytes of HTTP/2.
+    /// Called when the client's connection preface has been received.
     fn begin(&mut self);
 
-    /// Answers a request. The future and the response's body are dropped when the client resets the stream.
+    /// Handles a request. The future and the response body are dropped if the client resets the stream.
     fn handle(&mut self, request: Request<Bytes>) -> BoxFuture<'static, Response>;
 
-    /// Returns whether a ping has to follow what the responses have sent. This is asked whenever they were polled.
+    /// Returns true to send a ping after the output so far. Called each time the responses have been polled.
     fn wants_ping(&mut self) -> bool;
 
-    /// Returns whether the connection stays open. This is asked whenever a stream has ended.
+    /// Returns false to shut down the connection gracefully. Called each time a stream closes.
     fn keeps_connection(&self) -> bool;
 }

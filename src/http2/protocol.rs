@@ -1,4 +1,4 @@
-//! The state of one connection, without I/O: frames come in, requests go to the handler, and frames come out.
+//! The state machine of a connection. It parses frames, dispatches requests and buffers output, but performs no I/O.
 
 use super::Handler;
 use super::error::{ErrorCode, ProtocolError};
@@ -11,25 +11,26 @@ use std::task::Context;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// What a client sends first.
+/// The client's connection preface.
 pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// Requests of one client at a time: its stream, updates, a followup, answers to pings.
+/// The maximum number of concurrent requests, including the map stream, updates, followups and ping responses.
 pub const MAX_REQUESTS: usize = 250;
-/// The longest body, as Headscale has it; real ones have about 2 KiB.
+/// The maximum size of a request body, as in Headscale. Typical bodies are about 2 KiB.
 pub const MAX_BODY: usize = 1024 * 1024;
-/// The limit for all incomplete bodies of a connection together.
+/// The maximum total size of a connection's incomplete request bodies.
 pub const MAX_PARTIAL_BODIES: usize = 4 * MAX_BODY;
-/// The limit for the frames of one header block, their own headers included.
+/// The maximum size of a header block, including frame headers.
 const MAX_BLOCK: usize = 4 * MAX_HEADERS;
-/// How many more streams may be reset than are completed. A reset frees a stream at once, while its work may go on.
+/// The maximum number of resets in excess of completed streams. A reset frees the stream immediately, although its work
+/// may continue.
 pub const MAX_RESETS: u32 = 1000;
 
-/// The window of streams and connections that settings and updates start from, and the largest one.
+/// The initial and the maximum size of a flow-control window.
 const DEFAULT_WINDOW: u32 = 65_535;
 const MAX_WINDOW: i64 = i32::MAX as i64;
-/// The window that a client gets. It is larger than any body, so only that of the connection needs updates. Memory is
-/// bounded by the limits above, not by flow control.
+/// The window advertised to clients. It exceeds the largest body, so only the connection window needs updates. Memory
+/// is bounded by the limits above, not by flow control.
 const RECEIVE_WINDOW: u32 = 2 * MAX_BODY as u32;
 
 const WINDOW_OVERFLOW: ProtocolError = ProtocolError::new(ErrorCode::FlowControl, "a window is too large");
@@ -39,23 +40,23 @@ pub struct Protocol<H> {
     body_timeout: Duration,
     expected: Expected,
     decoder: Decoder,
-    /// By id, ascending.
+    /// Sorted by ID.
     streams: Vec<Stream>,
-    /// The highest id that the client has used.
+    /// The highest stream ID that the client has used.
     last_stream: u32,
     resets: u32,
-    /// How many bytes the client allows on all streams together, and on a new one.
+    /// The connection's send window, and the initial send window of new streams.
     window: i64,
     stream_window: i64,
-    /// Bytes of data since the last update of the client's window.
+    /// The number of DATA bytes received since the last `WINDOW_UPDATE` was sent.
     received: u32,
-    /// Whether the client was told that there are no further streams.
+    /// Whether GOAWAY has been sent.
     is_closing: bool,
-    /// What the transport has not taken yet.
+    /// Output that has not been written to the transport yet.
     pub output: Vec<u8>,
 }
 
-/// What has to come next.
+/// The input that the protocol expects next.
 enum Expected {
     Preface,
     Settings,
@@ -71,7 +72,7 @@ struct HeaderBlock {
 }
 
 impl<H: Handler> Protocol<H> {
-    /// `first` is sent before the server's settings.
+    /// Creates the state for a new connection. `first` is sent before the server's settings.
     pub fn new(handler: H, first: &[u8], body_timeout: Duration) -> Self {
         let settings = [
             (frame::HEADER_TABLE_SIZE, 0),
@@ -113,7 +114,7 @@ impl<H: Handler> Protocol<H> {
         !self.streams.is_empty()
     }
 
-    /// Tells the client that no further streams are served, and why.
+    /// Sends GOAWAY, unless it has already been sent.
     pub fn go_away(&mut self, code: ErrorCode, reason: &str) {
         if !std::mem::replace(&mut self.is_closing, true) {
             let payload = [&self.last_stream.to_be_bytes(), &(code as u32).to_be_bytes(), reason.as_bytes()].concat();
@@ -125,12 +126,12 @@ impl<H: Handler> Protocol<H> {
         frame::write(&mut self.output, frame::PING, 0, 0, &[0; 8]);
     }
 
-    /// Returns when the first incomplete request times out.
+    /// Returns the earliest deadline of any incomplete request.
     pub fn deadline(&self) -> Option<Instant> {
         self.streams.iter().find_map(Stream::partial_request).map(|request| request.deadline)
     }
 
-    /// Refuses the requests that have timed out.
+    /// Responds with 408 to requests that have timed out.
     pub fn expire(&mut self, now: Instant) {
         for stream in &mut self.streams {
             if stream.partial_request().is_some_and(|request| request.deadline <= now) {
@@ -220,10 +221,10 @@ impl<H: Handler> Protocol<H> {
         if id.is_multiple_of(2) {
             return Err(ProtocolError::general("a client opened a stream with an even id"));
         }
-        // Also if the request is not served: later blocks depend on this one.
+        // Decode the block even if the request is refused, because it may update the HPACK table.
         let head = head::decode(&mut self.decoder, block)?;
         if id <= self.last_stream {
-            // Trailers, which no handler reads.
+            // Trailers are discarded.
             return if ends_stream { self.body(id, &[], true) } else { self.reset(id, ErrorCode::Protocol) };
         }
         self.last_stream = id;
@@ -255,9 +256,9 @@ impl<H: Handler> Protocol<H> {
         self.body(frame.stream, frame.payload, frame.has(frame::END_STREAM))
     }
 
-    /// Adds to a request's body, and starts the handler when it is complete.
+    /// Appends to a request's body, and starts the handler when the body is complete.
     fn body(&mut self, id: u32, bytes: &[u8], is_end: bool) -> Result<(), ProtocolError> {
-        // The client may not know yet that a stream has ended.
+        // The client may have sent this frame before it saw the stream close.
         let Some(at) = self.position(id) else { return Ok(()) };
         let partial: usize = self.streams.iter().filter_map(Stream::partial_request).map(|r| r.body.len()).sum();
         let stream = &mut self.streams[at];
@@ -324,13 +325,13 @@ impl<H: Handler> Protocol<H> {
         if id == 0 { Err(error) } else { self.reset(id, error.code) }
     }
 
-    /// Ends a stream for a fault of the client, and tells it.
+    /// Sends `RST_STREAM` for a client error and drops the stream.
     fn reset(&mut self, id: u32, code: ErrorCode) -> Result<(), ProtocolError> {
         frame::write_reset(&mut self.output, id, code);
         self.cancel(id)
     }
 
-    /// Drops a stream with its handler or its response, if it is still there.
+    /// Drops a stream, including its handler or response, if it is still open.
     fn cancel(&mut self, id: u32) -> Result<(), ProtocolError> {
         let Some(at) = self.position(id) else { return Ok(()) };
         self.resets += 1;

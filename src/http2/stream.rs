@@ -1,4 +1,4 @@
-//! One request and its response.
+//! The state of one request and its response.
 
 use super::error::ErrorCode;
 use super::frame::{self, MAX_PAYLOAD};
@@ -13,15 +13,15 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::time::Instant;
 
-/// No more of a response's body is taken while so many bytes wait for the transport. It is small, since what a map
-/// stream has not sent yet can still be replaced by something newer.
+/// Response bodies are not polled while this much output is buffered. The limit is low because a map stream can still
+/// replace unsent data with a newer update.
 pub const SEND_BUFFER: usize = 48 * 1024;
 
 pub struct Stream {
     pub id: u32,
-    /// How many bytes the client allows on this stream. Its settings can make that negative.
+    /// The stream's send window. A `SETTINGS` frame can make it negative.
     pub window: i64,
-    /// Whether the client has not ended its side yet.
+    /// Whether the client's side of the stream is still open.
     pub is_receiving: bool,
     pub phase: Phase,
 }
@@ -30,7 +30,7 @@ pub enum Phase {
     /// The request's body is not complete yet.
     Request(Box<PartialRequest>),
     Handler(BoxFuture<'static, Response>),
-    /// The response's head is sent. `chunk` is what is taken from the body and not sent yet.
+    /// The response headers have been sent. `chunk` holds data that was read from the body but not yet sent.
     Response {
         body: Body,
         chunk: Bytes,
@@ -44,7 +44,7 @@ pub struct PartialRequest {
 }
 
 impl Phase {
-    /// Answers without the handler.
+    /// Returns a phase that sends an error response without calling the handler.
     pub fn refusal(status: StatusCode, text: String) -> Self {
         Self::Handler(Box::pin(std::future::ready((status, text).into_response())))
     }
@@ -58,8 +58,8 @@ impl Stream {
         }
     }
 
-    /// Appends frames of the response, as far as the windows and the buffer allow. Is ready when the stream has ended.
-    /// Only the handler and the body wake the task: the caller polls again when there is more room.
+    /// Appends response frames as far as flow control and the buffer allow. Returns `Ready` when the stream has closed.
+    /// Only the handler and the body wake the task, so the caller must poll again when there is more room.
     pub fn poll_send(&mut self, cx: &mut Context<'_>, output: &mut Vec<u8>, shared_window: &mut i64) -> Poll<()> {
         let code = ready!(self.poll_response(cx, output, shared_window));
         if self.is_receiving || code != ErrorCode::NoError {
@@ -106,7 +106,7 @@ impl Stream {
             }
             self.window -= length as i64;
             *shared_window -= length as i64;
-            // An empty rest would still keep the chunk's memory.
+            // An empty remainder would keep the chunk's allocation alive.
             if length == chunk.len() { *chunk = Bytes::new() } else { chunk.advance(length) }
         }
         Poll::Pending

@@ -1,4 +1,4 @@
-//! Against hyper's client, and frame by frame for what a correct client does not send.
+//! Tests with hyper's client, and with raw frames for input that a correct client never sends.
 
 use super::error::{ConnectionError, ErrorCode};
 use super::frame::{self, *};
@@ -28,10 +28,10 @@ const LONG: Duration = Duration::from_secs(60);
 const SHORT: Duration = Duration::from_millis(100);
 const PATIENT: Timeouts = Timeouts { preface: LONG, body: LONG, ping_interval: LONG, ping: LONG, drain: LONG };
 
-/// `/echo` answers with the request's headers and body, `/endless` sends for ever, and `/never` does not answer.
+/// A test handler. `/echo` returns the request's headers and body, `/endless` streams forever, and `/never` hangs.
 #[derive(Clone, Default)]
 struct Echo {
-    /// Bytes that were taken from `/endless`. Each open `/never` holds a reference.
+    /// The number of bytes read from `/endless`. Each pending `/never` request holds a reference.
     taken: Arc<AtomicUsize>,
     wants_ping: bool,
 }
@@ -101,7 +101,7 @@ fn greeting() -> Vec<u8> {
     [PREFACE, &bytes(SETTINGS, 0, 0, &[])].concat()
 }
 
-/// A protocol after the greeting, whose output is read frame by frame.
+/// A protocol that has received the preface, driven frame by frame.
 struct Raw(Protocol<Echo>);
 
 impl Raw {
@@ -111,7 +111,7 @@ impl Raw {
         raw
     }
 
-    /// Returns type, stream and payload of each frame that is sent in return.
+    /// Feeds `input` to the protocol, and returns the type, stream ID and payload of each frame sent in response.
     fn send(&mut self, mut input: &[u8]) -> Result<Vec<(u8, u32, Vec<u8>)>, ErrorCode> {
         self.0.receive(&mut input).map_err(|error| error.code)?;
         self.0.poll_streams(&mut Context::from_waker(Waker::noop()));
@@ -152,12 +152,12 @@ fn the_requests_of_rfc_7541_appendix_c4_are_decoded() {
 
 #[test]
 fn invalid_header_blocks_are_refused() {
-    // Index 0, an index beyond the tables, a table that is too large, a late size update, an endless number, a cut text.
+    // Index 0, an index out of range, an oversized table, a late size update, an overlong integer, a truncated string.
     for text in ["80", "be", "3fe21f", "8220", "ffffffffffff01", "000561"] {
         assert_eq!(fields(&mut hpack::Decoder::default(), &hex::decode(text).unwrap()), None, "{text}");
     }
     assert_eq!(huffman::decode(&[0x1f]), Some(b"a".into()));
-    // Padding of zeros, a whole byte of padding, and the code that must not occur.
+    // Zero padding, a full byte of padding, and EOS.
     for coded in [&[0x18][..], &[0x1f, 0xff], &[0xff; 4]] {
         assert_eq!(huffman::decode(coded), None, "{coded:x?}");
     }
@@ -190,7 +190,7 @@ fn a_new_entry_shares_the_name_that_it_takes_from_the_table() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 32, rng_seed: prop::test_runner::RngSeed::Fixed(1), ..Default::default() })]
 
-    /// hyper's client uses the Huffman code, and the dynamic table until it has the server's settings.
+    /// hyper's client uses Huffman coding, and uses the dynamic table until it receives the server's settings.
     #[test]
     fn headers_and_bodies_of_concurrent_requests_come_back_unchanged(
         requests in prop::collection::vec((prop::collection::vec(prop_oneof![33..127_u8, 128..=255_u8], 0..600), 0..70_000_usize), 1..6),
@@ -331,7 +331,7 @@ fn requests_beyond_the_limit_are_refused_and_a_reset_drops_its_handler() {
 
 #[test]
 fn a_client_that_only_opens_and_resets_streams_is_sent_away() {
-    // The second ending makes the server reset the stream.
+    // A zero window increment makes the server reset the stream.
     for kind in [RST_STREAM, WINDOW_UPDATE] {
         let mut raw = Raw::new(&Echo::default());
         let pair = |n: u32| [open(2 * n + 1, "/never", END_STREAM), bytes(kind, 0, 2 * n + 1, &[0; 4])].concat();
@@ -425,7 +425,7 @@ fn fuzz_http_frames() {
     ];
     bolero::check!().with_type::<Bent>().for_each(|input| {
         let mut raw = Raw::new(&Echo::default());
-        // This also parses all that is sent.
+        // `send` also checks that all output can be parsed.
         let frames = raw.send(&bent(&good, input)).unwrap_or_default();
         let data: usize = frames.iter().filter(|(kind, ..)| *kind == DATA).map(|(_, _, data)| data.len()).sum();
         assert!(data <= super::stream::SEND_BUFFER + MAX_PAYLOAD, "{data} bytes were buffered");
