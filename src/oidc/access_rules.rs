@@ -1,11 +1,11 @@
-//! Who may come in by the provider: `allowed_groups`, `allowed_domains`, `allowed_users`.
+//! Enforces `allowed_groups`, `allowed_domains` and `allowed_users`.
 
 use super::claims::Claims;
 use super::user_access::{MAX_GROUP_BYTES, MAX_GROUPS};
 use quorumscale_config::Oidc;
 use std::collections::BTreeSet;
 
-/// Somebody whom the provider knows may not come in here. The texts are for them.
+/// The reason that an authenticated user may not log in. The message is shown to the user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccessDenied {
     #[error("none of your groups may join this network")]
@@ -32,7 +32,7 @@ pub enum AccessDenied {
 }
 
 impl AccessDenied {
-    /// In Headscale's words, for logs.
+    /// Returns a short description for logs, in Headscale's wording where it has one.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Group => "unauthorised group",
@@ -58,8 +58,8 @@ pub(super) fn check(claims: &Claims, rules: &Oidc) -> Result<(), AccessDenied> {
     Ok(())
 }
 
-/// Checks that the claims do not prove the opposite. Unlike in [`check`], a missing claim passes: it is no reason to
-/// take access away.
+/// Checks that no claim violates the lists. Unlike [`check`], this accepts missing claims, which are not a reason to
+/// revoke access.
 pub(super) fn check_known_claims(claims: &Claims, rules: &Oidc) -> Result<(), AccessDenied> {
     if let Some(groups) = claims.known_groups(rules) {
         check_groups(groups, rules)?;

@@ -9,7 +9,7 @@ use super::user_access::RoleEntry;
 use quorumscale_config::{Oidc, Usernames};
 use quorumscale_state::{ProviderUser, State, User};
 
-/// The addresses in one state, as seen by one of the providers.
+/// Resolves ownership of email addresses for one provider in a given state.
 pub struct Addresses<'a> {
     pub state: &'a State,
     pub provider: &'a Oidc,
@@ -93,7 +93,7 @@ impl Addresses<'_> {
         ProviderUser { name: Some(self.numbered_name(user)), ..unchanged(user) }
     }
 
-    /// Returns whether a user may keep their stored name, given the name and address that they have now.
+    /// Returns true if a user may keep their stored name, given their current username and address.
     fn keeps_name(&self, user: &User, username: Option<&str>, email: &str) -> bool {
         if !user.name.contains('@') || user.name.eq_ignore_ascii_case(email) {
             return true;
@@ -118,8 +118,8 @@ impl Addresses<'_> {
         !is_reserved && holders.all(|holder| self.outranks(holder, address))
     }
 
-    /// Returns whether this provider's word for an address counts more than the current holder's claim. In a tie the
-    /// holder keeps the address.
+    /// Returns true if this provider's claim to an address is stronger than the current holder's. The holder wins a
+    /// tie.
     fn outranks(&self, holder: &User, address: &str) -> bool {
         let provider = self.all_providers.iter().find(|provider| is_from(&holder.provider_id, &provider.issuer));
         let authority = provider.map_or(Authority::Additional, |provider| Authority::of(provider, address));

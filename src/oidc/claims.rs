@@ -1,4 +1,4 @@
-//! What a provider says of somebody.
+//! Parses and validates the claims in ID tokens and UserInfo responses.
 
 use super::identity::provider_id;
 use quorumscale_config::Oidc;
@@ -7,15 +7,15 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
-/// The longest texts that are kept: a name, and a picture's URL.
+/// The maximum stored lengths of a name and of a picture URL.
 const MAX_NAME: usize = 254;
 const MAX_URL: usize = 2048;
-/// RFC 7519 says no bound; OpenID Connect Core says 255 for a subject.
+/// The maximum length of a subject, from OpenID Connect Core. RFC 7519 sets no limit.
 const MAX_SUBJECT: usize = 255;
-/// Providers whose clocks are ahead: their tokens are valid from a moment that is not yet.
+/// The tolerance for `nbf`, in case the provider's clock is ahead.
 const CLOCK_SKEW_MS: i64 = 5 * 60 * 1000;
 
-/// Whoever logged in, as the provider describes them.
+/// The provider's claims about a user.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Claims {
     pub issuer: String,
@@ -28,25 +28,25 @@ pub struct Claims {
     pub picture: String,
     /// `None` if the claim is missing.
     pub groups: Option<BTreeSet<String>>,
-    /// Whether the request for user information failed, so that only the ID token's claims are known.
+    /// Whether the UserInfo request failed, so that only the ID token's claims are available.
     pub is_partial: bool,
-    /// Whether the provider says that there are groups which it does not list, as Entra ID does where there are many.
+    /// Whether the provider reported that it omitted the groups, as Entra ID does when there are too many.
     pub has_unlisted_groups: bool,
-    /// When the token ends.
+    /// When the token expires.
     pub expiry: Time,
 }
 
-/// What a token must say.
+/// The values that a token is validated against.
 pub struct ExpectedClaims<'a> {
     pub issuer: &'a str,
     pub client_id: &'a str,
-    /// `None` for the token of a refresh, which needs none.
+    /// `None` for a refreshed token, which does not need a nonce.
     pub nonce: Option<&'a str>,
     pub groups_claim: &'a str,
     pub now: Time,
 }
 
-/// A token that is signed well, but is not for this login.
+/// A token has a valid signature but invalid claims.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClaimError {
     #[error("it is not a list of claims: {0}")]
@@ -65,7 +65,7 @@ pub enum ClaimError {
     Subject,
 }
 
-/// As the provider writes it.
+/// The payload of an ID token.
 #[derive(Deserialize)]
 struct Token {
     iss: String,
@@ -81,8 +81,7 @@ struct Token {
     profile: Profile,
 }
 
-/// What an id token and the user-info endpoint have in common. Whatever has an
-/// unexpected shape counts as not said.
+/// The claims common to ID tokens and UserInfo responses. Optional claims of an unexpected type are treated as missing.
 #[derive(Default, Deserialize)]
 struct Profile {
     #[serde(default)]
@@ -97,13 +96,13 @@ struct Profile {
     email_verified: Value,
     #[serde(default)]
     picture: Value,
-    /// Where claims are that are not in the token (OpenID Connect Core, section 5.6.2).
+    /// The names of aggregated and distributed claims (OpenID Connect Core, section 5.6.2).
     #[serde(default, rename = "_claim_names")]
     claims_elsewhere: Value,
-    /// The same in tokens that have no room for that.
+    /// Signals omitted groups in tokens that are too small for `_claim_names`.
     #[serde(default)]
     hasgroups: Value,
-    /// The name of the groups claim is configurable, so it is one of these.
+    /// All other claims, including the groups claim, whose name is configurable.
     #[serde(flatten)]
     other: Map<String, Value>,
 }
@@ -137,8 +136,8 @@ impl OneOrMany {
 }
 
 impl Claims {
-    /// From the content of an id token whose signature is good (OpenID Connect Core,
-    /// section 3.1.3.7).
+    /// Parses and validates the payload of an ID token whose signature has been verified (OpenID Connect Core, section
+    /// 3.1.3.7).
     pub fn of_id_token(content: &[u8], expected: &ExpectedClaims) -> Result<Self, ClaimError> {
         use subtle::ConstantTimeEq;
         let token: Token = serde_json::from_slice(content).map_err(|e| ClaimError::Form(e.to_string()))?;
@@ -166,7 +165,7 @@ impl Claims {
             return Err(ClaimError::Nonce);
         }
         let subject = token.profile.sub.clone();
-        // Of slashes and spaces alone nothing would be left in an identity.
+        // A subject of only slashes and spaces would be empty in the provider ID.
         if subject.split('/').all(|part| part.trim().is_empty()) || subject.len() > MAX_SUBJECT {
             return Err(ClaimError::Subject);
         }
@@ -175,8 +174,7 @@ impl Claims {
         Ok(claims)
     }
 
-    /// What the user-info endpoint says counts more, if it is about the same person
-    /// (section 5.3.2).
+    /// Merges a UserInfo response, whose claims take precedence. Fails if its subject differs (section 5.3.2).
     pub fn add_user_info(&mut self, content: &[u8], groups_claim: &str) -> Result<(), ClaimError> {
         let profile: Profile = serde_json::from_slice(content).map_err(|e| ClaimError::Form(e.to_string()))?;
         if profile.sub != self.subject {
@@ -197,7 +195,7 @@ impl Claims {
         put(&mut self.picture, &profile.picture);
         let verified = truth(&profile.email_verified);
         match profile.email.as_str().filter(|email| !email.is_empty()) {
-            // Another address is not verified because the one before it was.
+            // A different address does not inherit the previous one's verification.
             Some(email) if !email.eq_ignore_ascii_case(&self.email) => {
                 (self.email, self.email_verified) = (email.into(), verified);
             }
@@ -226,7 +224,7 @@ impl Claims {
         provider_id(&self.issuer, &self.subject)
     }
 
-    /// The address, if it is to be believed.
+    /// Returns the email address if it is well-formed and either verified or exempt from verification.
     pub fn trusted_email(&self, rules: &Oidc) -> Option<&str> {
         let is_trusted = self.email_verified == Some(true) || !rules.email_verified_required;
         Some(self.email.as_str()).filter(|email| is_trusted && is_address(email))
@@ -264,12 +262,12 @@ impl Claims {
     }
 }
 
-/// Google, which is found at a URL, may call itself by its name alone in tokens: its documentation gives both.
+/// Returns true if a token's `iss` matches the issuer. Google documents that its tokens may omit the scheme.
 fn is_of(said: &str, issuer: &str) -> bool {
     said == issuer || (said, issuer) == ("accounts.google.com", "https://accounts.google.com")
 }
 
-/// Headscale's rule for names from a provider, and ours for names.
+/// Returns true if a username satisfies both Headscale's rules for provider names and our own.
 fn is_name(name: &str) -> bool {
     let starts_well = name.chars().next().is_some_and(char::is_alphabetic);
     let goes_on_well = name.chars().all(|c| c.is_alphanumeric() || matches!(c, '-' | '.' | '_' | '@'));
@@ -280,7 +278,7 @@ fn is_name(name: &str) -> bool {
         && user_name_fault(name).is_none()
 }
 
-/// Something before and behind one `@`, without spaces or quotes.
+/// Returns true if `text` has a single `@` between two nonempty parts, without whitespace, quotes or delimiters.
 pub(super) fn is_address(text: &str) -> bool {
     let is_plain = |c: char| !c.is_whitespace() && !c.is_control() && !matches!(c, '"' | '\\' | '<' | '>' | ',' | '@');
     let parts = text.split_once('@');
@@ -288,7 +286,8 @@ pub(super) fn is_address(text: &str) -> bool {
     text.len() <= MAX_NAME && parts.is_some_and(|(local, domain)| is_part(local) && is_part(domain))
 }
 
-/// Providers write truth as a text or a number, too: `"True"`, `1`, `"1"`. What is none of the usual forms is not true.
+/// Parses a Boolean claim. Some providers send a string or a number, such as `"True"`, `1` or `"1"`. Unrecognized
+/// strings and numbers count as false.
 fn truth(value: &Value) -> Option<bool> {
     const TRUE: [&str; 5] = ["true", "1", "yes", "t", "y"];
     match value {
@@ -314,10 +313,10 @@ fn group_names(value: &Value) -> Option<BTreeSet<String>> {
     Some(names.into_iter().filter(|name| !name.is_empty()).map(Into::into).collect())
 }
 
-/// Seconds since 1970, maybe with a fraction.
+/// Converts a Unix timestamp in seconds, which may be fractional.
 fn time(seconds: &serde_json::Number) -> Result<Time, ClaimError> {
     let seconds = seconds.as_f64().filter(|seconds| (0.0..1e11).contains(seconds));
-    // The range was checked: the product fits.
+    // The range check above ensures that the product fits.
     #[allow(clippy::cast_possible_truncation)]
     let milliseconds = seconds.map(|seconds| (seconds * 1000.0) as i64);
     milliseconds.map(Time).ok_or_else(|| ClaimError::Form("a time that is none".into()))

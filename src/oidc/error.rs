@@ -1,10 +1,10 @@
-//! Why a login comes to nothing.
+//! Login errors.
 
 use super::access_rules::AccessDenied;
 use quorumscale_cluster::{Unavailable, WriteError};
 use quorumscale_state::Refused;
 
-/// Why a login comes to nothing. The texts are for whoever logs in.
+/// The reason that a login failed. The message is shown to the user.
 #[derive(Debug, thiserror::Error)]
 pub enum LoginError {
     #[error("missing code or state parameter")]

@@ -1,4 +1,4 @@
-//! Whatever a provider or a browser may send.
+//! Fuzz tests for input from providers and browsers.
 
 use super::access_rules;
 use super::claims::{Claims, ExpectedClaims};
@@ -21,7 +21,7 @@ fn fuzz_tokens_and_keys() {
         let _ = KeySet::parse(&bytes);
         let text = String::from_utf8_lossy(&bytes);
         if let Ok(content) = good.verify(&text, |_| true) {
-            // A change that a signature survives changed nothing of what was signed.
+            // If the signature still verifies, the signed content must be unchanged.
             assert_eq!(content, br#"{"sub":"7"}"#, "{text}");
         }
     });

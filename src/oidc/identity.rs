@@ -1,9 +1,9 @@
-//! The one text that says who somebody is: the issuer and the subject there, written as
-//! Headscale writes it, so that imported users are who they were.
+//! Builds the provider ID that identifies a user from the issuer and subject. The format matches Headscale's, so that
+//! imported users keep their identity.
 
 use std::fmt::Write;
 
-/// `https://id.example.com/SUBJECT`: without empty segments, and without resolving dots.
+/// Returns an ID such as `https://id.example.com/SUBJECT`. Empty segments are dropped, and dot segments are kept.
 pub(super) fn provider_id(issuer: &str, subject: &str) -> String {
     let (scheme, rest) = issuer.split_once("://").unwrap_or(("", issuer));
     let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -26,7 +26,8 @@ pub(super) fn is_from(id: &str, issuer: &str) -> bool {
     has_prefix(issuer) || (issuer == "https://accounts.google.com" && has_prefix("accounts.google.com"))
 }
 
-/// As Go's `net/url` writes a path: what may be in one stays, unless something in it may not.
+/// Escapes a path segment like Go's `net/url`. The characters `!'()*[]` are escaped only if another character in the
+/// segment requires escaping.
 fn escape(id: &mut String, segment: &str) {
     let always = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~$&+,:;=@".contains(&byte);
     let is_whole = segment.bytes().all(|byte| always(byte) || b"!'()*[]".contains(&byte));

@@ -1,16 +1,14 @@
-//! Signed tokens (JWS compact form, RFC 7515) and the keys that they are checked with
-//! (JWK, RFC 7517 and 7518, section 6).
+//! Verifies signed tokens (JWS compact serialization, RFC 7515) against a key set (JWK, RFC 7517 and 7518, section 6).
 //!
-//! Which algorithms there are is decided here and not by the token: only public-key
-//! signatures, each with its own kind of key. A token without a signature, or with one that
-//! is made with a shared secret, has an algorithm that is not in the list.
+//! Only a fixed list of public-key algorithms is accepted, each with its matching key type. Unsigned tokens and tokens
+//! signed with a shared secret are rejected, whatever their header specifies.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde::Deserialize;
 
-/// How a token may be signed.
+/// A supported signature algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Algorithm {
     Rsa(&'static str),
@@ -19,7 +17,7 @@ pub(super) enum Algorithm {
     Ed25519,
 }
 
-/// A token cannot be taken.
+/// The reason that a token failed verification.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     #[error("it is no signed token (three parts, base64, JSON)")]
@@ -28,7 +26,7 @@ pub enum TokenError {
     Algorithm(String),
     #[error("it has extensions that are not known ({0:?})")]
     Extension(Vec<String>),
-    /// Maybe the provider has new keys.
+    /// The provider may have rotated its keys.
     #[error("none of the provider's keys is the one that signed it ({0:?})")]
     UnknownKey(String),
     #[error("its signature is wrong")]
@@ -70,7 +68,7 @@ struct Header {
 }
 
 impl Algorithm {
-    /// By its name in RFC 7518, section 3.1, and RFC 8037.
+    /// Looks up an algorithm by name (RFC 7518, section 3.1, and RFC 8037).
     pub fn named(name: &str) -> Option<Self> {
         const RSA: [&str; 6] = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"];
         match name {
@@ -92,10 +90,10 @@ impl Algorithm {
 }
 
 impl KeySet {
-    /// More keys than any provider has.
+    /// The maximum number of keys to read, far more than any provider publishes.
     const MOST: usize = 100;
 
-    /// A JWK set. Keys of kinds that are not known are left out.
+    /// Parses a JWK set, skipping malformed keys and keys that are not for signing.
     pub fn parse(json: &[u8]) -> Result<Self, serde_json::Error> {
         #[derive(Deserialize)]
         struct Set {
@@ -106,8 +104,7 @@ impl KeySet {
         Ok(Self(keys.filter(|key: &Key| key.usage.as_deref().is_none_or(|usage| usage == "sig")).collect()))
     }
 
-    /// The content of a token that one of these keys signed with an algorithm for which
-    /// `allowed` says yes.
+    /// Verifies a token's signature and returns its payload. The algorithm must satisfy `allowed`.
     pub fn verify(&self, token: &str, allowed: impl Fn(&str) -> bool) -> Result<Vec<u8>, TokenError> {
         let (signed, signature) = token.rsplit_once('.').ok_or(TokenError::Form)?;
         let (header, payload) = signed.split_once('.').ok_or(TokenError::Form)?;
@@ -127,7 +124,7 @@ impl KeySet {
         if is_good { Ok(payload) } else { Err(TokenError::Signature) }
     }
 
-    /// Without a name in the token, every key of the right kind may be the one.
+    /// Returns the keys that may have signed a token. Without a `kid`, every key of the right type is a candidate.
     fn candidates<'k>(&'k self, algorithm: Algorithm, header: &'k Header) -> impl Iterator<Item = &'k Key> {
         self.0.iter().filter(move |key| {
             let is_named = header.kid.is_empty() || key.kid == header.kid;
@@ -154,7 +151,7 @@ impl Key {
     }
 }
 
-/// Keys of fewer than 2048 bits are none.
+/// Returns the parameters of an RSA algorithm. All of them reject keys shorter than 2048 bits.
 fn rsa(name: &str) -> &'static RsaParameters {
     match name {
         "RS384" => &signature::RSA_PKCS1_2048_8192_SHA384,
@@ -166,7 +163,7 @@ fn rsa(name: &str) -> &'static RsaParameters {
     }
 }
 
-/// An uncompressed point (SEC 1, section 2.3.3).
+/// Encodes an uncompressed point (SEC 1, section 2.3.3).
 fn point(x: &[u8], y: &[u8]) -> Vec<u8> {
     [&[4], x, y].concat()
 }
@@ -176,7 +173,7 @@ mod tests {
     use super::*;
     use serde_json::Value;
 
-    /// Keys and tokens that Node.js made.
+    /// Returns keys and tokens that were generated with Node.js.
     fn vectors() -> (KeySet, Value) {
         let text = include_str!("vectors.json");
         (KeySet::parse(text.as_bytes()).unwrap(), serde_json::from_str(text).unwrap())

@@ -89,14 +89,14 @@ pub use self::{
     LoginPurpose as Purpose, LoginRedirect as Begun, RegisteredMachine as Confirmed,
 };
 
-/// How long a start waits for a provider without which it may not be.
+/// How long startup waits for a required provider.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a change of the settings waits for a new provider.
+/// How long a settings change waits for a new provider to respond.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
-/// How many logins may speak with the provider at one time; the next ones are told to wait.
+/// The maximum number of logins that contact a provider concurrently. Further logins are asked to retry.
 const MAX_PROVIDER_REQUESTS: usize = 64;
 
-/// The login cannot be offered, and so the server does not start.
+/// An error that prevents the server from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     #[error("oidc.client_secret_path: {path}: {reason}")]
@@ -108,41 +108,41 @@ pub enum StartError {
     Unavailable { issuer: String, reason: String },
 }
 
-/// What a login needs of the rest of the server.
+/// The parts of the server that logins depend on.
 #[derive(Clone)]
 pub struct Environment {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,
-    /// This replica's own, without a slash at its end: the provider sends browsers back there.
+    /// This replica's URL, without a trailing slash. The provider redirects browsers back to it.
     pub server_url: Live<String>,
     pub limits: Limits,
 }
 
-/// A provider that is being looked for, before there is a cluster to log in to.
+/// A configured provider. Discovery can begin before the cluster is available.
 pub struct DiscoveredProvider {
     rules: quorumscale_config::Oidc,
     secret: Sensitive<String>,
     provider: Arc<Provider>,
 }
 
-/// Login through the providers.
+/// Handles logins through the configured identity providers.
 pub struct Oidc {
-    /// At least one.
+    /// Never empty.
     providers: Vec<DiscoveredProvider>,
     environment: Environment,
-    /// Of the refresh tokens in the state.
+    /// Encrypts stored refresh tokens.
     refresh_tokens: StateSealer,
-    /// Of the `state` that a browser takes to the provider.
+    /// Encrypts the `state` parameter.
     states: StateSealer,
-    /// Of the form in which a person confirms.
+    /// Encrypts the token in the confirmation form.
     confirmations: StateSealer,
     used: used_attempts::UsedAttempts,
-    /// Returns from the provider, by the address that they came from.
+    /// Rate-limits callbacks per client address.
     returns: FailureLimiter,
     provider_requests: Semaphore,
 }
 
-/// The secret by which the provider knows this server. Editors put a byte order mark before it, and an end of line behind.
+/// Returns the client secret. When reading a file, strips the byte order mark and trailing newline that editors add.
 pub fn read_secret(secret: &ClientSecret) -> Result<Sensitive<String>, StartError> {
     match secret {
         ClientSecret::Text(secret) => Ok(secret.clone()),
@@ -154,13 +154,13 @@ pub fn read_secret(secret: &ClientSecret) -> Result<Sensitive<String>, StartErro
     }
 }
 
-/// Returns why a provider's configuration cannot be fetched, if it cannot.
+/// Attempts discovery, and returns the error message if it fails.
 pub async fn discovery_problem(issuer: &str) -> Option<String> {
     Provider::new(issuer).find_within(CHECK_TIMEOUT).await.err().map(|error| error.to_string())
 }
 
 impl DiscoveredProvider {
-    /// Reads the secret; where a start without the provider is not wanted, waits for it.
+    /// Reads the client secret, and waits for discovery if the provider is required at startup.
     pub async fn look(rules: &quorumscale_config::Oidc) -> Result<Self, StartError> {
         let secret = read_secret(&rules.client_secret)?;
         let provider = Arc::new(Provider::new(&rules.issuer));
@@ -182,7 +182,7 @@ impl DiscoveredProvider {
 }
 
 impl Oidc {
-    /// Offers logins. Looks for the providers and refreshes their users until `stop`.
+    /// Creates the login service, and spawns discovery and refresh tasks that run until `stop` is canceled.
     pub fn start(providers: Vec<DiscoveredProvider>, environment: Environment, stop: &CancellationToken) -> Arc<Self> {
         let oidc = Arc::new(Self {
             refresh_tokens: StateSealer::new(&environment.cluster, "refresh"),
@@ -216,7 +216,7 @@ impl Oidc {
         Addresses { state, provider: &via.rules, all_providers: self.providers.iter().map(|it| &it.rules).collect() }
     }
 
-    /// Returns whether people have to choose a provider.
+    /// Returns true if users must choose between providers.
     pub fn has_several_providers(&self) -> bool {
         self.providers.len() > 1
     }

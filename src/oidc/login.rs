@@ -24,10 +24,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Longer codes and states are none of any provider's.
+/// The maximum length of an authorization code. No provider issues longer ones.
 const MAX_PARAMETER: usize = 4096;
 
-/// What a login is for.
+/// The action that a login authorizes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "p", content = "i")]
 pub enum LoginPurpose {
@@ -35,82 +35,82 @@ pub enum LoginPurpose {
     Registration(AuthId),
     #[serde(rename = "s")]
     SshSession(AuthId),
-    /// To sign in to the web console, and to see there the login of a machine, if one is named.
+    /// Signs in to the console, and optionally opens a machine's pending login there.
     #[serde(rename = "c")]
     Console(Option<AuthId>),
 }
 
-/// A cookie to set: it lives as long as the step that it is for.
+/// A cookie to set in the response.
 #[derive(Clone, Debug)]
 pub struct Cookie {
     pub name: String,
     pub value: Sensitive<String>,
     pub path: String,
-    /// Whether it comes back only from this server's own pages (`SameSite=Strict`).
+    /// Whether to set `SameSite=Strict`.
     pub strict: bool,
     pub secure: bool,
-    /// Zero: it is taken away.
+    /// The cookie's lifetime. Zero deletes the cookie.
     pub lives: Duration,
 }
 
-/// Where to send the browser.
+/// A redirect to a provider's authorization endpoint.
 pub struct LoginRedirect {
-    /// The provider, as people are shown it.
+    /// The provider's display name.
     pub provider: String,
     pub location: String,
     pub cookie: Cookie,
 }
 
-/// The cookies of one browser.
+/// A request's cookies, by name.
 pub type Cookies = BTreeMap<String, String>;
 
-/// What a browser brings back from the provider.
+/// The parameters of a callback request.
 pub struct CallbackParams<'a> {
     pub code: Option<&'a str>,
     pub state: Option<&'a str>,
     /// `iss` (RFC 9207).
     pub issuer: Option<&'a str>,
-    /// `error`: the provider's reason to refuse.
+    /// The provider's `error` parameter, if it rejected the login.
     pub error: Option<&'a str>,
     pub cookies: &'a Cookies,
     pub ip: IpAddr,
 }
 
-/// What there is to do after the return.
+/// The result of a successful callback.
 pub enum CallbackOutcome {
-    /// To ask whether this machine is theirs.
+    /// The user must confirm that the machine is theirs.
     Confirm(Box<Confirmation>),
-    /// Nothing: the SSH session goes on.
+    /// The SSH session was approved.
     SessionApproved,
-    /// Nothing: the login was decided before.
+    /// The login or SSH check had already been decided.
     Decided(AuthId),
-    /// To go on to the console.
+    /// The user is signed in to the console.
     SignedIn {
         cookie: Cookie,
-        /// The login of a machine, to be shown first.
+        /// A machine's pending login to show first.
         login: Option<AuthId>,
     },
 }
 
-/// What a person confirms.
+/// The data for the confirmation page.
 pub struct Confirmation {
     pub login: Arc<PendingLogin>,
     pub user: User,
-    /// What the form has to bring along.
+    /// The token that the form must submit.
     pub token: String,
     pub cookie: Cookie,
 }
 
-/// A machine is in.
+/// The result of a confirmed registration.
 pub struct RegisteredMachine {
     pub node: NodeId,
-    /// Whether it was there before.
+    /// Whether an existing node was reauthenticated.
     pub renewed: bool,
-    /// The form's cookie, to be taken away.
+    /// Deletes the confirmation cookie.
     pub cookie: Cookie,
 }
 
-/// What the browser carries to the provider and back.
+/// The contents of the encrypted `state` parameter.
 #[derive(Serialize, Deserialize)]
 struct SealedState {
     #[serde(flatten)]
@@ -118,14 +118,14 @@ struct SealedState {
     /// The name of the provider. Absent if a replica of release 0.1.0 began the login.
     #[serde(rename = "n", default, skip_serializing_if = "Option::is_none")]
     provider: Option<String>,
-    /// Which of the replicas' URLs the provider was told.
+    /// The replica URL that was used in the redirect URI.
     #[serde(rename = "u")]
     server_url: String,
     #[serde(rename = "d")]
     deadline: Time,
 }
 
-/// What the form carries.
+/// The contents of the encrypted confirmation token.
 #[derive(Serialize, Deserialize)]
 struct SealedConfirmation {
     #[serde(rename = "i")]
@@ -141,7 +141,7 @@ struct SealedConfirmation {
 }
 
 impl Oidc {
-    /// Begins a login at each provider that has been found.
+    /// Starts a login at each provider that has completed discovery.
     pub fn begin(&self, purpose: &LoginPurpose) -> Vec<LoginRedirect> {
         let begun: Vec<_> = self.providers.iter().filter_map(|via| self.begin_at(via, purpose.clone())).collect();
         metrics::counter!("quorumscale_oidc_logins_total", "outcome" => "begun").increment((!begun.is_empty()).into());
@@ -185,7 +185,7 @@ impl Oidc {
         Some(LoginRedirect { provider, location: format!("{endpoint}{glue}{}", query.finish()), cookie })
     }
 
-    /// A browser came back from the provider, maybe with a login that began at another replica.
+    /// Handles the callback from a provider. The login may have started on another replica.
     pub async fn finish(&self, returned: &CallbackParams<'_>) -> Result<CallbackOutcome, LoginError> {
         let finished = self.finish_unrecorded(returned).await;
         if let Err(error) = &finished {
@@ -207,8 +207,8 @@ impl Oidc {
             return Err(LoginError::TooMany(wait.as_secs() + 1));
         }
         self.returns.spend(source);
-        // The provider takes a code once. A replica that could do nothing with it leaves it to the next one, which a proxy
-        // asks after a 503.
+        // A code can be redeemed only once, so check for a quorum first. If there is none, the code stays valid and a
+        // proxy can retry the 503 on another replica.
         self.environment.cluster.linearizable().await?;
         let _one_of_few = self.provider_requests.try_acquire().map_err(|_| LoginError::TooMany(5))?;
         if !self.used.take(attempt, self.now(), carried.deadline) {
@@ -235,13 +235,13 @@ impl Oidc {
         }
     }
 
-    /// Whether a browser comes back that wants to sign in to the console.
+    /// Returns true if `state` belongs to a console sign-in.
     pub fn is_for_console(&self, state: Option<&str>) -> bool {
         let carried = state.and_then(|state| self.states.open::<SealedState>(state));
         carried.is_some_and(|(_, carried)| matches!(carried.purpose, LoginPurpose::Console(_)))
     }
 
-    /// What the browser carried, if this is the browser that it was given to.
+    /// Decrypts and validates the `state` parameter, and checks that it was issued to this browser.
     fn carried(
         &self,
         returned: &CallbackParams<'_>,
@@ -257,7 +257,7 @@ impl Oidc {
         }
         let name = carried.provider.as_deref().unwrap_or(quorumscale_config::Oidc::DEFAULT_NAME);
         let via = self.providers.iter().find(|via| via.rules.name == name).ok_or(LoginError::ForeignState)?;
-        // Another provider's answer (RFC 9207, section 2.4).
+        // Reject responses from a different provider (RFC 9207, section 2.4).
         let says = via.provider.metadata().is_some_and(|m| m.authorization_response_iss_parameter_supported);
         match returned.issuer {
             Some(issuer) if issuer != via.rules.issuer => Err(LoginError::NotVerified),
@@ -332,13 +332,13 @@ impl Oidc {
     ) -> Result<(), WriteError> {
         let command = Command::SetUserAccess { user: user.id, access, token, used_token };
         match self.environment.cluster.write_once(origin(&user.provider_id, ip), command).await {
-            // While the cluster is upgraded, people log in without groups.
+            // During a rolling upgrade, users log in without groups.
             Ok(_) | Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => Ok(()),
             Err(error) => Err(error),
         }
     }
 
-    /// The user that they are, as the provider describes them now.
+    /// Creates or updates the user from the provider's claims.
     async fn admit(&self, via: &DiscoveredProvider, claims: &Claims, ip: IpAddr) -> Result<User, LoginError> {
         let mut new = claims.to_user(&via.rules);
         let cluster = &self.environment.cluster;
@@ -351,7 +351,7 @@ impl Oidc {
         let shares_name = namesake.is_some_and(|user| user.provider_id.is_empty());
         let sharing = Command::PutProviderUser(ProviderUser { shares_name, ..new.clone() });
         let written = match cluster.write_once(asked(), sharing).await {
-            // While the cluster is upgraded they go by another name.
+            // During a rolling upgrade, the user gets a different name instead.
             Err(WriteError::Unavailable(Unavailable::Mixed { .. })) if shares_name => {
                 cluster.write_once(asked(), Command::PutProviderUser(new.clone())).await
             }
@@ -364,7 +364,7 @@ impl Oidc {
         }
     }
 
-    /// Signs in to the console.
+    /// Creates a console session and returns its cookie.
     async fn sign_in(&self, user: User, ip: IpAddr) -> Result<Cookie, LoginError> {
         let owner = if user.email.is_empty() { user.name } else { user.email };
         let text = quorumscale_api::sign_in_from_provider(
@@ -385,8 +385,8 @@ impl Oidc {
         })
     }
 
-    /// A link to a login can be sent to anybody: whoever follows it sees which machine it is
-    /// before it becomes theirs.
+    /// Prepares the confirmation page. A login link can be sent to anyone, so users must see the machine before it is
+    /// registered to them.
     async fn ask_to_confirm(
         &self,
         via: &DiscoveredProvider,
@@ -411,7 +411,7 @@ impl Oidc {
         Ok(CallbackOutcome::Confirm(Box::new(Confirmation { login, user, token, cookie })))
     }
 
-    /// The person said that the machine is theirs.
+    /// Registers the machine after the user has submitted the confirmation form.
     pub async fn confirm(
         &self,
         id: &AuthId,
@@ -439,7 +439,7 @@ impl Oidc {
         })
     }
 
-    /// The node, and whether it was there before.
+    /// Approves the pending login. Returns the node's ID and whether the node already existed.
     async fn register(&self, asserted: &SealedConfirmation, ip: IpAddr) -> Result<(NodeId, bool), LoginError> {
         let cluster = &self.environment.cluster;
         let seed = rand::random();
@@ -468,7 +468,7 @@ impl Oidc {
         };
         match cluster.write_optimistic(&origin(&asserted.provider_id, ip), decide).await? {
             Ok(Done::Node(node)) => Ok((node, before.node(node).is_some())),
-            // The same form, sent twice.
+            // The form may have been submitted twice.
             Err(WriteError::Refused(Refused::LoginDecided)) => {
                 let view = cluster.linearizable().await?;
                 let login = self.login(&view, &asserted.id)?;
@@ -485,7 +485,7 @@ impl Oidc {
         }
     }
 
-    /// An SSH session is let through by whoever owns the machine that it comes from.
+    /// Approves an SSH check if the user owns the source node.
     async fn approve_session(&self, id: &AuthId, user: &User, ip: IpAddr) -> Result<CallbackOutcome, LoginError> {
         let cluster = &self.environment.cluster;
         let view = cluster.linearizable().await?;
@@ -510,8 +510,7 @@ impl Oidc {
         view.ssh_check(id).filter(|check| check.deadline > self.now()).cloned().ok_or(LoginError::Gone)
     }
 
-    /// How long somebody may take at the provider, and how long to confirm: as long as the
-    /// machine waits.
+    /// Returns the time allowed for each of authentication and confirmation, which equals a pending login's lifetime.
     fn lifetime(&self) -> Duration {
         self.environment.limits.login_lifetime
     }
@@ -520,7 +519,7 @@ impl Oidc {
         Time::now().max(self.environment.cluster.view().clock())
     }
 
-    /// Binds an attempt to a browser.
+    /// Returns a cookie that binds an attempt to a browser.
     fn cookie(&self, sealer: &StateSealer, attempt: &LoginAttempt, path: String, strict: bool) -> Cookie {
         Cookie {
             name: cookie_name(strict, attempt),
@@ -543,13 +542,13 @@ impl Oidc {
     }
 }
 
-/// Each tab has its own.
+/// Returns a cookie name that is unique to the attempt, so that logins in several tabs do not conflict.
 fn cookie_name(confirms: bool, attempt: &LoginAttempt) -> String {
     let kind = if confirms { "quorumscale_register_confirm" } else { "quorumscale_oidc_state" };
     format!("{kind}_{}", attempt.short())
 }
 
-/// Where the form goes.
+/// Returns the path that the confirmation form posts to.
 fn confirm_path(id: &AuthId) -> String {
     format!("/register/confirm/{id}")
 }
@@ -558,7 +557,7 @@ fn redirect_uri(server_url: &str) -> String {
     format!("{server_url}/oidc/callback")
 }
 
-/// For the record: who it was, by the provider's word.
+/// Returns the request context for the audit log.
 fn origin(provider_id: &str, ip: IpAddr) -> RequestContext {
     Origin::new(format!("oidc {provider_id}"), ip.to_string()).into()
 }

@@ -1,4 +1,4 @@
-//! The provider: found by its issuer (OpenID Connect Discovery), and asked about logins.
+//! The client for an identity provider: discovery, signing keys, token requests and UserInfo.
 
 use super::claims::{ClaimError, Claims, ExpectedClaims};
 use super::excerpt;
@@ -18,22 +18,22 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// Between two questions for the provider's keys because a token was signed with none that is
-/// known: whoever sends such tokens must not make this replica ask without end.
+/// The minimum interval between key fetches triggered by an unverifiable token, so that such tokens cannot cause
+/// unbounded requests to the provider.
 const KEYS_APART: Duration = Duration::from_secs(10);
-/// After this time the keys are asked for anew anyhow: the provider may have withdrawn one.
+/// The maximum age of cached keys. The provider may have revoked one.
 const KEYS_AGE: Duration = Duration::from_secs(3600);
-/// Between two attempts to find a provider that was not there.
+/// The initial and maximum backoff between discovery attempts.
 const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
-/// Between two looks at what the provider says of itself.
+/// How often the provider's metadata is refreshed.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
-/// Of one request: the largest answers are a profile with a picture in it, and the keys of a large provider.
+/// The limits of each request. The largest responses are profiles with an embedded picture and large key sets.
 const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(10), body: 1 << 20 };
-/// No one waits for a refresh, and giving up on a slow response loses the rotated token in it.
+/// Refreshes run in the background and get a longer timeout, because abandoning a response loses its rotated token.
 const REFRESH_LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(30), ..LIMITS };
 
-/// A provider, there or not.
+/// An identity provider, which may not have been discovered yet.
 pub struct Provider {
     issuer: String,
     http: HttpClient,
@@ -46,11 +46,11 @@ pub struct Provider {
 struct CachedKeys {
     keys: Arc<KeySet>,
     asked: Option<Instant>,
-    /// The same, because none of them had signed a token.
+    /// When an unverifiable token last triggered a fetch.
     asked_for_token: Option<Instant>,
 }
 
-/// What the provider says of itself (OpenID Connect Discovery, section 3).
+/// The provider's metadata (OpenID Connect Discovery, section 3).
 #[derive(Debug, Deserialize)]
 pub struct Metadata {
     issuer: String,
@@ -70,7 +70,7 @@ pub struct Metadata {
     pub authorization_response_iss_parameter_supported: bool,
 }
 
-/// A login cannot be finished with the provider.
+/// An error from a request to the provider.
 #[derive(Debug, thiserror::Error)]
 pub enum ProviderError {
     #[error("the provider cannot be reached: {}", excerpt(.0))]
@@ -93,7 +93,7 @@ impl ProviderError {
         matches!(self, Self::Refused(GrantError::Rejected(response)) if response.is_invalid_grant())
     }
 
-    /// Whether the same question may have an answer in a moment.
+    /// Returns true if the error is transient.
     fn may_pass(&self) -> bool {
         match self {
             Self::Unreachable(_) | Self::NotFound => true,
@@ -103,7 +103,7 @@ impl ProviderError {
     }
 }
 
-/// This server, as the provider knows it.
+/// This server's client credentials and settings.
 pub struct ProviderClient<'a> {
     pub id: &'a str,
     pub secret: &'a Sensitive<String>,
@@ -111,7 +111,7 @@ pub struct ProviderClient<'a> {
     pub groups_claim: &'a str,
 }
 
-/// The end of one login.
+/// The parameters of an authorization code exchange.
 pub struct Exchange<'a> {
     pub code: &'a str,
     pub redirect_uri: &'a str,
@@ -141,12 +141,12 @@ impl Provider {
         }
     }
 
-    /// What is known of it; `None`: it was not found yet.
+    /// Returns the provider's metadata, or `None` if discovery has not succeeded yet.
     pub fn metadata(&self) -> Option<Arc<Metadata>> {
         self.metadata.load_full()
     }
 
-    /// Looks for the provider until it is found, at most for `time_limit`.
+    /// Retries discovery until it succeeds or `time_limit` elapses.
     pub async fn find_within(&self, time_limit: Duration) -> Result<(), ProviderError> {
         let deadline = Instant::now() + time_limit;
         let mut wait = RETRY.0;
@@ -161,7 +161,7 @@ impl Provider {
         }
     }
 
-    /// Looks for the provider until it is found, and then now and again whether it has changed.
+    /// Retries discovery until it succeeds, and then refreshes the metadata periodically. Never returns.
     pub async fn follow(&self) {
         let mut wait = RETRY.0;
         loop {
@@ -203,14 +203,14 @@ impl Provider {
         Ok(())
     }
 
-    /// Exchanges a login's code for what the provider says of whoever logged in, and for a refresh token, which may be empty.
+    /// Exchanges an authorization code for the user's claims and a refresh token, which may be empty.
     pub async fn finish(
         &self,
         client: &ProviderClient<'_>,
         exchange: &Exchange<'_>,
     ) -> Result<(Claims, Sensitive<String>), ProviderError> {
         if self.metadata().is_none() {
-            // A replica that has just started: somebody else sent the browser to the provider.
+            // This replica has just started, and another one redirected the browser to the provider.
             self.discover().await?;
         }
         let metadata = self.metadata().ok_or(ProviderError::NotFound)?;
@@ -243,7 +243,8 @@ impl Provider {
             .await
     }
 
-    /// Returns what the tokens of a refresh say about `subject`. They may lack an id token (OpenID Connect Core, section 12.2).
+    /// Returns the claims for `subject` after a refresh. The response may lack an ID token (OpenID Connect Core,
+    /// section 12.2).
     pub async fn refreshed_claims(
         &self,
         client: &ProviderClient<'_>,
@@ -272,7 +273,7 @@ impl Provider {
         self.complete(&metadata, client, tokens, claims).await
     }
 
-    /// Adds the user information to the claims of an id token.
+    /// Adds UserInfo claims to the claims of an ID token.
     async fn complete(
         &self,
         metadata: &Metadata,
@@ -282,7 +283,7 @@ impl Provider {
     ) -> Result<Claims, ProviderError> {
         match self.add_user_info(metadata, client, &tokens.access_token, &mut claims).await {
             Ok(()) => Ok(claims),
-            // Somebody would become a user without an address or a group, whom the policy does not know.
+            // Continuing could create a user without the email address or groups that the policy matches on.
             Err(error) if error.may_pass() || claims.email.is_empty() => Err(error),
             Err(error) => {
                 tracing::warn!(issuer = self.issuer, %error, "nothing more is known of whoever logs in than the token says");
@@ -291,12 +292,12 @@ impl Provider {
         }
     }
 
-    /// With the keys that are known, and once more with those that the provider has now.
+    /// Verifies a token with the cached keys, and retries with fresh keys if that fails.
     async fn verify(&self, metadata: &Metadata, token: &str) -> Result<Vec<u8>, ProviderError> {
         let allowed = |name: &str| metadata.signs_with(name);
         let keys = self.keys(metadata, false).await?;
         match keys.verify(token, allowed) {
-            // A provider may give a new key the name of the old one, or none.
+            // A provider may reuse the old key's ID for a new key, or omit the ID.
             Err(TokenError::UnknownKey(_) | TokenError::Signature) => {
                 let keys = self.keys(metadata, true).await?;
                 Ok(keys.verify(token, allowed)?)
@@ -305,8 +306,8 @@ impl Provider {
         }
     }
 
-    /// The keys as they are known; `anew`: as the provider has them now, if it was not asked
-    /// for that just before.
+    /// Returns the signing keys, fetching them if the cache has expired. `anew` forces a fetch, subject to a rate
+    /// limit.
     async fn keys(&self, metadata: &Metadata, anew: bool) -> Result<Arc<KeySet>, ProviderError> {
         const WHAT: &str = "its keys";
         let mut cached = self.keys.lock().await;
@@ -326,7 +327,7 @@ impl Provider {
         };
         match self.get(WHAT, &metadata.jwks_uri, None).await.and_then(|body| parse(&body)) {
             Ok(keys) => (cached.keys, cached.asked) = (Arc::new(keys), Some(Instant::now())),
-            // Those from before may do; without any, the next login asks again.
+            // Fall back to the cached keys if there are any. Otherwise, the next login fetches again.
             Err(error) if cached.asked.is_none() => return Err(error),
             Err(error) => tracing::warn!(issuer = self.issuer, %error, "the OpenID provider's keys may be out of date"),
         }
@@ -361,7 +362,7 @@ impl Provider {
 }
 
 impl Metadata {
-    /// Without a word about it, it is the default (Discovery, section 3).
+    /// Returns true if the client should try HTTP Basic authentication, which is the default (Discovery, section 3).
     fn takes_basic(&self) -> bool {
         let methods = &self.token_endpoint_auth_methods_supported;
         methods.is_empty()
@@ -389,8 +390,8 @@ async fn redeem(
         let authorization = authorization.as_ref().map(|text| text.as_str());
         let ask = HttpRequest { url: &metadata.token_endpoint, authorization, form: Some(&form) };
         let reply = http.ask(ask).await?;
-        // What a provider takes in general, it may not take from this client, and each says that in its own way.
-        // About the code it speaks only if it knows the client.
+        // A provider may advertise Basic authentication but reject it for this client, and error codes vary. Only
+        // `invalid_grant` shows that the client was authenticated, so retry other errors with the secret in the form.
         let is_refused = reply.status.is_client_error() && !ErrorResponse::parse(&reply.body).is_invalid_grant();
         if !by_header || !is_refused {
             break reply;
@@ -409,7 +410,7 @@ async fn redeem(
         .map_err(|_| ProviderError::Refused(GrantError::MalformedResponse))
 }
 
-/// The form, and the header that says who asks, if the form does not.
+/// Returns the form body and, if `by_header` is set, the `Authorization` header.
 fn token_request(
     client: &ProviderClient<'_>,
     grant: &[(&str, &str)],
@@ -427,7 +428,7 @@ fn token_request(
     (Sensitive::new(form.finish()), None)
 }
 
-/// RFC 6749, section 2.3.1: both parts are encoded as forms are.
+/// Returns a Basic `Authorization` header with both parts form-encoded (RFC 6749, section 2.3.1).
 fn basic(client: &ProviderClient<'_>) -> String {
     let encode = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
     let both = Sensitive::new(format!("{}:{}", encode(client.id), encode(client.secret)));

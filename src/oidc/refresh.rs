@@ -1,4 +1,4 @@
-//! The leader periodically checks users at their provider with their refresh tokens.
+//! Periodically revalidates users with their refresh tokens. Runs on the leader.
 
 use super::claims::Claims;
 use super::provider::ProviderError;
@@ -15,10 +15,10 @@ use tokio::sync::watch;
 
 /// How often the leader looks for users who are due. Failed refreshes are retried at the same rate.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// Concurrent requests to one provider.
+/// The maximum number of concurrent requests to one provider.
 const CONCURRENCY: usize = 4;
 const WRITE_RETRY: Duration = Duration::from_secs(1);
-/// A token that is refreshed this much too late may have expired in the meantime.
+/// A token whose refresh is overdue by this much may have expired in the meantime.
 const OVERDUE: Duration = Duration::from_secs(10 * 60);
 /// How many users are checked before a refusal is acted on. Users come due one by one, so without checking some early,
 /// a mass refusal would look like a series of single ones.
@@ -56,7 +56,7 @@ struct RefusedUser {
 }
 
 impl Oidc {
-    /// Refreshes the users of a provider whenever this replica leads.
+    /// Refreshes a provider's users whenever this replica is the leader.
     pub(super) async fn refresh_users(&self, via: &DiscoveredProvider) {
         let Some(interval) = via.rules.refresh_interval else { return };
         let mut leadership = self.environment.cluster.leadership();
@@ -106,7 +106,8 @@ impl<'a> Refresher<'a> {
         Ok(Self { oidc, via, interval, leadership, doubtful })
     }
 
-    /// Returns false as soon as the term is over. A round is never cancelled, because that could lose a rotated token.
+    /// Waits for the next round, or returns false as soon as the term ends. Rounds are never canceled, because that
+    /// could lose a rotated token.
     async fn wait_for_next_round(&mut self) -> bool {
         let pause = self.interval.clamp(Duration::from_secs(1), POLL_INTERVAL);
         tokio::time::timeout(pause, self.leadership.changed()).await.is_err() && self.is_current()
@@ -131,7 +132,7 @@ impl<'a> Refresher<'a> {
             let sample = self.sample(&attempts, SAMPLE_SIZE.saturating_sub(refused));
             attempts.extend(self.refresh_all(sample).await);
         }
-        // The next leader has the last word on an incomplete round.
+        // Leave an incomplete round to the next leader.
         if !self.is_current() {
             return;
         }
@@ -165,7 +166,8 @@ impl<'a> Refresher<'a> {
         candidates.into_iter().take(size).map(|(user, _)| user).collect()
     }
 
-    /// Refused tokens are retried too, so that users recover without a login when the cause is fixed.
+    /// Returns true if the token is due for a refresh. Refused tokens are retried too, so that users recover without a
+    /// login when the cause is fixed.
     fn is_due(&self, token: &RefreshToken, now: Time) -> bool {
         match token.grace {
             None => token.refreshed + self.interval <= now,

@@ -1,7 +1,7 @@
-//! Decides what it means when the provider refuses a user.
+//! Decides how to respond when the provider refuses to refresh a user.
 //!
 //! A provider returns the same error for a disabled account as for a token that expired during an outage, or whose
-//! replacement was lost with a leader. Only a refusal that has no such explanation disables a user at once.
+//! replacement was lost in a leader failure. A user is disabled immediately only if no such explanation applies.
 
 use quorumscale_state::{GracePeriod, RefreshToken, Time};
 use std::time::Duration;
@@ -20,9 +20,9 @@ pub(super) fn is_mass_refusal(refused: usize, confirmed: usize) -> bool {
 pub(super) struct Breaker {
     /// When the mass refusal began, as long as one of its users is still in a grace period.
     since: Option<Time>,
-    /// The users who were refused in it and have not logged in again.
+    /// The number of users who were refused in the mass refusal and have not logged in again.
     pub refused: usize,
-    /// The users who have logged in or were refreshed since it began.
+    /// The number of users who have logged in or been refreshed since it began.
     confirmed: usize,
 }
 
@@ -48,15 +48,15 @@ impl Breaker {
 /// How the provider refused a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Refusal {
-    /// It rejected a token that should have been valid.
+    /// The provider rejected a token that should have been valid.
     Token,
-    /// It rejected a token that may have expired or been replaced without our knowledge.
+    /// The provider rejected a token that may have expired or been replaced without our knowledge.
     DoubtfulToken,
-    /// It accepted the token, but the user's claims violate the `allowed_*` lists.
+    /// The provider accepted the token, but the user's claims violate the `allowed_*` lists.
     Claims,
 }
 
-/// What is known about the provider at the end of a round of refreshes.
+/// The state of the provider at the end of a round of refreshes.
 #[derive(Clone, Copy)]
 pub(super) struct Circumstances {
     pub now: Time,

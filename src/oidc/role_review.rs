@@ -1,4 +1,4 @@
-//! Takes roles away as soon as the settings no longer grant them. Higher roles are only granted by a login or a refresh,
+//! Revokes roles as soon as the settings no longer grant them. Higher roles are granted only by a login or a refresh,
 //! which have current claims.
 
 use super::identity::is_from;

@@ -1,10 +1,9 @@
-//! What travels through a browser and comes back to any replica.
+//! Encrypts login state that passes through the browser and may return to any replica.
 //!
-//! Nothing is kept while somebody is at the provider: what a login needs is in the `state`
-//! parameter, sealed under a key that all replicas derive from the cluster's data key. The
-//! sealing's own random number names the attempt, and the attempt's nonce, PKCE verifier and
-//! cookie are derived from it, so that they are unguessable, differ for each tab, and are
-//! known to every replica.
+//! The server stores nothing while the user is at the provider. The login's state travels in the `state` parameter,
+//! encrypted with a key derived from the cluster's data key. The random encryption nonce identifies the attempt. The
+//! OIDC nonce, PKCE verifier and cookie are derived from it, so they are unguessable, unique to each browser tab, and
+//! reproducible on every replica.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
@@ -15,19 +14,19 @@ use quorumscale_util::sensitive::Sensitive;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The bytes of a random number that no two attempts have.
+/// The length of an attempt's random ID.
 const ATTEMPT_BYTES: usize = 24;
-/// No longer text is tried. The longest are refresh tokens, with some kilobytes.
+/// The maximum length of a sealed value. The largest are refresh tokens of a few kilobytes.
 pub(super) const LONGEST: usize = 32 << 10;
 
-/// Seals for one purpose; what is sealed for one opens for no other.
+/// Encrypts values for one purpose. A value sealed for one purpose cannot be opened for another.
 #[derive(Clone)]
 pub(super) struct StateSealer {
     cluster: Cluster,
     purpose: &'static str,
 }
 
-/// One attempt of a browser, by the random number of its sealing.
+/// Identifies a login attempt by the nonce of its sealed state.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct LoginAttempt([u8; ATTEMPT_BYTES]);
 
@@ -36,7 +35,7 @@ impl StateSealer {
         Self { cluster: cluster.clone(), purpose }
     }
 
-    /// Encrypts, and gives the attempt that this begins.
+    /// Encrypts `content`, and returns the new attempt's ID and the encoded ciphertext.
     pub fn seal<T: Serialize>(&self, content: &T) -> (LoginAttempt, String) {
         let attempt: [u8; ATTEMPT_BYTES] = rand::random();
         let plain = serde_json::to_vec(content).expect("texts and numbers can be JSON");
@@ -47,7 +46,7 @@ impl StateSealer {
         (LoginAttempt(attempt), BASE64.encode([&attempt[..], &sealed].concat()))
     }
 
-    /// `None`: this cluster did not seal it for this purpose.
+    /// Decrypts a value. Returns `None` unless this cluster sealed it for this purpose.
     pub fn open<T: DeserializeOwned>(&self, text: &str) -> Option<(LoginAttempt, T)> {
         if text.len() > LONGEST {
             return None;
@@ -59,7 +58,7 @@ impl StateSealer {
         Some((LoginAttempt(*attempt), serde_json::from_slice(&plain).ok()?))
     }
 
-    /// A secret of one attempt, 43 characters, for a use that `label` names.
+    /// Derives a 43-character secret from the attempt and `label`.
     pub fn secret(&self, attempt: &LoginAttempt, label: &str) -> Sensitive<String> {
         let label = format!("oidc {} {label}", self.purpose);
         Sensitive::new(BASE64.encode(self.cluster.derive(&label, &attempt.0)))
@@ -72,7 +71,7 @@ impl StateSealer {
 }
 
 impl LoginAttempt {
-    /// Short, to tell the cookies of several tabs apart.
+    /// Returns a short form of the ID, which distinguishes the cookies of different tabs.
     pub fn short(&self) -> String {
         hex::encode(&self.0[..4])
     }

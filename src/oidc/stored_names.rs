@@ -11,8 +11,8 @@ use std::time::Duration;
 const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Oidc {
-    /// Looks for names that resemble unverified addresses while this replica leads. Replaces them if names are not
-    /// trusted, because their users may never log in again, and logs them if the key is not set.
+    /// Periodically looks for names that resemble unverified addresses while this replica is the leader. Replaces them
+    /// if usernames are untrusted, because their users may never log in again. Logs a warning if the setting is absent.
     pub(super) async fn review_names(&self, via: &DiscoveredProvider) {
         if via.rules.usernames == Usernames::Trusted {
             return;

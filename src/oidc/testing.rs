@@ -26,7 +26,7 @@ use tokio_util::task::AbortOnDropHandle;
 pub const CLIENT: &str = "quorum:scale";
 pub const SECRET: &str = "se:cr et";
 
-/// The provider. It ends with its last handle.
+/// A fake provider. It shuts down when the last clone is dropped.
 #[derive(Clone)]
 pub struct Fake {
     pub issuer: String,
@@ -43,21 +43,21 @@ struct Said {
     key: EcdsaKeyPair,
     key_id: String,
     codes: BTreeMap<String, Code>,
-    /// `None`: nothing more than the token says.
+    /// The UserInfo response. With `None`, it contains only the subject.
     user_info: Option<Result<Value, StatusCode>>,
-    /// Who logged in last.
+    /// The subject of the most recent login.
     subject: Value,
-    /// Whether codes can be redeemed again and again, as no real provider's can.
+    /// Whether codes can be redeemed repeatedly, which no real provider allows.
     forgetful: bool,
     broken: bool,
     redeemed: usize,
     post_only: bool,
-    /// How it refuses secrets that are not in forms.
+    /// The error code for failed client authentication.
     refusal: &'static str,
     says_so: bool,
-    /// The subject of each valid refresh token. A token is valid once.
+    /// The subject of each valid refresh token. Tokens are single-use.
     refresh_tokens: BTreeMap<String, String>,
-    /// By subject: the claims that a refresh returns.
+    /// The claims that a refresh returns, by subject.
     accounts: BTreeMap<String, Value>,
     issues_refresh_tokens: bool,
     /// The error code for a refresh token that is not valid.
@@ -82,7 +82,7 @@ struct Code {
 }
 
 impl Fake {
-    /// A provider on a port of its own, or on this one.
+    /// Starts a provider on `port`, or on a free port if it is 0.
     pub async fn start(port: u16) -> Self {
         let listener = tokio::net::TcpListener::bind(("127.0.0.1", port)).await.unwrap();
         let issuer = format!("http://{}", listener.local_addr().unwrap());
@@ -123,7 +123,7 @@ impl Fake {
         self.shared.said.lock().unwrap()
     }
 
-    /// What somebody is who logs in, without what the protocol adds.
+    /// Returns the profile claims of a test user.
     pub fn person(&self, subject: &str) -> Value {
         json!({
             "sub": subject, "preferred_username": subject, "name": format!("The {subject}"),
@@ -132,12 +132,12 @@ impl Fake {
         })
     }
 
-    /// Somebody logs in at the page that `location` names: what they come back with.
+    /// Simulates a login at the authorization URL `location`, and returns the callback's query string.
     pub fn login(&self, location: &str, person: Value) -> String {
         self.login_with(location, person, |token| token)
     }
 
-    /// The same, with another token than the right one.
+    /// Simulates a login whose ID token is modified by `alter`.
     pub fn login_with(&self, location: &str, person: Value, alter: impl Fn(String) -> String) -> String {
         let (endpoint, query) = location.split_once('?').unwrap();
         assert_eq!(endpoint, format!("{}/authorize", self.issuer));
@@ -146,7 +146,7 @@ impl Fake {
         let mut claims = json!({
             "iss": self.issuer, "aud": CLIENT, "nonce": asked["nonce"], "iat": now(), "exp": now() + 300,
         });
-        // A person may say something else than the protocol wants.
+        // The test's claims may override the protocol's.
         claims.as_object_mut().unwrap().extend(person.as_object().unwrap().clone());
         let mut said = self.said();
         said.subject = claims["sub"].clone();
@@ -163,7 +163,7 @@ impl Fake {
             .finish()
     }
 
-    /// It signs with another key from now on; an empty name is none.
+    /// Rotates the signing key. An empty `key_id` omits `kid` from tokens.
     pub fn rotate(&self, key_id: &str) {
         let mut said = self.said();
         (said.key, said.key_id) = (new_key(), key_id.into());
@@ -173,7 +173,7 @@ impl Fake {
         self.said().user_info = Some(Ok(info));
     }
 
-    /// It answers so when it is asked about users.
+    /// Makes the UserInfo endpoint fail with `status`.
     pub fn says_nothing_of_users(&self, status: u16) {
         self.said().user_info = Some(Err(StatusCode::from_u16(status).unwrap()));
     }
@@ -186,7 +186,8 @@ impl Fake {
         self.said().broken = broken;
     }
 
-    /// Not every provider `says_so`: it may be true of this client alone.
+    /// Requires `client_secret_post`. `says_so` controls whether discovery advertises it, since a provider may require
+    /// it for only some clients.
     pub fn takes_secrets_in_forms_alone(&self, says_so: bool, refusal: &'static str) {
         let mut said = self.said();
         (said.post_only, said.says_so, said.refusal) = (true, says_so, refusal);
@@ -215,7 +216,7 @@ impl Fake {
         self.said().loses_responses = loses;
     }
 
-    /// How often somebody came with a code.
+    /// Returns the number of requests to the token endpoint.
     pub fn redeemed(&self) -> usize {
         self.said().redeemed
     }

@@ -1,27 +1,27 @@
-//! Logins that came back from the provider once.
+//! Detects replayed login callbacks.
 
 use super::seal::LoginAttempt;
 use quorumscale_state::Time;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
-/// Attempts that came back and are remembered: some hundred kilobytes.
+/// The maximum number of remembered attempts, which take a few hundred kilobytes.
 const MAX_USED: usize = 10_000;
 
-/// Attempts that came back to this replica. A code can be redeemed once at the provider;
-/// this keeps a repetition from asking it.
+/// The attempts whose callback reached this replica. The provider redeems a code only once, and this cache keeps
+/// replays from reaching it.
 #[derive(Default)]
 pub(super) struct UsedAttempts(Mutex<HashMap<LoginAttempt, Time>>);
 
 impl UsedAttempts {
-    /// Whether it is the first time; remembered until the attempt's end.
+    /// Marks an attempt as used until `until`. Returns false if it was already used.
     pub fn take(&self, attempt: LoginAttempt, now: Time, until: Time) -> bool {
         let mut used = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if used.len() >= MAX_USED {
             used.retain(|_, until| *until > now);
         }
         if used.len() >= MAX_USED {
-            // A map's order is random: anybody may be forgotten.
+            // The map's iteration order is random, so this evicts random entries.
             let some: Vec<LoginAttempt> = used.keys().take(MAX_USED / 16).copied().collect();
             for attempt in &some {
                 used.remove(attempt);

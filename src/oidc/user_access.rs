@@ -6,13 +6,13 @@ use quorumscale_config::{Oidc, Usernames};
 use quorumscale_state::{Role, User, UserAccess};
 use std::collections::BTreeSet;
 
-/// The most groups that are stored for one user, and the most bytes in their names.
+/// The maximum number of groups stored per user, and the maximum total size of their names.
 pub(super) const MAX_GROUPS: usize = 2000;
 pub(super) const MAX_GROUP_BYTES: usize = 256 << 10;
 /// The longest group name that is stored, in bytes. An LDAP distinguished name fits.
 const MAX_GROUP_NAME: usize = 512;
 
-/// Returns the access that a login grants. A login starts from nothing, so a missing claim grants nothing.
+/// Returns the access that a login grants. Stored values are ignored, so a missing claim grants nothing.
 pub(super) fn at_login(claims: &Claims, rules: &Oidc) -> Result<UserAccess, AccessDenied> {
     let groups = claims.known_groups(rules).cloned().unwrap_or_default();
     let role = role(&groups, claims.trusted_email(rules), &claims.username, rules);
@@ -42,7 +42,7 @@ pub(super) fn at_refresh(claims: &Claims, rules: &Oidc, user: &User) -> UserAcce
     UserAccess { groups, role, disabled: false }
 }
 
-/// Returns the role that the rules give a user, based on what is stored about them.
+/// Returns the role that the rules grant a user, based on their stored profile and groups.
 pub(super) fn stored_role(rules: &Oidc, user: &User) -> Role {
     role(&stored_groups(user), Some(&user.email), &user.name, rules)
 }
