@@ -115,7 +115,7 @@ async fn within<T>(work: impl Future<Output = T>) -> T {
 }
 
 #[tokio::test]
-async fn a_flood_of_half_open_handshakes_makes_no_other_address_wait() {
+async fn handshake_flood_spares_other_addresses() {
     let world = World::new(limits()).await;
     let mut flood = Vec::new();
     for _ in 0..10 {
@@ -131,7 +131,7 @@ async fn a_flood_of_half_open_handshakes_makes_no_other_address_wait() {
 }
 
 #[tokio::test]
-async fn a_node_does_not_wait_for_strangers_behind_its_address() {
+async fn node_bypasses_address_handshake_limit() {
     let world = World::new(limits()).await;
     let key = world.key("0123456789ab").await;
     let machine = PrivateKey::generate();
@@ -145,7 +145,7 @@ async fn a_node_does_not_wait_for_strangers_behind_its_address() {
 }
 
 #[tokio::test]
-async fn a_thousand_nodes_behind_one_address_come_back_after_an_outage() {
+async fn many_nodes_reconnect_from_one_address() {
     let world = World::new(Limits { handshakes: 8, handshakes_per_address: 1, ..limits() }).await;
     let key = world.key("0123456789ab").await;
     let machines: Vec<PrivateKey> = (0..100).map(|_| PrivateKey::generate()).collect();
@@ -162,7 +162,7 @@ async fn a_thousand_nodes_behind_one_address_come_back_after_an_outage() {
 }
 
 #[tokio::test]
-async fn strangers_that_stay_push_out_only_those_of_their_own_address() {
+async fn eviction_targets_flooding_address() {
     let world = World::new(Limits { handshakes_per_address: 4, ..limits() }).await;
     let client = world.connect(CLIENT, &PrivateKey::generate()).await;
     let mut flood = Vec::new();
@@ -175,7 +175,7 @@ async fn strangers_that_stay_push_out_only_those_of_their_own_address() {
 }
 
 #[tokio::test]
-async fn keys_that_open_nothing_are_limited_by_address_and_good_ones_are_not() {
+async fn only_invalid_keys_are_rate_limited() {
     let world = World::new(limits()).await;
     let key = world.key("0123456789ab").await;
     let flood = world.connect(FLOOD, &PrivateKey::generate()).await;
@@ -199,7 +199,7 @@ async fn keys_that_open_nothing_are_limited_by_address_and_good_ones_are_not() {
 }
 
 #[tokio::test]
-async fn an_expired_key_costs_no_write_once_its_address_has_failed_too_often() {
+async fn limited_expired_key_causes_no_write() {
     let world = World::new(limits()).await;
     let key = world.key("0123456789ab").await;
     let id = world.cluster.view().pre_auth_key_by_prefix("0123456789ab").unwrap().id;
@@ -214,7 +214,7 @@ async fn an_expired_key_costs_no_write_once_its_address_has_failed_too_often() {
 }
 
 #[tokio::test]
-async fn a_flood_of_logins_is_refused_without_a_write_and_pushes_none_out() {
+async fn login_flood_causes_no_write_or_eviction() {
     let world = World::new(Limits { pending_logins_per_address: 3, pending_logins: 5, ..limits() }).await;
     let flood = world.connect(FLOOD, &PrivateKey::generate()).await;
     let url = |answer: &Value| answer["AuthURL"].as_str().unwrap_or_default().to_owned();
@@ -236,7 +236,7 @@ async fn a_flood_of_logins_is_refused_without_a_write_and_pushes_none_out() {
 }
 
 #[tokio::test]
-async fn logouts_of_nodes_that_are_not_there_are_limited_by_address_and_limit_nothing_else() {
+async fn unknown_node_logouts_are_rate_limited() {
     let world = World::new(Limits { lookups_per_minute: 5, ..limits() }).await;
     let key = world.key("0123456789ab").await;
     let flood = world.connect(FLOOD, &PrivateKey::generate()).await;
@@ -257,7 +257,7 @@ async fn logouts_of_nodes_that_are_not_there_are_limited_by_address_and_limit_no
 }
 
 #[tokio::test]
-async fn more_logins_may_wait_where_the_limits_say_so() {
+async fn pending_login_limit_can_be_raised() {
     let world = World::new(Limits { pending_logins_per_address: 70, ..limits() }).await;
     let flood = world.connect(FLOOD, &PrivateKey::generate()).await;
     for number in 0..70 {

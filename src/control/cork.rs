@@ -122,7 +122,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
     #[tokio::test]
-    async fn what_waits_goes_out_with_what_follows_and_nothing_is_lost_on_the_way() {
+    async fn corked_data_precedes_next_write() {
         for room in [1, 5, 7, 12, 100] {
             let (io, mut other) = duplex(room);
             let cork = Cork::default();
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_nothing_follows_goes_out_by_itself() {
+    async fn flush_sends_corked_data() {
         let (io, mut other) = duplex(100);
         let cork = Cork::default();
         let mut corked = Corked::new(io, cork.clone());

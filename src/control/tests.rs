@@ -40,7 +40,7 @@ async fn get(server: &Server, path: &str) -> (String, String) {
 }
 
 #[tokio::test]
-async fn the_key_endpoint_gives_both_keys_and_neither_is_zero() {
+async fn key_endpoint_returns_both_keys() {
     let server = server().await;
     let (head, text) = get(&server, "/key?v=142").await;
     assert!(head.starts_with("HTTP/1.1 200 ") && head.contains("content-type: application/json"), "{head}");
@@ -51,7 +51,7 @@ async fn the_key_endpoint_gives_both_keys_and_neither_is_zero() {
 }
 
 #[tokio::test]
-async fn the_key_endpoint_wants_a_version() {
+async fn key_endpoint_requires_version() {
     let server = server().await;
     for (path, status, expected) in [
         ("/key", "400", "capability version must be set"),
@@ -65,7 +65,7 @@ async fn the_key_endpoint_wants_a_version() {
 }
 
 #[tokio::test]
-async fn the_server_knows_who_speaks_on_a_connection() {
+async fn connection_identifies_machine() {
     let server = server().await;
     let machine = PrivateKey::generate();
     let client = server.connect(&machine).await;
@@ -75,7 +75,7 @@ async fn the_server_knows_who_speaks_on_a_connection() {
 }
 
 #[tokio::test]
-async fn endpoints_that_are_not_there_say_so() {
+async fn unsupported_endpoints_return_errors() {
     let server = server().await;
     let client = server.connect(&PrivateKey::generate()).await;
     for (path, what) in [
@@ -105,7 +105,7 @@ async fn many_requests_share_a_connection() {
 }
 
 #[tokio::test]
-async fn a_body_too_large_is_refused_and_the_connection_goes_on() {
+async fn oversized_body_keeps_connection_open() {
     let server = server().await;
     let client = server.connect(&PrivateKey::generate()).await;
     let (status, text) = client.ask("POST", "/machine/register", vec![b' '; 1024 * 1024 + 1]).await;
@@ -116,7 +116,7 @@ async fn a_body_too_large_is_refused_and_the_connection_goes_on() {
 }
 
 #[tokio::test]
-async fn upgrades_that_are_no_upgrades_are_refused_by_name() {
+async fn invalid_upgrades_report_reason() {
     let server = server().await;
     let upgrade = "Connection: upgrade\r\nUpgrade: tailscale-control-protocol\r\n";
     for (method, headers, expected) in [
@@ -144,7 +144,7 @@ async fn error_frame(mut tcp: TcpStream) -> String {
 }
 
 #[tokio::test]
-async fn handshakes_that_fail_tell_the_client_why() {
+async fn failed_handshakes_report_reason() {
     let server = server().await;
     let machine = PrivateKey::generate();
     let old = Initiator::new(&machine, &server.key, 112).initiation;
@@ -163,7 +163,7 @@ async fn handshakes_that_fail_tell_the_client_why() {
 }
 
 #[tokio::test]
-async fn what_comes_in_one_packet_with_the_upgrade_is_not_lost() {
+async fn data_sent_with_upgrade_is_not_lost() {
     let server = server().await;
     let initiator = Initiator::new(&PrivateKey::generate(), &server.key, 142);
     let handshake = base64::engine::general_purpose::STANDARD.encode(&initiator.initiation);
@@ -179,7 +179,7 @@ async fn what_comes_in_one_packet_with_the_upgrade_is_not_lost() {
 }
 
 #[tokio::test]
-async fn a_record_that_was_tampered_with_ends_the_connection() {
+async fn tampered_record_closes_connection() {
     let server = server().await;
     let initiator = Initiator::new(&PrivateKey::generate(), &server.key, 142);
     let (_, mut tcp) = server.upgrade(&initiator.initiation).await;
@@ -190,7 +190,7 @@ async fn a_record_that_was_tampered_with_ends_the_connection() {
 }
 
 #[tokio::test]
-async fn without_a_quorum_there_is_no_upgrade() {
+async fn upgrade_requires_quorum() {
     let server = server().await;
     server.quorum.send_replace(false);
     let initiator = Initiator::new(&PrivateKey::generate(), &server.key, 142);
@@ -205,7 +205,7 @@ async fn without_a_quorum_there_is_no_upgrade() {
 }
 
 #[tokio::test]
-async fn a_replica_whose_earlier_run_is_on_record_sends_clients_elsewhere_until_its_new_one_is() {
+async fn restarted_replica_defers_upgrades() {
     let cluster = cluster();
     let server = Server::start(cluster.clone(), Router::new()).await;
     let initiator = || Initiator::new(&PrivateKey::generate(), &server.key, 142);
@@ -239,7 +239,7 @@ fn endless() -> (Router, mpsc::Receiver<&'static str>) {
 }
 
 #[tokio::test]
-async fn losing_the_quorum_closes_connections_and_ends_their_requests() {
+async fn quorum_loss_closes_connections() {
     let (router, mut events) = endless();
     let server = Server::start(cluster(), router).await;
     let client = server.connect(&PrivateKey::generate()).await;
@@ -255,7 +255,7 @@ async fn losing_the_quorum_closes_connections_and_ends_their_requests() {
 }
 
 #[tokio::test]
-async fn a_request_that_the_client_gives_up_ends_at_once() {
+async fn canceled_request_is_dropped() {
     let (router, mut events) = endless();
     let server = Server::start(cluster(), router).await;
     let client = server.connect(&PrivateKey::generate()).await;
@@ -269,7 +269,7 @@ async fn a_request_that_the_client_gives_up_ends_at_once() {
 }
 
 #[tokio::test]
-async fn once_the_server_begins_to_stop_a_connection_ends_with_its_stream_and_no_other_begins() {
+async fn shutdown_drains_and_rejects_connections() {
     let (cluster, go_on) = (cluster(), std::sync::Arc::new(tokio::sync::Notify::new()));
     let wait = {
         let go_on = go_on.clone();
@@ -330,7 +330,7 @@ fn web_socket(initiation: &[u8], more: &str) -> String {
 }
 
 #[tokio::test]
-async fn browsers_come_in_through_a_web_socket() {
+async fn noise_works_over_websocket() {
     let server = server().await;
     let initiator = Initiator::new(&PrivateKey::generate(), &server.key, 142);
     let protocol = "Sec-WebSocket-Protocol: tailscale-control-protocol\r\n";
@@ -364,7 +364,7 @@ async fn browsers_come_in_through_a_web_socket() {
 }
 
 #[tokio::test]
-async fn a_web_socket_without_the_subprotocol_is_refused() {
+async fn websocket_requires_subprotocol() {
     let server = server().await;
     let initiator = Initiator::new(&PrivateKey::generate(), &server.key, 142);
     let (head, tcp) = server.raw(&web_socket(&initiator.initiation, "")).await;
@@ -373,7 +373,7 @@ async fn a_web_socket_without_the_subprotocol_is_refused() {
 }
 
 #[tokio::test]
-async fn a_client_joins_over_the_wire() {
+async fn client_registers_over_noise() {
     let server = server().await;
     let client = server.connect(&PrivateKey::generate()).await;
     let node_key = format!("nodekey:{}", "1".repeat(64));

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_from_before_0_28_is_found_as_headscale_0_30_has_kept_it() {
+    fn legacy_key_matches_migrated_form() {
         let parse = |text: String| AuthKey::parse(&AuthKeyText::new(text)).unwrap_or_else(|error| panic!("{error}"));
         let text = "0f".repeat(24);
         let key = parse(text.clone()).as_migrated().expect("an old key");

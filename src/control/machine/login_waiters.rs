@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_verdict_wakes_those_who_wait_for_it_and_nobody_else() {
+    async fn decision_wakes_only_its_waiters() {
         let logins = Arc::new(LoginWaiters { waiting: Mutex::default() });
         let (sender, receiver) = broadcast::channel(4);
         tokio::spawn(wake(Arc::downgrade(&logins), receiver.into()));
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_follower_that_missed_changes_wakes_everybody() {
+    async fn resync_wakes_all_waiters() {
         let logins = Arc::new(LoginWaiters { waiting: Mutex::default() });
         let (sender, receiver) = broadcast::channel(1);
         let waiter = logins.enter(&AuthId::generate());
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_is_kept_of_waiters_that_are_gone() {
+    async fn dropped_waiters_are_removed() {
         let logins = LoginWaiters { waiting: Mutex::default() };
         let id = AuthId::generate();
         let (one, two) = (logins.enter(&id), logins.enter(&id));

@@ -146,7 +146,7 @@ fn only_frame(answer: &Answer) -> Value {
 }
 
 #[tokio::test]
-async fn a_stream_starts_with_the_node_itself_and_ends_when_the_client_goes() {
+async fn stream_sends_self_and_closes_on_drop() {
     let world = World::new().await;
     let mut frames = world.stream(json!({})).await;
     let first: Value = serde_json::from_slice(&frames.next().await.unwrap()).unwrap();
@@ -159,7 +159,7 @@ async fn a_stream_starts_with_the_node_itself_and_ends_when_the_client_goes() {
 }
 
 #[tokio::test]
-async fn a_stream_is_compressed_if_the_client_wants() {
+async fn stream_is_compressed_on_request() {
     let world = World::new().await;
     let mut frames = world.stream(json!({"Compress": "zstd"})).await;
     let json = zstd::decode_all(&*frames.next().await.unwrap()).unwrap();
@@ -168,7 +168,7 @@ async fn a_stream_is_compressed_if_the_client_wants() {
 }
 
 #[tokio::test]
-async fn a_lite_update_is_applied_when_it_is_answered_and_disturbs_no_stream() {
+async fn lite_update_applies_and_keeps_stream() {
     let world = World::new().await;
     let _frames = world.stream(json!({})).await;
     let lite = json!({
@@ -186,7 +186,7 @@ async fn a_lite_update_is_applied_when_it_is_answered_and_disturbs_no_stream() {
 }
 
 #[tokio::test]
-async fn a_stream_that_knows_less_does_not_wipe_what_is_known() {
+async fn stream_request_keeps_omitted_fields() {
     let world = World::new().await;
     let lite = json!({"OmitPeers": true, "Endpoints": ["192.0.2.7:41641"],
         "Hostinfo": {"Hostname": "web1", "NetInfo": {"PreferredDERP": 901}}});
@@ -200,7 +200,7 @@ async fn a_stream_that_knows_less_does_not_wipe_what_is_known() {
 
 /// A client builds its stream request before it connects, so newer updates can arrive first.
 #[tokio::test]
-async fn a_stream_does_not_bring_back_what_its_node_has_updated_since() {
+async fn stale_stream_request_keeps_newer_update() {
     let report = |port: u16, relay: u32, version: &str| {
         json!({"Endpoints": [format!("192.0.2.7:{port}")], "EndpointTypes": [2],
             "Hostinfo": {"Hostname": "web1", "IPNVersion": version, "NetInfo": {"PreferredDERP": relay}}})
@@ -225,7 +225,7 @@ async fn a_stream_does_not_bring_back_what_its_node_has_updated_since() {
 }
 
 #[tokio::test]
-async fn a_stream_adds_what_an_update_before_it_left_out() {
+async fn stream_request_fills_missing_fields() {
     let world = World::new().await;
     world.map(MACHINE, json!({"OmitPeers": true})).await;
     let more =
@@ -236,7 +236,7 @@ async fn a_stream_adds_what_an_update_before_it_left_out() {
 }
 
 #[tokio::test]
-async fn an_update_of_nothing_but_the_relay_keeps_the_hosts_name() {
+async fn relay_only_update_keeps_hostname() {
     let world = World::new().await;
     let lite = json!({"Version": 130, "OmitPeers": true, "Hostinfo": null,
         "HostInfo": {"Hostname": null, "NetInfo": {"PreferredDerp": 902}}});
@@ -247,7 +247,7 @@ async fn an_update_of_nothing_but_the_relay_keeps_the_hosts_name() {
 }
 
 #[tokio::test]
-async fn a_request_without_a_stream_gets_one_whole_map() {
+async fn non_streaming_request_returns_full_map() {
     let world = World::new().await;
     let answer = world.map(MACHINE, json!({"Endpoints": ["192.0.2.7:41641"]})).await;
     assert_eq!(only_frame(&answer)["Node"]["Key"], KEY.to_string());
@@ -256,7 +256,7 @@ async fn a_request_without_a_stream_gets_one_whole_map() {
 }
 
 #[tokio::test]
-async fn a_request_that_only_reads_stores_nothing() {
+async fn read_only_request_stores_nothing() {
     let world = World::new().await;
     let before = world.node();
     for omit_peers in [false, true] {
@@ -270,7 +270,7 @@ async fn a_request_that_only_reads_stores_nothing() {
 }
 
 #[tokio::test]
-async fn a_node_that_nobody_knows_is_not_found_in_any_mode() {
+async fn unknown_node_is_not_found_in_any_mode() {
     let world = World::new().await;
     for mode in [json!({"Stream": true}), json!({"OmitPeers": true}), json!({}), json!({"ReadOnly": true})] {
         let mut unknown = mode.clone();
@@ -285,7 +285,7 @@ async fn a_node_that_nobody_knows_is_not_found_in_any_mode() {
 
 /// Clients with capability version 147 or later honor `Retry-After` even if another replica is available.
 #[tokio::test]
-async fn without_a_quorum_a_client_is_not_told_to_wait() {
+async fn no_quorum_omits_retry_after() {
     let world = World::new().await;
     world.cluster.set_quorum(false);
     let answer = world.map(MACHINE, json!({"Version": 152, "Stream": true, "NodeKey": NodeKey([9; 32])})).await;
@@ -294,7 +294,7 @@ async fn without_a_quorum_a_client_is_not_told_to_wait() {
 }
 
 #[tokio::test]
-async fn map_requests_that_cannot_be_read_are_refused() {
+async fn malformed_map_requests_are_rejected() {
     let world = World::new().await;
     let answer = world.map(MACHINE, json!({"Version": 112, "Stream": true})).await;
     assert_eq!(answer.status, StatusCode::BAD_REQUEST);
@@ -307,7 +307,7 @@ async fn map_requests_that_cannot_be_read_are_refused() {
 }
 
 #[tokio::test]
-async fn one_machine_cannot_hold_streams_without_bound() {
+async fn streams_are_limited_per_machine() {
     let world = World::new().await;
     let mut held = Vec::new();
     for _ in 0..super::stream_limiter::MAX_STREAMS {
@@ -323,7 +323,7 @@ async fn one_machine_cannot_hold_streams_without_bound() {
 }
 
 #[tokio::test]
-async fn maps_of_nodes_that_are_not_there_are_limited_by_address_and_a_nodes_are_not() {
+async fn unknown_node_maps_are_rate_limited() {
     let limits = quorumscale_limits::Limits { lookups_per_minute: 5, ..Default::default() };
     let mut world = World::new().await;
     world.router = maps(&world.cluster, &world.hub, limits);

@@ -207,7 +207,7 @@ async fn for_every_pair(attempt: impl AsyncFn(&World, Who, Who)) {
 }
 
 #[tokio::test]
-async fn nobody_comes_back_as_another_machine() {
+async fn cannot_reconnect_as_other_machine() {
     for_every_pair(async |world, asks, whose| {
         let answer = world.register(asks, whose.node_key(), json!({})).await;
         assert_eq!(answer["Error"], "machine key does not match", "{asks:?} as {whose:?}");
@@ -217,7 +217,7 @@ async fn nobody_comes_back_as_another_machine() {
 }
 
 #[tokio::test]
-async fn no_key_of_whomever_takes_over_another_machines_node_key() {
+async fn auth_key_cannot_take_over_node_key() {
     for_every_pair(async |world, asks, whose| {
         for key in ["aaaaaaaaaaaa", "bbbbbbbbbbbb", "cccccccccccc", "dddddddddddd"] {
             let answer = world.register(asks, whose.node_key(), with(key)).await;
@@ -228,7 +228,7 @@ async fn no_key_of_whomever_takes_over_another_machines_node_key() {
 }
 
 #[tokio::test]
-async fn nobody_logs_another_machine_out() {
+async fn cannot_log_out_other_machine() {
     for_every_pair(async |world, asks, whose| {
         for more in [json!({}), with(asks.auth_key())] {
             let mut past = json!({"Expiry": "1970-01-01T00:02:03Z"});
@@ -241,7 +241,7 @@ async fn nobody_logs_another_machine_out() {
 }
 
 #[tokio::test]
-async fn nobody_shortens_the_life_of_another_machines_key() {
+async fn cannot_shorten_other_machines_expiry() {
     let soon = (Time::now() + Duration::from_secs(3600)).to_string();
     for_every_pair(async |world, asks, whose| {
         let answer = world.register(asks, whose.node_key(), json!({"Expiry": soon})).await;
@@ -251,7 +251,7 @@ async fn nobody_shortens_the_life_of_another_machines_key() {
 }
 
 #[tokio::test]
-async fn nobody_rotates_another_machines_key() {
+async fn cannot_rotate_other_machines_key() {
     for_every_pair(async |world, asks, whose| {
         let more = json!({"OldNodeKey": whose.node_key()});
         let answer = world.register(asks, NodeKey([200 + asks as u8; 32]), more).await;
@@ -264,7 +264,7 @@ async fn nobody_rotates_another_machines_key() {
 }
 
 #[tokio::test]
-async fn a_followup_belongs_to_the_machine_that_began_it() {
+async fn followup_is_bound_to_its_machine() {
     let world = World::new().await;
     for asks in ALL {
         for whose in WITH_NODES.into_iter().filter(|whose| *whose != asks) {
@@ -288,7 +288,7 @@ async fn a_followup_belongs_to_the_machine_that_began_it() {
 }
 
 #[tokio::test]
-async fn a_login_with_the_key_of_a_node_does_not_become_that_node() {
+async fn login_cannot_take_over_node_key() {
     let world = World::new().await;
     for asks in ALL {
         for whose in WITH_NODES.into_iter().filter(|whose| *whose != asks) {
@@ -308,7 +308,7 @@ async fn a_login_with_the_key_of_a_node_does_not_become_that_node() {
 }
 
 #[tokio::test]
-async fn a_map_is_for_the_machine_that_has_the_node() {
+async fn map_requires_owning_machine() {
     let modes = [
         json!({}),
         json!({"Stream": true}),
@@ -332,7 +332,7 @@ async fn a_map_is_for_the_machine_that_has_the_node() {
 }
 
 #[tokio::test]
-async fn an_ssh_action_is_for_the_machine_that_the_session_goes_to() {
+async fn ssh_action_requires_destination_machine() {
     for_every_pair(async |world, asks, whose| {
         for source in WITH_NODES {
             let path = format!("/machine/ssh/action/{}/to/{}", world.node(source).id, world.node(whose).id);
@@ -354,7 +354,7 @@ fn record(whose: &Node, key: NodeKey) -> Value {
 }
 
 #[tokio::test]
-async fn nobody_answers_a_ca_for_another_machine() {
+async fn cannot_set_other_machines_challenge() {
     for_every_pair(async |world, asks, whose| {
         let node = world.node(whose);
         let with_its_key =
@@ -370,7 +370,7 @@ async fn nobody_answers_a_ca_for_another_machine() {
 }
 
 #[tokio::test]
-async fn a_machine_answers_a_ca_for_its_own_name_and_sets_nothing_else() {
+async fn set_dns_allows_only_own_challenge() {
     let world = World::new().await;
     let node = world.node(BobsLaptop);
     let set = async |field: &str, value: Value| {
@@ -409,7 +409,7 @@ async fn a_machine_answers_a_ca_for_its_own_name_and_sets_nothing_else() {
 }
 
 #[tokio::test]
-async fn without_a_name_server_clients_are_told_what_there_is_instead() {
+async fn disabled_certificates_suggest_alternative() {
     let router = certificates(&cluster(), Certificates::Nowhere.into(), Default::default());
     let ask = async |path: &str, body: Value| post(&router, BobsLaptop.machine(), path, body.to_string()).await;
     let answer = ask("/machine/set-dns", json!({})).await;
@@ -477,7 +477,7 @@ async fn canceled_requests_start_no_extra_programs() {
 }
 
 #[tokio::test]
-async fn nobody_sets_attributes_for_anybody() {
+async fn cannot_set_device_attributes() {
     for_every_pair(async |world, asks, whose| {
         for path in ["/machine/set-device-attr", "/machine/id-token", "/machine/audit-log"] {
             let body = json!({"Version": 142, "NodeKey": whose.node_key(), "Name": "x", "Value": "v"});
@@ -489,7 +489,7 @@ async fn nobody_sets_attributes_for_anybody() {
 }
 
 #[tokio::test]
-async fn a_machine_with_anothers_name_gets_neither_its_name_nor_its_addresses() {
+async fn duplicate_hostname_gets_own_name_and_ips() {
     let world = World::new().await;
     for (number, whose) in (0..).zip(WITH_NODES) {
         let before = world.node(whose);
@@ -509,7 +509,7 @@ async fn a_machine_with_anothers_name_gets_neither_its_name_nor_its_addresses() 
 }
 
 #[tokio::test]
-async fn a_login_with_another_users_key_is_that_users_node_and_not_the_earlier_ones() {
+async fn other_users_key_creates_separate_node() {
     let world = World::new().await;
     let alices = world.node(AlicesLaptop);
     let asked = world.register(AlicesLaptop, AlicesLaptop.node_key(), with(BobsLaptop.auth_key())).await;
@@ -525,7 +525,7 @@ async fn a_login_with_another_users_key_is_that_users_node_and_not_the_earlier_o
 }
 
 #[tokio::test]
-async fn a_machine_does_to_its_own_node_what_is_its_to_do() {
+async fn machine_can_manage_own_node() {
     let world = World::new().await;
     for own in WITH_NODES {
         let id = world.node(own).id;

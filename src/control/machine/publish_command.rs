@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_succeeds_fails_is_not_there_or_takes_too_long() {
+    fn run_reports_program_outcome() {
         let limit = Duration::from_secs(60);
         assert!(run(shell("exit 0"), limit).is_ok());
         let failed = run(shell("exit 3"), limit).unwrap_err().to_string();
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn it_is_given_the_name_and_all_values() {
+    async fn program_receives_name_and_values() {
         use std::os::unix::fs::PermissionsExt;
         let dir = tempfile::tempdir().unwrap();
         let program = dir.path().join("publish");

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_stream_is_late_only_after_a_recent_update_of_its_node() {
+    async fn stream_is_late_only_after_recent_update() {
         let order = ReportOrder::default();
         let (one, other) = (NodeId(1), NodeId(2));
         assert!(!order.turn(one).await.may_be_late());
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nodes_that_said_nothing_lately_are_forgotten() {
+    async fn idle_nodes_are_pruned() {
         let order = ReportOrder::default();
         order.turn(NodeId(0)).await.is_update();
         let held = order.turn(NodeId(1)).await;

@@ -112,7 +112,7 @@ fn accepted() -> Value {
 }
 
 #[tokio::test]
-async fn a_session_waits_on_one_replica_for_an_approval_on_another_which_is_remembered() {
+async fn approval_crosses_replicas_and_is_cached() {
     let world = World::new(ENOUGH, CHECK).await;
     let hold = world.hold(&world.one).await;
     assert!(hold.message.contains(&format!("http://127.0.0.1:8080/auth/{}", hold.id)), "{}", hold.message);
@@ -127,7 +127,7 @@ async fn a_session_waits_on_one_replica_for_an_approval_on_another_which_is_reme
 }
 
 #[tokio::test]
-async fn a_rejected_session_is_refused_and_the_next_one_is_asked_about_again() {
+async fn rejection_applies_to_one_session() {
     let world = World::new(ENOUGH, CHECK).await;
     let hold = world.hold(&world.one).await;
     let (action, ()) = tokio::join!(world.ask(&world.one, &hold.path), world.decide(&hold, false));
@@ -136,7 +136,7 @@ async fn a_rejected_session_is_refused_and_the_next_one_is_asked_about_again() {
 }
 
 #[tokio::test]
-async fn a_session_that_nobody_decides_about_is_sent_to_ask_again_without_a_message() {
+async fn undecided_check_is_delegated_again() {
     let world = World::new(Duration::from_millis(20), CHECK).await;
     let hold = world.hold(&world.one).await;
     let again = world.ask(&world.two, &hold.path).await;
@@ -144,7 +144,7 @@ async fn a_session_that_nobody_decides_about_is_sent_to_ask_again_without_a_mess
 }
 
 #[tokio::test]
-async fn with_always_each_session_needs_its_own_approval() {
+async fn check_period_always_never_caches() {
     let world = World::new(ENOUGH, r#""action": "check", "checkPeriod": "always""#).await;
     let hold = world.hold(&world.one).await;
     world.decide(&hold, true).await;
@@ -153,7 +153,7 @@ async fn with_always_each_session_needs_its_own_approval() {
 }
 
 #[tokio::test]
-async fn only_the_destination_may_ask_and_it_cannot_use_the_check_of_others() {
+async fn check_is_bound_to_destination_and_session() {
     let world = World::new(ENOUGH, CHECK).await;
     let status = async |machine, path: &str| get(&world.one, machine, path).await.status;
     assert_eq!(status(SOURCE, &world.path("deploy")).await, StatusCode::UNAUTHORIZED);
@@ -174,7 +174,7 @@ async fn only_the_destination_may_ask_and_it_cannot_use_the_check_of_others() {
 }
 
 #[tokio::test]
-async fn the_policy_of_the_moment_decides_not_the_one_that_the_client_saw() {
+async fn current_policy_decides_session() {
     let world = World::new(ENOUGH, CHECK).await;
     let hold = world.hold(&world.one).await;
     world.decide(&hold, true).await;
@@ -188,7 +188,7 @@ async fn the_policy_of_the_moment_decides_not_the_one_that_the_client_saw() {
 }
 
 #[test]
-fn an_account_cannot_break_out_of_the_url() {
+fn local_user_is_escaped_in_url() {
     let session = SshSession { source: NodeId(1), destination: NodeId(2), local_user: "a&auth_id=$DST_NODE_ID é" };
     let id: AuthId = "hskey-authreq-000000000000000000000001".parse().unwrap();
     let url = "https://unused/machine/ssh/action/1/to/2?local_user=a%26auth_id%3D%24DST_NODE_ID%20%C3%A9&auth_id=";

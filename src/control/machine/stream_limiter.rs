@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_gets_its_places_back() {
+    fn dropped_permit_frees_slot() {
         let streams = StreamLimiter::default();
         let (one, other) = (MachineKey([1; 32]), MachineKey([2; 32]));
         let mut places: Vec<_> = (0..MAX_STREAMS).map(|_| streams.enter(one).unwrap()).collect();

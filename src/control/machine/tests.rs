@@ -149,7 +149,7 @@ async fn until_it_waits() {
 }
 
 #[tokio::test]
-async fn a_personal_node_joins_with_a_key() {
+async fn personal_node_registers_with_key() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), false, false).await;
@@ -162,7 +162,7 @@ async fn a_personal_node_joins_with_a_key() {
 }
 
 #[tokio::test]
-async fn a_tagged_node_joins_with_a_key() {
+async fn tagged_node_registers_with_key() {
     let world = World::new();
     let key = world.key(tags(&["tag:web"]), true, false).await;
     let answer = register(&world.one, MACHINE, node_key(1), with_key(&key)).await;
@@ -172,7 +172,7 @@ async fn a_tagged_node_joins_with_a_key() {
 }
 
 #[tokio::test]
-async fn a_personal_node_joins_when_another_replica_approves_while_it_waits() {
+async fn followup_sees_approval_on_other_replica() {
     let world = World::new();
     let alice = world.user("alice").await;
     let asked = register(&world.one, MACHINE, node_key(1), json!({})).await;
@@ -192,7 +192,7 @@ async fn a_personal_node_joins_when_another_replica_approves_while_it_waits() {
 }
 
 #[tokio::test]
-async fn a_tagged_node_joins_by_the_web() {
+async fn tagged_node_registers_interactively() {
     let world = World::new();
     let alice = world.user("alice").await;
     let hostinfo = json!({"Hostinfo": {"Hostname": "srv", "RequestTags": ["tag:server"]}});
@@ -206,7 +206,7 @@ async fn a_tagged_node_joins_by_the_web() {
 }
 
 #[tokio::test]
-async fn a_client_that_asks_after_the_approval_on_another_replica_gets_in() {
+async fn followup_after_approval_succeeds() {
     let world = World::new();
     let alice = world.user("alice").await;
     let asked = register(&world.one, MACHINE, node_key(1), json!({})).await;
@@ -219,7 +219,7 @@ async fn a_client_that_asks_after_the_approval_on_another_replica_gets_in() {
 }
 
 #[tokio::test]
-async fn a_followup_without_a_verdict_is_held_and_then_gets_the_same_login() {
+async fn undecided_followup_returns_same_login() {
     let time_limit = Duration::from_millis(200);
     let world = World::with_timeout(time_limit);
     let asked = register(&world.one, MACHINE, node_key(1), json!({})).await;
@@ -231,7 +231,7 @@ async fn a_followup_without_a_verdict_is_held_and_then_gets_the_same_login() {
 }
 
 #[tokio::test]
-async fn a_followup_that_nobody_knows_gets_a_new_login_at_once() {
+async fn unknown_followup_starts_new_login() {
     let world = World::new();
     let unknown = AuthId::generate();
     for url in [format!("http://127.0.0.1:8080/register/{unknown}"), "nonsense".into(), "/".into()] {
@@ -242,7 +242,7 @@ async fn a_followup_that_nobody_knows_gets_a_new_login_at_once() {
 }
 
 #[tokio::test]
-async fn a_followup_from_another_machine_learns_nothing_of_the_login() {
+async fn followup_from_other_machine_leaks_nothing() {
     let world = World::new();
     let alice = world.user("alice").await;
     let asked = register(&world.one, MACHINE, node_key(1), json!({})).await;
@@ -257,7 +257,7 @@ async fn a_followup_from_another_machine_learns_nothing_of_the_login() {
 }
 
 #[tokio::test]
-async fn a_rejected_login_says_so() {
+async fn rejected_login_returns_error() {
     let world = World::new();
     let asked = register(&world.one, MACHINE, node_key(1), json!({})).await;
     let id = login_id(&asked);
@@ -272,7 +272,7 @@ async fn a_rejected_login_says_so() {
 }
 
 #[tokio::test]
-async fn a_login_that_was_approved_without_a_node_starts_again() {
+async fn login_approved_without_node_restarts() {
     let world = World::new();
     let asked = register(&world.one, MACHINE, node_key(1), json!({})).await;
     world.write(Command::DecideLogin { auth_id: login_id(&asked), approve: true }).await;
@@ -293,7 +293,7 @@ async fn a_single_use_key_registers_exactly_one_node() {
 }
 
 #[tokio::test]
-async fn of_many_machines_that_use_a_single_use_key_at_once_one_gets_in() {
+async fn single_use_key_race_has_one_winner() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), false, false).await;
@@ -308,7 +308,7 @@ async fn of_many_machines_that_use_a_single_use_key_at_once_one_gets_in() {
 }
 
 #[tokio::test]
-async fn a_registration_that_is_repeated_registers_once() {
+async fn registration_is_idempotent() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), false, false).await;
@@ -319,7 +319,7 @@ async fn a_registration_that_is_repeated_registers_once() {
 }
 
 #[tokio::test]
-async fn a_client_that_comes_back_is_let_in_unchanged() {
+async fn reconnect_leaves_node_unchanged() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), false, false).await;
@@ -330,7 +330,7 @@ async fn a_client_that_comes_back_is_let_in_unchanged() {
 }
 
 #[tokio::test]
-async fn keys_that_do_not_let_in_say_why() {
+async fn rejected_keys_report_reason() {
     let world = World::new();
     let alice = world.user("alice").await;
     let malformed = "invalid pre auth key: expected \"hskey-auth-\", 12 characters, \"-\" and 64 characters, as \
@@ -355,7 +355,7 @@ async fn keys_that_do_not_let_in_say_why() {
 
 /// A container with `TS_AUTHKEY` restarts after its key was deleted, or with a key from another server.
 #[tokio::test]
-async fn a_machine_that_is_in_stays_in_whatever_became_of_its_key() {
+async fn logged_in_machine_ignores_invalid_key() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), false, false).await;
@@ -376,7 +376,7 @@ async fn a_machine_that_is_in_stays_in_whatever_became_of_its_key() {
 }
 
 #[tokio::test]
-async fn a_secret_that_clients_do_not_exchange_is_explained() {
+async fn oauth_secret_error_explains_fix() {
     let world = World::new();
     let secret = format!("hskey-client-0123456789ab-{}", "0".repeat(64));
     let answer = register(&world.one, MACHINE, node_key(1), with_key(&secret)).await;
@@ -384,7 +384,7 @@ async fn a_secret_that_clients_do_not_exchange_is_explained() {
 }
 
 #[tokio::test]
-async fn machines_join_and_come_back_while_a_replica_runs_the_release_before() {
+async fn registration_works_in_mixed_cluster() {
     let world = World::new();
     let old = Replica { command_format: 7, ..replica(2, 1) };
     world.cluster.add_silent(old.id);
@@ -407,7 +407,7 @@ async fn machines_join_and_come_back_while_a_replica_runs_the_release_before() {
 }
 
 #[tokio::test]
-async fn a_second_users_node_has_the_home_relay_of_its_machine_at_once() {
+async fn second_node_inherits_home_relay() {
     let world = World::new();
     let (alice, bob) = (world.user("alice").await, world.user("bob").await);
     let key = world.key(Owner::User(alice), false, false).await;
@@ -430,7 +430,7 @@ async fn a_second_users_node_has_the_home_relay_of_its_machine_at_once() {
 }
 
 #[tokio::test]
-async fn a_secret_that_does_not_match_its_prefix_is_an_invalid_key() {
+async fn wrong_secret_is_invalid_key() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), true, false).await;
@@ -440,7 +440,7 @@ async fn a_secret_that_does_not_match_its_prefix_is_an_invalid_key() {
 }
 
 #[tokio::test]
-async fn a_tagged_key_with_requested_tags_is_refused() {
+async fn tagged_key_rejects_requested_tags() {
     let world = World::new();
     let key = world.key(tags(&["tag:web"]), true, false).await;
     let mut more = with_key(&key);
@@ -452,7 +452,7 @@ async fn a_tagged_key_with_requested_tags_is_refused() {
 
 /// A container runs `up --authkey --advertise-tags` at every start.
 #[tokio::test]
-async fn a_machine_that_is_in_may_ask_for_tags_along_with_its_key() {
+async fn logged_in_machine_may_request_tags() {
     let world = World::new();
     let key = world.key(tags(&["tag:web"]), true, false).await;
     register(&world.one, MACHINE, node_key(1), with_key(&key)).await;
@@ -463,7 +463,7 @@ async fn a_machine_that_is_in_may_ask_for_tags_along_with_its_key() {
 }
 
 #[tokio::test]
-async fn a_client_that_wants_an_ephemeral_node_has_one_however_it_joins() {
+async fn ephemeral_flag_applies_to_all_methods() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), true, false).await;
@@ -477,7 +477,7 @@ async fn a_client_that_wants_an_ephemeral_node_has_one_however_it_joins() {
 }
 
 #[tokio::test]
-async fn a_tag_that_cannot_be_one_is_refused_before_anybody_is_asked() {
+async fn malformed_tag_is_rejected_before_login() {
     let world = World::new();
     for (tag, reason) in [
         ("server", "tag must start with the string 'tag:'"),
@@ -492,7 +492,7 @@ async fn a_tag_that_cannot_be_one_is_refused_before_anybody_is_asked() {
 
 /// With `Retry-After`, clients with capability version 147 or later show "rate limited" instead of the reason.
 #[tokio::test]
-async fn without_a_quorum_a_client_hears_the_reason_and_no_time_to_wait() {
+async fn no_quorum_returns_reason_without_delay() {
     let world = World::new();
     world.cluster.set_quorum(false);
     let answer = post(&world.one, MACHINE, "/machine/register", request(node_key(1), json!({"Version": 152}))).await;
@@ -502,7 +502,7 @@ async fn without_a_quorum_a_client_hears_the_reason_and_no_time_to_wait() {
 }
 
 #[tokio::test]
-async fn logging_out_expires_the_key_and_may_be_repeated() {
+async fn logout_expires_key_and_is_idempotent() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), true, false).await;
@@ -524,7 +524,7 @@ async fn logging_out_expires_the_key_and_may_be_repeated() {
 }
 
 #[tokio::test]
-async fn an_ephemeral_node_that_logs_out_is_gone_and_a_repetition_does_not_bring_it_back() {
+async fn ephemeral_logout_deletes_node_for_good() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), true, true).await;
@@ -539,7 +539,7 @@ async fn an_ephemeral_node_that_logs_out_is_gone_and_a_repetition_does_not_bring
 }
 
 #[tokio::test]
-async fn nobody_logs_out_or_takes_over_another_machines_node() {
+async fn cannot_log_out_or_take_over_other_node() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), true, false).await;
@@ -556,7 +556,7 @@ async fn nobody_logs_out_or_takes_over_another_machines_node() {
 }
 
 #[tokio::test]
-async fn an_expired_node_logs_in_anew_and_stays_the_same_node() {
+async fn reauthentication_keeps_same_node() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), false, false).await;
@@ -578,7 +578,7 @@ async fn an_expired_node_logs_in_anew_and_stays_the_same_node() {
 }
 
 #[tokio::test]
-async fn a_client_may_shorten_its_keys_life_and_never_lengthen_it() {
+async fn client_can_only_shorten_expiry() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), false, false).await;
@@ -595,7 +595,7 @@ async fn a_client_may_shorten_its_keys_life_and_never_lengthen_it() {
 }
 
 #[tokio::test]
-async fn a_flood_of_logins_from_one_address_is_told_to_wait() {
+async fn logins_are_limited_per_address() {
     let world = World::new();
     let mut answers: Vec<Answer> = Vec::new();
     for i in 0..2000_u16 {
@@ -618,7 +618,7 @@ async fn a_flood_of_logins_from_one_address_is_told_to_wait() {
 }
 
 #[tokio::test]
-async fn every_answer_has_all_seven_keys_and_nothing_to_escape() {
+async fn responses_have_all_fields_and_no_escapes() {
     let world = World::new();
     let command = Command::CreateUser {
         name: "alice".into(),
@@ -644,7 +644,7 @@ async fn every_answer_has_all_seven_keys_and_nothing_to_escape() {
 }
 
 #[tokio::test]
-async fn requests_that_cannot_be_read_are_refused_and_change_nothing() {
+async fn malformed_requests_change_nothing() {
     let world = World::new();
     let index = world.cluster.view().index();
     let old = request(node_key(1), json!({"Version": 112}));
@@ -659,7 +659,7 @@ async fn requests_that_cannot_be_read_are_refused_and_change_nothing() {
 }
 
 #[tokio::test]
-async fn a_new_nodes_address_is_from_its_policys_pool() {
+async fn new_node_uses_policy_ip_pool() {
     let world = World::new();
     let alice = world.user("alice").await;
     let text = r#"{"nodeAttrs": [{"target": ["alice@"], "ipPool": ["100.81.0.0/16"]}]}"#.to_owned();

@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_fast_hash_derives_the_keys_of_the_portable_one() {
+    fn fast_hash_matches_portable_hash() {
         let derive = |resolver: &dyn CryptoResolver| {
             let [mut one, mut other] = [[0; 32]; 2];
             let mut hash = resolver.resolve_hash(&HashChoice::Blake2s).unwrap();

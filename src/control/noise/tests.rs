@@ -32,7 +32,7 @@ fn bytes(count: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_client_that_knows_the_key_gets_in_and_is_known() {
+fn handshake_authenticates_machine_key() {
     let (server, machine) = (PrivateKey::generate(), PrivateKey::generate());
     let client = Initiator::new(&machine, &server.public(), 142);
     let accepted = respond(&server, &client.initiation).unwrap();
@@ -43,7 +43,7 @@ fn a_client_that_knows_the_key_gets_in_and_is_known() {
 }
 
 #[test]
-fn a_client_with_another_servers_key_hears_so() {
+fn wrong_server_key_is_reported() {
     let (server, machine) = (PrivateKey::generate(), PrivateKey::generate());
     let client = Initiator::new(&machine, &PrivateKey::generate().public(), 142);
     let error = respond(&server, &client.initiation).unwrap_err();
@@ -55,7 +55,7 @@ fn a_client_with_another_servers_key_hears_so() {
 }
 
 #[test]
-fn the_version_is_part_of_what_is_authenticated() {
+fn version_is_authenticated() {
     let server = PrivateKey::generate();
     let mut client = Initiator::new(&PrivateKey::generate(), &server.public(), 142);
     client.initiation[1] += 1;
@@ -63,7 +63,7 @@ fn the_version_is_part_of_what_is_authenticated() {
 }
 
 #[test]
-fn an_old_client_hears_what_it_needs() {
+fn old_client_gets_version_error() {
     let server = PrivateKey::generate();
     let client = Initiator::new(&PrivateKey::generate(), &server.public(), 112);
     let error = respond(&server, &client.initiation).unwrap_err();
@@ -71,7 +71,7 @@ fn an_old_client_hears_what_it_needs() {
 }
 
 #[test]
-fn malformed_initiations_are_refused_without_harm() {
+fn malformed_initiations_are_rejected() {
     let server = PrivateKey::generate();
     let good = Initiator::new(&PrivateKey::generate(), &server.public(), 142).initiation;
     for length in 0..good.len() {
@@ -88,7 +88,7 @@ fn malformed_initiations_are_refused_without_harm() {
 }
 
 #[tokio::test]
-async fn records_count_in_big_endian() {
+async fn nonces_are_big_endian() {
     let (mut raw, io) = duplex(1 << 20);
     let mut stream = NoiseStream::new(io, &ONE_WAY, &[]);
     for counter in 0..300_u64 {
@@ -104,7 +104,7 @@ async fn records_count_in_big_endian() {
 }
 
 #[tokio::test]
-async fn large_writes_arrive_whole_through_a_small_pipe() {
+async fn large_writes_survive_small_pipe() {
     let (mut a, mut b) = pair(777);
     let sent = bytes(1_000_000);
     let (there, back) = (sent.clone(), sent.clone());
@@ -124,7 +124,7 @@ async fn large_writes_arrive_whole_through_a_small_pipe() {
 }
 
 #[tokio::test]
-async fn small_writes_share_a_record_and_large_ones_fill_theirs() {
+async fn writes_are_packed_into_records() {
     let (mut raw, io) = duplex(1 << 20);
     let mut stream = NoiseStream::new(io, &ONE_WAY, b"first");
     for _ in 0..10 {
@@ -148,7 +148,7 @@ async fn small_writes_share_a_record_and_large_ones_fill_theirs() {
 }
 
 #[tokio::test]
-async fn nothing_is_buffered_without_bound_for_a_reader_that_does_not_read() {
+async fn write_buffer_is_bounded() {
     let (mut a, _b) = pair(64);
     let mut written = 0;
     let data = bytes(10_000);
@@ -175,7 +175,7 @@ async fn empty_records_are_legal() {
 }
 
 #[tokio::test]
-async fn a_record_that_was_changed_kills_both_directions() {
+async fn tampered_record_breaks_both_directions() {
     for position in 3..3 + 5 + 16 {
         let (mut raw, io) = duplex(1 << 16);
         let mut stream = NoiseStream::new(io, &ONE_WAY, &[]);
@@ -191,7 +191,7 @@ async fn a_record_that_was_changed_kills_both_directions() {
 }
 
 #[tokio::test]
-async fn a_record_that_is_repeated_or_left_out_is_noticed() {
+async fn replayed_or_dropped_record_is_detected() {
     for frames in [[0, 0], [0, 2]] {
         let (mut raw, io) = duplex(1 << 16);
         let mut stream = NoiseStream::new(io, &ONE_WAY, &[]);
@@ -204,7 +204,7 @@ async fn a_record_that_is_repeated_or_left_out_is_noticed() {
 }
 
 #[tokio::test]
-async fn frames_too_long_too_short_or_of_another_type_are_fatal() {
+async fn invalid_frame_headers_are_fatal() {
     for header in [[4, 0x0f, 0xfe], [4, 0xff, 0xff], [4, 0, 15], [4, 0, 0], [1, 0, 96], [3, 0, 20]] {
         let (mut raw, io) = duplex(1 << 16);
         let mut stream = NoiseStream::new(io, &ONE_WAY, &[]);
@@ -220,7 +220,7 @@ async fn frames_too_long_too_short_or_of_another_type_are_fatal() {
 }
 
 #[tokio::test]
-async fn an_end_inside_a_frame_is_an_error_and_between_frames_is_none() {
+async fn eof_is_error_only_inside_frame() {
     let frame = record(1, 0, b"hello");
     for cut in 0..frame.len() {
         let (mut raw, io) = duplex(1 << 16);
