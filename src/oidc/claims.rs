@@ -328,7 +328,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn truth_has_many_forms() {
+    fn parses_boolean_claim_variants() {
         for value in
             [json!(true), json!("true"), json!("True"), json!(" TRUE "), json!(1), json!(1.0), json!("1"), json!("yes")]
         {
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn google_may_leave_out_the_scheme_and_nobody_else() {
+    fn only_google_may_omit_issuer_scheme() {
         let user = |said: &str, issuer: &str| {
             let token = serde_json::json!({"iss": said, "aud": "qs", "exp": 2, "nonce": "n", "sub": "7"}).to_string();
             let expected =

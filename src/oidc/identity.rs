@@ -45,7 +45,7 @@ mod tests {
     use super::provider_id;
 
     #[test]
-    fn an_identity_is_written_as_headscale_writes_it() {
+    fn provider_id_matches_headscale() {
         for (issuer, subject, expected) in [
             ("https://id.example.com", "7", "https://id.example.com/7"),
             ("https://id.example.com/realms/x/", "7", "https://id.example.com/realms/x/7"),

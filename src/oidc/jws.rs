@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_of_another_implementation_are_read_with_each_algorithm() {
+    fn verifies_vectors_for_each_algorithm() {
         let (keys, vectors) = vectors();
         let tokens = vectors["tokens"].as_object().unwrap();
         assert_eq!(tokens.len(), 9);
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_does_not_say_itself_how_it_is_checked() {
+    fn rejects_unsafe_and_malformed_tokens() {
         let (keys, vectors) = vectors();
         let verify = |name: &str| keys.verify(vectors[name].as_str().unwrap(), |_| true);
         assert_eq!(verify("none"), Err(TokenError::Algorithm("none".into())));
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_for_encryption_and_of_unknown_kinds_are_left_out() {
+    fn skips_encryption_and_malformed_keys() {
         let json =
             br#"{"keys":[{"kty":"RSA","use":"enc"},{"kty":"RSA","kid":7},{"kty":"oct"},{"kty":"RSA","kid":"a"}]}"#;
         assert_eq!(KeySet::parse(json).unwrap().0.len(), 2);

@@ -574,7 +574,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_replica_of_0_1_0_sealed_is_read_and_written_the_same() {
+    fn sealed_state_is_compatible_with_0_1_0() {
         let id = AuthId::generate();
         for (kind, purpose) in
             [("r", LoginPurpose::Registration(id.clone())), ("s", LoginPurpose::SshSession(id.clone()))]
