@@ -138,7 +138,7 @@ fn status(frames: &[(u8, u32, Vec<u8>)]) -> String {
 }
 
 #[test]
-fn the_requests_of_rfc_7541_appendix_c4_are_decoded() {
+fn decodes_rfc_7541_appendix_c4() {
     let mut decoder = hpack::Decoder::default();
     let mut decode = |text| fields(&mut decoder, &hex::decode(text).unwrap()).unwrap().join(" ");
     let first = ":method=GET :scheme=http :path=/ :authority=www.example.com";
@@ -164,7 +164,7 @@ fn invalid_header_blocks_are_refused() {
 }
 
 #[test]
-fn entries_leave_the_table_when_it_is_full_or_made_smaller() {
+fn table_evicts_when_full_or_shrunk() {
     let mut decoder = hpack::Decoder::default();
     for name in ["a", "b", "c"] {
         let mut entry = block(&[(name, &"x".repeat(2000))]);
@@ -177,7 +177,7 @@ fn entries_leave_the_table_when_it_is_full_or_made_smaller() {
 }
 
 #[test]
-fn a_new_entry_shares_the_name_that_it_takes_from_the_table() {
+fn indexed_names_are_not_copied() {
     let mut entry = block(&[(&"n".repeat(4000), "")]);
     entry[0] = 0x40;
     // Each pair of bytes adds an entry with the name of the newest one, and an empty value.
@@ -192,7 +192,7 @@ proptest! {
 
     /// hyper's client uses Huffman coding, and uses the dynamic table until it receives the server's settings.
     #[test]
-    fn headers_and_bodies_of_concurrent_requests_come_back_unchanged(
+    fn concurrent_requests_round_trip(
         requests in prop::collection::vec((prop::collection::vec(prop_oneof![33..127_u8, 128..=255_u8], 0..600), 0..70_000_usize), 1..6),
         window in 300..100_000_u32,
     ) {
@@ -214,7 +214,7 @@ proptest! {
 }
 
 #[tokio::test]
-async fn a_client_may_send_more_than_its_first_window_over_time() {
+async fn receive_window_is_replenished() {
     let mut sender = hyper_client(serve(&Echo::default(), &PATIENT).0, 1 << 20).await;
     for _ in 0..4 {
         let response = sender.send_request(post("/echo", vec![1; MAX_BODY])).await.unwrap();
@@ -223,7 +223,7 @@ async fn a_client_may_send_more_than_its_first_window_over_time() {
 }
 
 #[tokio::test]
-async fn a_response_that_is_not_read_is_not_produced_and_delays_no_other() {
+async fn unread_response_applies_backpressure() {
     let echo = Echo::default();
     let mut sender = hyper_client(serve(&echo, &PATIENT).0, 10_000).await;
     let _unread = sender.send_request(post("/endless", "")).await.unwrap();
@@ -236,7 +236,7 @@ async fn a_response_that_is_not_read_is_not_produced_and_delays_no_other() {
 }
 
 #[test]
-fn a_window_that_settings_made_negative_has_to_be_refilled_first() {
+fn negative_window_blocks_sending() {
     let mut raw = Raw::new(&Echo::default());
     let window =
         |size: u32| bytes(SETTINGS, 0, 0, &[&INITIAL_WINDOW_SIZE.to_be_bytes()[..], &size.to_be_bytes()].concat());
@@ -249,7 +249,7 @@ fn a_window_that_settings_made_negative_has_to_be_refilled_first() {
 }
 
 #[test]
-fn padding_priorities_continuations_trailers_and_unknown_frames_are_accepted() {
+fn optional_frame_features_are_accepted() {
     let head = head("/echo");
     let input = [
         bytes(0x77, 0xff, 9, b"extension"),
@@ -264,7 +264,7 @@ fn padding_priorities_continuations_trailers_and_unknown_frames_are_accepted() {
 }
 
 #[test]
-fn violations_of_the_protocol_end_the_connection() {
+fn protocol_violations_close_connection() {
     let unfinished = bytes(HEADERS, 0, 1, &[]);
     for (input, code) in [
         (bytes(DATA, 0, 0, b"x"), ErrorCode::Protocol),
@@ -287,7 +287,7 @@ fn violations_of_the_protocol_end_the_connection() {
 }
 
 #[test]
-fn a_malformed_request_ends_only_its_stream() {
+fn malformed_request_resets_only_its_stream() {
     let (method, scheme, path) = ((":method", "GET"), (":scheme", "https"), (":path", "/"));
     let mut raw = Raw::new(&Echo::default());
     let malformed: [&[_]; 8] = [
@@ -308,7 +308,7 @@ fn a_malformed_request_ends_only_its_stream() {
 }
 
 #[test]
-fn headers_count_by_their_decoded_size() {
+fn header_limit_uses_decoded_size() {
     let mut entry = block(&[("x", &"y".repeat(4000))]);
     entry[0] = 0x40;
     let block = [head("/echo"), entry, vec![0xbe; 10_000]].concat();
@@ -317,7 +317,7 @@ fn headers_count_by_their_decoded_size() {
 }
 
 #[test]
-fn requests_beyond_the_limit_are_refused_and_a_reset_drops_its_handler() {
+fn stream_limit_holds_and_reset_frees_slot() {
     let echo = Echo::default();
     let mut raw = Raw::new(&echo);
     let last = 2 * MAX_REQUESTS as u32 + 1;
@@ -330,7 +330,7 @@ fn requests_beyond_the_limit_are_refused_and_a_reset_drops_its_handler() {
 }
 
 #[test]
-fn a_client_that_only_opens_and_resets_streams_is_sent_away() {
+fn rapid_reset_closes_connection() {
     // A zero window increment makes the server reset the stream.
     for kind in [RST_STREAM, WINDOW_UPDATE] {
         let mut raw = Raw::new(&Echo::default());
@@ -357,7 +357,7 @@ fn incomplete_bodies_are_limited_in_size_and_time() {
 }
 
 #[tokio::test]
-async fn a_body_that_does_not_arrive_is_answered_at_its_timeout() {
+async fn missing_body_times_out() {
     let (mut io, _served) = serve(&Echo::default(), &Timeouts { body: SHORT, ..PATIENT });
     let begun = Instant::now();
     io.write_all(&[greeting(), open(1, "/echo", 0)].concat()).await.unwrap();
@@ -369,7 +369,7 @@ async fn a_body_that_does_not_arrive_is_answered_at_its_timeout() {
 }
 
 #[tokio::test]
-async fn a_silent_client_is_dropped_and_one_that_answers_pings_stays() {
+async fn pings_drop_only_silent_clients() {
     let cases = [
         (PREFACE[..23].to_vec(), &Timeouts { preface: SHORT, ..PATIENT }, "the start of HTTP/2"),
         (greeting(), &Timeouts { ping_interval: SHORT, ping: SHORT, ..PATIENT }, "the answer to a ping"),
@@ -387,14 +387,14 @@ async fn a_silent_client_is_dropped_and_one_that_answers_pings_stays() {
 }
 
 #[tokio::test]
-async fn a_client_that_sends_pings_without_reading_the_answers_is_not_read_any_more() {
+async fn ping_flood_pauses_reading() {
     let (mut io, _served) = serve(&Echo::default(), &PATIENT);
     let flood = [greeting(), bytes(PING, 0, 0, &[0; 8]).repeat(10_000)].concat();
     assert!(timeout(Duration::from_secs(1), io.write_all(&flood)).await.is_err());
 }
 
 #[tokio::test]
-async fn a_closing_connection_refuses_requests_and_waits_only_briefly_for_responses() {
+async fn graceful_shutdown_drains_with_timeout() {
     let mut raw = Raw::new(&Echo::default());
     raw.send(&open(1, "/echo", 0)).unwrap();
     raw.0.go_away(ErrorCode::NoError, "");
@@ -433,7 +433,7 @@ fn fuzz_http_frames() {
 }
 
 #[test]
-fn a_ping_that_the_handler_wants_follows_the_responses() {
+fn requested_ping_follows_responses() {
     let mut protocol = Protocol::new(Echo { wants_ping: true, ..Echo::default() }, &[], LONG);
     protocol.receive(&mut &[greeting(), open(1, "/echo", END_STREAM)].concat()[..]).unwrap();
     let mut cx = Context::from_waker(Waker::noop());
