@@ -218,7 +218,7 @@ impl<'a> Refresher<'a> {
             return fail(&"the new token is too large");
         };
         if is_rotated {
-            // The old token is no longer valid, and everything below can fail or take long.
+            // The old token is no longer valid, and everything below can fail or be slow.
             let rotated = RefreshToken { sealed: next.sealed.clone(), ..stored.clone() };
             self.store(user, &stored, Some(rotated.clone()), |known| known.access.clone()).await;
             stored = rotated;
@@ -315,7 +315,7 @@ pub(super) fn tokens_of<'s>(
     state.refresh_tokens().filter(move |(user, token)| token.issuer == via.rules.issuer && is_enabled(*user))
 }
 
-/// Counts the new refusals and the confirmations. A user who is refused again is no evidence about the provider.
+/// Counts the new refusals and the confirmations. Repeated refusals are not evidence of a provider fault.
 fn tally(attempts: &Attempts) -> (usize, usize) {
     let refused = attempts.values().filter(|it| matches!(it, Attempt::Refused(user) if user.token.grace.is_none()));
     (refused.count(), attempts.values().filter(|it| matches!(it, Attempt::Confirmed)).count())

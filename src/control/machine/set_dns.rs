@@ -49,7 +49,7 @@ struct SetDnsRequest {
     value: String,
 }
 
-/// Returns an empty object after the record was published. Clients show 200 characters of an error.
+/// Returns an empty object once the record is published. Clients truncate errors to 200 characters.
 pub(super) async fn endpoint(
     State(publisher): State<Arc<Publisher>>,
     Extension(peer): Extension<ClientMachine>,
