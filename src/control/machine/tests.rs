@@ -281,7 +281,7 @@ async fn login_approved_without_node_restarts() {
 }
 
 #[tokio::test]
-async fn a_single_use_key_registers_exactly_one_node() {
+async fn single_use_key_registers_one_node() {
     let world = World::new();
     let alice = world.user("alice").await;
     let key = world.key(Owner::User(alice), false, false).await;
