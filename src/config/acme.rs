@@ -1,38 +1,38 @@
-//! `tls_letsencrypt_*` and `acme_*`: a certificate that the cluster gets by itself.
+//! Settings for obtaining a certificate automatically (`tls_letsencrypt_*` and `acme_*`).
 
 use quorumscale_util::sensitive::Sensitive;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// A certificate from a CA that speaks ACME (RFC 8555), such as Let's Encrypt.
+/// Settings for an ACME (RFC 8555) CA, such as Let's Encrypt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acme {
-    /// The one name that it is for, in lower case.
+    /// The certificate's only host name, in lowercase.
     pub host_name: String,
     /// The URL of the CA's directory.
     pub directory: String,
-    /// Whom the CA may write to.
+    /// The contact address for the ACME account.
     pub email: Option<String>,
-    /// For a CA that only knows its customers; `None`: anybody may have an account.
+    /// Credentials for a CA that requires external account binding.
     pub external_account: Option<ExternalAccount>,
     pub challenge: AcmeChallenge,
-    /// Where Headscale kept its certificate.
+    /// Headscale's certificate cache directory.
     pub cache_dir: PathBuf,
 }
 
-/// `acme_eab_kid` and `acme_eab_hmac_key`: what binds the account at the CA to one that its customer has there
-/// (RFC 8555, section 7.3.4).
+/// Binds the ACME account to an existing account with the CA (RFC 8555, section 7.3.4). Set by `acme_eab_kid` and
+/// `acme_eab_hmac_key`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExternalAccount {
     pub key_id: String,
     pub hmac_key: Sensitive<Vec<u8>>,
 }
 
-/// How the CA sees that the name is ours.
+/// The challenge that proves control of the host name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AcmeChallenge {
-    /// HTTP-01: it asks port 80, which is this listener, or is led to it.
+    /// HTTP-01. The CA connects to port 80, which must reach this listener.
     Http(SocketAddr),
-    /// TLS-ALPN-01: it asks port 443, which is the main listener, or is led to it.
+    /// TLS-ALPN-01. The CA connects to port 443, which must reach the main listener.
     TlsAlpn,
 }

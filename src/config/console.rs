@@ -1,6 +1,7 @@
-//! `console`: the web console.
+//! Settings for the web console.
 
-/// Whether browsers are served the console. `console.admins` and `console.viewers` are in [`Oidc::roles`](super::Oidc::roles).
+/// Controls whether the console is served. `console.admins` and `console.viewers` are stored in
+/// [`Oidc::roles`](super::Oidc::roles).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Console {
     pub enabled: bool,

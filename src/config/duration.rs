@@ -1,26 +1,26 @@
-//! Durations as people write them: Go's (`1h30m`, `1.5s`, `250ms`) and
-//! Prometheus's (`90d`, `1y2w`), which Headscale uses for keys' lifetimes.
+//! Parses and formats durations in Go syntax (`1h30m`, `1.5s`, `250ms`) and in Prometheus syntax (`90d`, `1y2w`), which
+//! Headscale uses for key lifetimes.
 
 use std::time::Duration;
 
-/// A text is no duration.
+/// An error parsing a duration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DurationError {
-    /// Headscale's words.
+    /// The input is empty. The message matches Headscale's.
     #[error("empty duration string")]
     Empty,
-    /// Headscale's words.
+    /// The input is malformed. The message matches Headscale's.
     #[error("not a valid duration string: {0:?}")]
     Invalid(String),
-    /// A number without a unit, which Go would take as nanoseconds.
+    /// A number without a unit, which Go would interpret as nanoseconds.
     #[error("duration {0:?} has no unit: write for example \"{0}s\"")]
     NoUnit(String),
-    /// More than about 292 years, Go's longest.
+    /// The value exceeds Go's maximum of about 292 years.
     #[error("duration out of range")]
     Range,
 }
 
-/// Go's longest duration, in nanoseconds.
+/// Go's maximum duration, in nanoseconds.
 const LONGEST: u128 = i64::MAX as u128;
 
 const DAY: u128 = 24 * 3600 * 1_000_000_000;
@@ -60,7 +60,7 @@ pub fn prometheus(text: &str) -> Result<Duration, DurationError> {
     from_nanos(nanos)
 }
 
-/// Parses Go's form, which is not negative here: numbers with optional fractions, each with a unit; or `0`.
+/// Parses a non-negative Go duration: `0`, or a sequence of decimal numbers that each have a unit.
 pub fn go(text: &str) -> Result<Duration, DurationError> {
     match text {
         "" => return Err(DurationError::Empty),
@@ -88,7 +88,7 @@ pub fn go(text: &str) -> Result<Duration, DurationError> {
     from_nanos(nanos)
 }
 
-/// As Go prints it for whole seconds and milliseconds: `1h30m0s`, `250ms`.
+/// Formats a duration like Go, with millisecond precision: `1h30m0s`, `250ms`.
 pub fn display(duration: Duration) -> String {
     let (seconds, millis) = (duration.as_secs(), duration.subsec_millis());
     match (seconds, millis) {
@@ -105,7 +105,7 @@ pub fn display(duration: Duration) -> String {
     }
 }
 
-/// As Prometheus prints it: `180d`, `1d12h`, `0s`.
+/// Formats a duration like Prometheus: `180d`, `1d12h`, `0s`.
 pub fn display_prometheus(duration: Duration) -> String {
     let (seconds, millis) = (duration.as_secs(), duration.subsec_millis().into());
     let (days, hours, minutes) = (seconds / 86400, seconds / 3600 % 24, seconds / 60 % 60);
@@ -119,14 +119,14 @@ fn split_at(text: &str, end: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(end).unwrap_or(text.len()))
 }
 
-/// `1.25` times `size`, exactly as far as `size` allows.
+/// Multiplies a decimal such as `1.25` by `size`, rounding down.
 fn decimal(number: &str, size: u128) -> Option<u128> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
         return None;
     }
     let whole: u128 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
-    // Digits beyond a billionth of an hour are below a nanosecond.
+    // Further digits are below nanosecond precision.
     let fraction = &fraction[..fraction.len().min(18)];
     let part: u128 = if fraction.is_empty() { 0 } else { fraction.parse().ok()? };
     let part = part.saturating_mul(size) / 10u128.pow(fraction.len() as u32);

@@ -1,32 +1,32 @@
-//! `config-example.yaml`, read for what it says of each key: comments above a key are what the key means.
+//! Extracts the documentation for each key from the comments in `config-example.yaml`.
 
 use super::keys;
 
-/// The file, as it lies in the project and in packages.
+/// The example file, as shipped in the repository and in packages.
 pub const TEXT: &str = include_str!("../../config-example.yaml");
 
-/// What the example says of one key.
+/// The documentation for one key.
 #[derive(Debug)]
 pub(super) struct ExampleEntry {
     pub(super) path: String,
-    /// The comment above it, as one paragraph, without what it says of the default.
+    /// The comment above the key as a single paragraph, excluding any note about the default.
     pub(super) meaning: String,
-    /// As the file has it.
+    /// The value as written in the file.
     pub(super) value: String,
-    /// What the comment says of the default; `None`: the value is the default.
+    /// The default described in the comment, or `None` if `value` is the default.
     pub(super) default: Option<String>,
 }
 
-/// The keys in the file's order, those in comments too. Keys that follow each other without a comment share the one above.
+/// Returns the keys in file order, including commented-out ones. Consecutive keys share the comment above them.
 pub(super) fn entries() -> Vec<ExampleEntry> {
     let mut found = Vec::new();
-    // The sections that the line is in, with their indentation.
+    // The enclosing sections and their indentation.
     let mut sections: Vec<(usize, String)> = Vec::new();
     let (mut comment, mut comment_is_used) = (String::new(), false);
     for line in TEXT.lines() {
         let (indent, text) = without_comment_sign(line);
         let Some((path, value)) = key(&mut sections, indent, text) else {
-            // What begins with a dash is an item of the list above.
+            // A leading dash marks an item of the preceding list.
             if line.trim_start().starts_with('#') && !text.starts_with("- ") {
                 if std::mem::take(&mut comment_is_used) {
                     comment.clear();
@@ -40,13 +40,13 @@ pub(super) fn entries() -> Vec<ExampleEntry> {
         if keys::find(&path).is_some() {
             found.push(entry(path, value, &comment));
         }
-        // The next comment is another one; without one, the key below is meant as well, or the first of the section.
+        // The comment also applies to the following keys, until a new comment starts.
         comment_is_used = true;
     }
     found
 }
 
-/// `#   id: 1` is at the place at which it would be without the sign, of which there may be several.
+/// Strips any comment markers from a line such as `#   id: 1` and returns the resulting indentation and text.
 fn without_comment_sign(line: &str) -> (usize, &str) {
     let text = line.trim_start();
     let indent = line.len() - text.len();
@@ -59,7 +59,7 @@ fn without_comment_sign(line: &str) -> (usize, &str) {
     }
 }
 
-/// The path and value of a line that has a known key, or begins a section.
+/// Returns the path and value if the line sets a known key or starts a section.
 fn key<'a>(sections: &mut Vec<(usize, String)>, indent: usize, text: &'a str) -> Option<(String, &'a str)> {
     let (name, value) = text.split_once(':')?;
     if name.is_empty() || !name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_') {
@@ -78,7 +78,7 @@ fn key<'a>(sections: &mut Vec<(usize, String)>, indent: usize, text: &'a str) ->
 
 fn entry(path: String, value: &str, comment: &str) -> ExampleEntry {
     let value = value.to_owned();
-    // "(default: the address in peers)", or a sentence that begins with "Default:".
+    // Match "(default: the address in peers)" or a sentence that starts with "Default:".
     let said = comment.split_once("(default: ").and_then(|(before, rest)| Some((before, rest.split_once(')')?)));
     let sentence = || {
         let (before, rest) = comment.split_once("Default: ")?;

@@ -1,5 +1,5 @@
-//! What an import needs of Headscale's own configuration. Keys of features that are not here
-//! do not matter for that, so nothing else is looked at.
+//! Reads the parts of a Headscale configuration that an import needs. All other keys are ignored, including those for
+//! unsupported features.
 
 use super::build::general;
 use super::load::{Environment, LoadError, origin};
@@ -10,28 +10,28 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Headscale's configuration, as far as its data means nothing without it.
+/// The settings needed to interpret Headscale's data.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HeadscaleConfig {
-    /// What its clients know it by, as it is written.
+    /// The URL that clients connect to, as written in the file.
     pub server_url: String,
     pub prefixes: Prefixes,
     pub node: NodeRules,
-    /// For how long a login through its provider holds in 0.28, as it is written there; `None`: there is no provider,
-    /// its tokens say it, it is for ever, or `node.expiry` is there, which says it for all releases after that.
+    /// The OIDC login lifetime in Headscale 0.28, as written in the file. `None` if there is no provider, the expiry
+    /// comes from tokens, logins never expire, or `node.expiry`, which replaces it in later releases, is set.
     pub provider_expiry: Option<String>,
-    /// `randomize_client_port`, which 0.28 has.
+    /// `randomize_client_port` from Headscale 0.28.
     pub randomize_client_port: bool,
-    /// Without a trailing dot.
+    /// The MagicDNS domain, without a trailing dot.
     pub base_domain: String,
     pub noise_private_key_path: Option<PathBuf>,
     pub policy: HeadscalePolicy,
     pub database: HeadscaleDatabase,
-    /// Those of [`DIFFERING`] that the file does not set.
+    /// The keys in [`DIFFERING`] that the file does not set.
     unset: Vec<&'static str>,
 }
 
-/// Keys that have another default in 0.30 than in the releases before.
+/// Keys whose default changed in Headscale 0.30.
 const DIFFERING: [&str; 5] = [
     "prefixes.v4",
     "prefixes.v6",
@@ -41,7 +41,7 @@ const DIFFERING: [&str; 5] = [
 ];
 
 impl HeadscaleConfig {
-    /// What the same file means to 0.30.
+    /// Applies Headscale 0.30's defaults to unset keys.
     pub fn as_of_0_30(mut self) -> Self {
         let is_unset = |key: &str| self.unset.contains(&key);
         if is_unset("prefixes.v4") {
@@ -60,38 +60,38 @@ impl HeadscaleConfig {
     }
 }
 
-/// Where its policy is.
+/// Where Headscale stores its policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HeadscalePolicy {
     Database,
-    /// `None`: it has none, and allows everything.
+    /// A policy file. `None` means that there is no policy and all traffic is allowed.
     File(Option<PathBuf>),
 }
 
-/// Where its data is.
+/// Where Headscale stores its data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HeadscaleDatabase {
-    /// `None`: the file does not say.
+    /// The path of the SQLite database, if configured.
     Sqlite(Option<PathBuf>),
     Postgres(HeadscalePostgres),
 }
 
-/// Its PostgreSQL server, and how it is let in.
+/// Connection settings for Headscale's PostgreSQL database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeadscalePostgres {
-    /// A name, an address, or the directory of a socket.
+    /// A host name, IP address or socket directory.
     pub host: String,
-    /// `None`: the usual one.
+    /// `None` selects the default port.
     pub port: Option<u16>,
-    /// The database's.
+    /// The database name.
     pub name: String,
     pub user: String,
     pub password: Sensitive<String>,
-    /// Whether it is spoken to by TLS only.
+    /// Whether TLS is required.
     pub tls: bool,
 }
 
-/// Reads the file; not this process's environment, which is not Headscale's.
+/// Loads a Headscale configuration file. Ignores environment variables, since ours are not Headscale's.
 pub fn load_headscale(file: &Path) -> Result<HeadscaleConfig, LoadError> {
     let nothing = Environment { env: BTreeMap::new(), directories: Vec::new(), root: false, package: None };
     let mut reader = Reader::open(Some(file.to_owned()), &nothing)?;
@@ -111,7 +111,7 @@ pub fn load_headscale(file: &Path) -> Result<HeadscaleConfig, LoadError> {
     if problems.is_empty() { Ok(config) } else { Err(LoadError::Values { origin: origin(Some(file)), problems }) }
 }
 
-/// 0.28 has a default for it.
+/// Returns the OIDC login lifetime, which defaults to 180 days in Headscale 0.28.
 fn provider_expiry(reader: &mut Reader) -> Option<String> {
     let has_provider = reader.non_empty("oidc.issuer").is_some();
     let by_token = reader.boolean("oidc.use_expiry_from_token").unwrap_or(false);
@@ -120,7 +120,7 @@ fn provider_expiry(reader: &mut Reader) -> Option<String> {
     (has_provider && !by_token && !is_for_ever && !reader.is_set("node.expiry")).then_some(expiry)
 }
 
-/// A file is what Headscale takes unless it is told otherwise.
+/// Returns the policy source. Headscale defaults to file mode.
 fn policy(reader: &mut Reader) -> HeadscalePolicy {
     match reader.non_empty("policy.mode").as_deref() {
         Some("database" | "db") => HeadscalePolicy::Database,
@@ -135,7 +135,7 @@ fn database(reader: &mut Reader) -> HeadscaleDatabase {
     }
 }
 
-/// 0.30 has defaults for paths that releases before need.
+/// Reads a path that is required before Headscale 0.30, falling back to 0.30's default.
 fn path(reader: &mut Reader, key: &str, default: &str) -> Option<PathBuf> {
     if reader.is_set(key) { reader.path(key) } else { Some(default.into()) }
 }
@@ -145,18 +145,18 @@ fn postgres(reader: &mut Reader) -> HeadscalePostgres {
     let mut text = |key: &str| reader.text(&format!("database.postgres.{key}")).unwrap_or_default();
     HeadscalePostgres {
         host: text("host"),
-        // An empty one, and 0, is the usual one.
+        // An empty value or 0 selects the default port.
         port: text("port").parse().ok().filter(|port| *port != 0),
         name: text("name"),
         user: text("user"),
         password: password(text("pass"), &directory),
-        // A flag, or a mode of libpq's.
+        // Either a boolean or a libpq SSL mode.
         tls: matches!(text("ssl").as_str(), "true" | "require" | "verify-ca" | "verify-full"),
     }
 }
 
-/// The password itself, or `file:` and the path of a file that has it. One that is not on this machine leaves it to
-/// whoever imports to give the password.
+/// Resolves a password given inline or as `file:PATH`. If the file is unreadable, the password is empty and the user
+/// must supply it for the import.
 fn password(text: String, directory: &Path) -> Sensitive<String> {
     let text = Sensitive::new(text);
     match text.strip_prefix("file:").map(|path| std::fs::read_to_string(directory.join(path)).unwrap_or_default()) {

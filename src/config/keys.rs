@@ -1,39 +1,38 @@
-//! Every key that is known, and what becomes of it.
+//! The known configuration keys and their support status.
 
 use super::settings::{Kind, Setting};
 use std::sync::LazyLock;
 
-/// A key of the configuration.
+/// A configuration key.
 #[derive(Clone, Copy)]
 pub(super) struct Key {
-    /// In lower case, with dots.
+    /// The dotted path, in lowercase.
     pub(super) path: &'static str,
     pub(super) status: Status,
 }
 
-/// What becomes of a key that is set.
+/// How a key is handled when it is set.
 #[derive(Clone, Copy)]
 pub(super) enum Status {
-    /// It works.
+    /// Supported.
     Works,
-    /// It works, and its value is a map, which the environment writes as JSON.
+    /// Supported. The value is a map, which is written as JSON in an environment variable.
     WorksAsMap,
-    /// It has no meaning here, and does no harm: one line says why.
+    /// Ignored because it doesn't apply to this server. The reason is logged.
     Harmless(&'static str),
-    /// What it asks for is not there, and a tailnet does without it: a file that wants
-    /// something else than these is warned.
+    /// An optional feature that is not implemented. Any value other than `defaults` causes a warning.
     Missing {
         why: &'static str,
         /// Headscale's default, and the value in its example file.
         defaults: &'static [&'static str],
     },
-    /// It has another name now, and stops the start unless that is set too.
+    /// Renamed. Startup fails unless the new key is also set.
     Renamed(&'static str),
-    /// As [`Status::Renamed`], but it still works while the new one is not set.
+    /// Like [`Status::Renamed`], but still honored if the new key is unset.
     Alias(&'static str),
-    /// Headscale 0.30's name of this key: both work.
+    /// The name that Headscale 0.30 uses for the given key. Both are accepted.
     OtherName(&'static str),
-    /// It is gone: it stops the start, and this says what to do.
+    /// Removed. Startup fails with the given advice.
     Gone(&'static str),
 }
 
@@ -56,7 +55,7 @@ impl Key {
     }
 }
 
-/// All keys: the tailnet-wide settings, and those below.
+/// All keys: the tailnet-wide settings, followed by the file-only keys.
 pub(super) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     let status = |kind| if matches!(kind, Kind::Structure | Kind::Providers) { WorksAsMap } else { Works };
     Setting::all().map(|setting| key(setting.key, status(setting.kind))).chain(FILE_KEYS.iter().copied()).collect()
@@ -166,7 +165,7 @@ const FILE_KEYS: &[Key] = &[
     key("tuning.register_cache_max_entries", Harmless(NO_TUNING)),
     key("tuning.node_store_batch_size", Harmless(NO_TUNING)),
     key("tuning.node_store_batch_timeout", Harmless(NO_TUNING)),
-    // Who listens elsewhere has scripts that come from elsewhere.
+    // A custom address suggests that remote scripts depend on gRPC.
     key("grpc_listen_addr", Missing { why: NO_GRPC, defaults: &["127.0.0.1:50443"] }),
     key("grpc_allow_insecure", Harmless(NO_GRPC)),
     key("acme_url", Works),
@@ -210,12 +209,12 @@ const FILE_KEYS: &[Key] = &[
     key("randomize_client_port", Gone("set randomizeClientPort in the policy instead")),
 ];
 
-/// The key with this path, which is in lower case.
+/// Looks up a key by its lowercase path.
 pub(super) fn find(path: &str) -> Option<&'static Key> {
     KEYS.iter().find(|key| key.path == path)
 }
 
-/// The name under which the program asks for this key.
+/// Returns the canonical name of a key.
 pub(super) fn own_name(path: &str) -> &str {
     match find(path).map(|key| &key.status) {
         Some(OtherName(own)) => own,
@@ -223,12 +222,12 @@ pub(super) fn own_name(path: &str) -> &str {
     }
 }
 
-/// Whether known keys lie below this path.
+/// Returns true if `path` is a section that contains known keys.
 pub(super) fn is_section(path: &str) -> bool {
     KEYS.iter().any(|key| key.path.strip_prefix(path).is_some_and(|rest| rest.starts_with('.')))
 }
 
-/// The known key or section that `path` was probably meant to be.
+/// Suggests the known key or section closest to a misspelled `path`.
 pub(super) fn nearest(path: &str) -> Option<&'static str> {
     let usable = KEYS.iter().filter(|key| !matches!(key.status, Renamed(_) | Gone(_)));
     let sections = [

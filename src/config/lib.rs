@@ -5,11 +5,10 @@
 //! and validates only the keys that the CLI needs to reach a server. [`NewReplica`] generates the file
 //! for `setup` and `join`, and [`load_headscale`] reads Headscale's file for an import.
 //!
-//! A value comes from, in this order: `QUORUMSCALE_KEY` in the environment,
-//! `HEADSCALE_KEY` (the key in upper case, dots as `_`, lists separated by
-//! white space), the file, the default. Relative paths are relative to the
-//! file. Tailnet-wide keys are defined in [`settings`], and a value that is stored in the cluster overrides all of
-//! these. The other keys are in `keys.rs`.
+//! In order of precedence, a value comes from the `QUORUMSCALE_KEY` environment variable, `HEADSCALE_KEY`, the file, or
+//! the default. `KEY` is the key in uppercase with dots replaced by `_`, and list items are separated by whitespace.
+//! Relative paths are resolved against the file's directory. Tailnet-wide keys are defined in [`settings`], and a value
+//! stored in the cluster overrides all other sources. The remaining keys are in `keys.rs`.
 //!
 //! This crate only reads files. It never opens a socket, generates a key or creates a directory.
 
@@ -73,64 +72,64 @@ pub use self::{
 /// The current configuration: a replica's file, overridden by the settings that are stored in the cluster.
 pub type LiveConfig = tokio::sync::watch::Receiver<std::sync::Arc<Config>>;
 
-/// Everything that a replica reads from its file and environment: plain data, checked.
+/// A replica's validated configuration, loaded from its file and environment.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
-    /// The file that was read; `None`: there is none, and defaults apply.
+    /// The file that was loaded, if any.
     pub file: Option<PathBuf>,
-    /// The unparsed values, over which the settings that are stored in the cluster are laid.
+    /// The raw values, on top of which the cluster's stored settings are applied.
     pub source: settings::Source,
-    /// The URL that clients are given.
+    /// The URL that clients connect to.
     pub server_url: ServerUrl,
-    /// The main listener: clients and the API.
+    /// The address of the main listener, which serves clients and the API.
     pub listen_addr: SocketAddr,
-    /// Metrics and debugging; `None`: no such listener.
+    /// The address of the metrics and debug listener, if enabled.
     pub metrics_listen_addr: Option<SocketAddr>,
-    /// Peers whose `X-Forwarded-For` and the like are believed.
+    /// Proxies whose `X-Forwarded-For` and related headers are trusted.
     pub trusted_proxies: Vec<IpNet>,
-    /// More names under which browsers may see pages and metrics, and change something.
+    /// Additional host names that browsers may use to view pages and metrics or make changes.
     pub trusted_hosts: Vec<String>,
     pub console: Console,
-    /// What strangers may make the replica do.
+    /// Resource limits for unauthenticated clients.
     pub limits: Limits,
-    /// The main listener's certificate; `None`: it speaks plain HTTP.
+    /// The main listener's certificate source, or `None` for plain HTTP.
     pub tls: Option<Tls>,
-    /// Where the replica keeps everything that it writes.
+    /// The directory for all data that the replica writes.
     pub data_dir: PathBuf,
-    /// The administrators' socket.
+    /// The path of the admin socket.
     pub unix_socket: PathBuf,
-    /// Its mode, such as `0o770`.
+    /// The admin socket's file mode, such as `0o770`.
     pub unix_socket_permission: u32,
-    /// A key file that becomes the cluster's Noise key when the cluster is made.
+    /// A Noise key to import when the cluster is created.
     pub noise_private_key_path: Option<PathBuf>,
     pub prefixes: Prefixes,
     pub node: NodeRules,
     /// Whether new nodes wait for an administrator's approval.
     pub device_approval: bool,
-    /// What clients show to their users.
+    /// Messages that clients display to their users.
     pub messages: MessageSettings,
-    /// How subnet routers that can stand in for each other are probed; `None`: they are not.
+    /// Health probing for redundant subnet routers, or `None` if disabled.
     pub probing: Option<RouterProbing>,
-    /// How long a node whose stream ended still counts as online.
+    /// How long a node still counts as online after its stream closes.
     pub offline_grace: Duration,
     pub dns: Dns,
     pub derp: Derp,
     pub policy: PolicySource,
-    /// The providers through which people log in. Without any, an administrator lets their machines in.
+    /// The identity providers. If there are none, an administrator must authorize logins.
     pub oidc: Vec<Oidc>,
     pub log: LogConfig,
     /// Whether clients may send their logs to Tailscale.
     pub logtail_enabled: bool,
     /// Whether clients may send each other files.
     pub taildrop_enabled: bool,
-    /// Whether clients whose owner has not decided update themselves.
+    /// Whether clients update automatically by default.
     pub auto_update_enabled: bool,
     pub cluster: ClusterConfig,
-    /// What this machine's command line uses to reach a server.
+    /// How the CLI connects to a server.
     pub cli: CliConfig,
 }
 
-/// Where the main listener's certificate is from.
+/// The source of the main listener's certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Tls {
     Files(TlsFiles),
@@ -144,7 +143,7 @@ pub struct TlsFiles {
     pub key: PathBuf,
 }
 
-/// `prefixes`: what nodes get their addresses from. At least one is there.
+/// The ranges that node addresses are allocated from. At least one is set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prefixes {
     pub v4: Option<Ipv4Net>,
@@ -152,62 +151,62 @@ pub struct Prefixes {
     pub allocation: Allocation,
 }
 
-/// `node`: what becomes of nodes as time passes.
+/// Node expiry settings (`node`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeRules {
-    /// How long a personal node's key is valid; zero: for ever.
+    /// The key lifetime of user-owned nodes. Zero disables expiry.
     pub expiry: Duration,
-    /// How long an ephemeral node may be away before it is deleted.
+    /// How long an ephemeral node may be offline before it is deleted.
     pub ephemeral_inactivity_timeout: Duration,
 }
 
-/// `node.routes.ha`.
+/// Health probe settings for subnet routers (`node.routes.ha`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RouterProbing {
-    /// From one question to the next.
+    /// The time between probes.
     pub interval: Duration,
-    /// How long an answer may take; less than the interval.
+    /// How long to wait for a response. Always less than `interval`.
     pub timeout: Duration,
 }
 
-/// `dns`.
+/// The `dns` section.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dns {
     pub magic_dns: bool,
-    /// Without a trailing dot.
+    /// The MagicDNS domain, without a trailing dot.
     pub base_domain: String,
     pub override_local_dns: bool,
-    /// IP addresses, and URLs of DNS over HTTPS.
+    /// IP addresses or DNS-over-HTTPS URLs.
     pub nameservers: Vec<String>,
-    /// A domain and its name servers, in the file's order.
+    /// Split DNS domains and their name servers, in file order.
     pub split: Vec<(String, Vec<String>)>,
-    /// The name servers among the above that clients use even while they use an exit node.
+    /// The name servers that clients keep using while connected to an exit node.
     pub used_with_exit_node: Vec<String>,
-    /// Without the base domain, which always comes first.
+    /// Additional search domains. The base domain always precedes them.
     pub search_domains: Vec<String>,
     pub extra_records: Vec<ExtraRecord>,
-    /// A file with such records in JSON, watched; not together with `extra_records`.
+    /// A JSON file of records that is watched for changes. Mutually exclusive with `extra_records`.
     pub extra_records_path: Option<PathBuf>,
     /// The authoritative name server of `base_domain`, or `None` if this replica has none.
     pub authoritative: Option<Authoritative>,
     /// The program that publishes responses to ACME challenges on other name servers.
     pub challenge_command: Option<PathBuf>,
-    /// The name server that takes them by dynamic updates.
+    /// The name server that accepts challenge responses through dynamic updates.
     pub rfc2136: Option<quorumscale_dns::update::UpdateServer>,
 }
 
-/// `dns.authoritative`.
+/// The `dns.authoritative` section.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Authoritative {
     /// The address for UDP and TCP.
     pub listen_addr: SocketAddr,
     pub zone: ZoneSettings,
-    /// The resolvers with which the delegation is checked. Empty: those of the system.
+    /// The resolvers used to check the delegation. If empty, the system's resolvers are used.
     pub resolvers: Vec<SocketAddr>,
 }
 
 impl Dns {
-    /// What clients are told, as long as no file with extra records was read.
+    /// Returns the DNS settings for clients, excluding any records in `extra_records_path`.
     pub fn settings(&self) -> DnsSettings {
         DnsSettings {
             magic_dns: self.magic_dns,
@@ -227,73 +226,73 @@ impl Dns {
     }
 }
 
-/// `derp`: the relays.
+/// The `derp` section.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Derp {
-    /// The replica's own; `None`: it has none.
+    /// The embedded relay, if enabled.
     pub server: Option<RelayConfig>,
-    /// DERP maps in JSON.
+    /// URLs of DERP maps in JSON format.
     pub urls: Vec<String>,
-    /// DERP maps in YAML.
+    /// Paths of DERP maps in YAML format.
     pub paths: Vec<PathBuf>,
-    /// The text of one more map in YAML.
+    /// An additional inline DERP map in YAML format.
     pub map: Option<String>,
-    /// How often `urls` are read again; `None`: only at the start.
+    /// How often to refresh `urls`. If `None`, they are fetched only at startup.
     pub update_every: Option<Duration>,
 }
 
-/// `derp.server`: the relay that the replica embeds, a region of its own.
+/// Settings for the embedded relay, which forms its own DERP region (`derp.server`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelayConfig {
-    /// 900 and the replica's id unless set.
+    /// Defaults to 900 plus the replica ID.
     pub region_id: u32,
     pub region_code: String,
     pub region_name: String,
-    /// What clients dial, and what the certificate names.
+    /// The host name that clients dial and that the certificate covers.
     pub host_name: String,
-    /// Saves clients the lookup of `host_name`.
+    /// Lets clients skip the DNS lookup of `host_name`.
     pub ipv4: Option<Ipv4Addr>,
     pub ipv6: Option<Ipv6Addr>,
     pub listener: RelayListener,
-    /// `None`: no STUN.
+    /// `None` disables STUN.
     pub stun_listen_addr: Option<SocketAddr>,
-    /// Whether only this tailnet's nodes may use it.
+    /// Whether to accept only nodes of this tailnet.
     pub verify_clients: bool,
     pub private_key_path: PathBuf,
-    /// Whether the region is in the DERP map by itself, or by `derp.paths`.
+    /// Whether to add the region to the DERP map automatically, rather than through `derp.paths`.
     pub in_map: bool,
-    /// Tells clients not to check the certificate. For tests alone.
+    /// Makes clients skip certificate verification. For tests only.
     pub insecure_for_tests: bool,
 }
 
 /// Where the relay is served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RelayListener {
-    /// On the main listener, at the host and port of `server_url`, whose TLS
-    /// (its own, or a proxy's) clients check as usual.
+    /// On the main listener, at the host and port of `server_url`. Clients verify the server's or proxy's certificate
+    /// as usual.
     Main,
-    /// On a TLS listener of its own, whose self-signed certificate is pinned in the DERP map.
+    /// On a dedicated TLS listener, whose self-signed certificate is pinned in the DERP map.
     Own(SocketAddr),
 }
 
-/// `policy`: where the policy comes from.
+/// The source of the access policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PolicySource {
     /// Administrators set it with `policy set`.
     Database,
-    /// A file, read at the start and on SIGHUP; `None`: everything is allowed.
+    /// A file that is read at startup and on SIGHUP. Without a path, all traffic is allowed.
     File(Option<PathBuf>),
 }
 
-/// `log`.
+/// The `log` section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogConfig {
     pub level: LogLevel,
-    /// One JSON object a line, instead of text.
+    /// Whether to log one JSON object per line instead of text.
     pub json: bool,
 }
 
-/// `log.level`.
+/// The value of `log.level`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogLevel {
     Off,
@@ -305,7 +304,7 @@ pub enum LogLevel {
 }
 
 impl LogLevel {
-    /// As `tracing`'s filters write it.
+    /// Returns the level as a `tracing` filter directive.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Off => "off",
@@ -318,43 +317,42 @@ impl LogLevel {
     }
 }
 
-/// `cluster`: the replica among the others. The default is a cluster of one.
+/// The `cluster` section. The default is a single-replica cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterConfig {
-    /// At least 1.
+    /// The replica ID, starting at 1.
     pub id: u64,
-    /// Where peers are listened to; `None`: nobody can join yet.
+    /// The address of the peer listener. If `None`, no other replica can join.
     pub listen_addr: Option<SocketAddr>,
-    /// Where peers reach this replica: `HOST:PORT`.
+    /// The `HOST:PORT` that peers use to reach this replica.
     pub advertise_addr: String,
-    /// The replicas that make the cluster, used only by a replica that has no
-    /// data yet. Without this replica in it, this replica makes no cluster and
-    /// waits until `cluster add` names it.
+    /// The initial members, used only while the replica has no data. A replica that is not listed doesn't bootstrap a
+    /// cluster and waits for `cluster add` instead.
     pub peers: Vec<Peer>,
-    /// What it means that this replica has no data.
+    /// Whether a replica without data belongs to a new or an existing cluster.
     pub initial_state: quorumscale_cluster::InitialState,
-    /// The secret that the replicas share, 64 hex digits.
+    /// The file that holds the shared cluster secret (64 hex digits).
     pub secret_path: PathBuf,
-    /// While the secret is changed: the one before.
+    /// The file that holds the previous secret during a rotation.
     pub previous_secret_path: Option<PathBuf>,
     /// IP addresses at which clients reach this replica; may be empty.
     pub client_addresses: Vec<IpAddr>,
     pub heartbeat_interval: Duration,
-    /// Log entries between two snapshots.
+    /// The number of log entries between snapshots.
     pub snapshot_every: u64,
-    /// Log entries before a snapshot that are kept for followers that are slow.
+    /// The number of log entries retained before a snapshot for slow followers.
     pub keep_log: u64,
-    /// How often all records are read, on disk and in memory; zero: never.
+    /// How often to verify all records on disk and in memory. Zero disables scrubbing.
     pub scrub_interval: Duration,
-    /// Bytes that stay free on the disk of `data_dir`: below, this replica takes no writes; 0: none.
+    /// The replica rejects writes when fewer bytes than this are free in `data_dir`. Zero disables the check.
     pub disk_reserve: u64,
-    /// A sync of the disk that takes longer is slow; zero: none is.
+    /// The threshold above which a disk sync counts as slow. Zero disables the check.
     pub slow_sync: Duration,
-    /// Whether the leader removes replicas that are dead.
+    /// Controls whether the leader removes dead replicas.
     pub autopilot: quorumscale_cluster::Autopilot,
-    /// Scheduled backups; `None`: this replica saves none.
+    /// The backup schedule, or `None` if this replica doesn't save backups.
     pub backup: Option<quorumscale_cluster::backup::BackupSchedule>,
-    /// A follower that hears nothing for a random time in this range asks for votes.
+    /// A follower starts an election after a random timeout in this range without contact from the leader.
     pub election_timeout: std::ops::Range<Duration>,
     /// The timeouts that are set explicitly, and are therefore not derived from round-trip times.
     pub timing: quorumscale_cluster::ConfiguredTiming,
@@ -374,7 +372,7 @@ pub struct ClientAccessConfig {
     pub load_balancer: bool,
 }
 
-/// A replica that makes the cluster together with others.
+/// An initial member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
     pub id: u64,
@@ -382,17 +380,17 @@ pub struct Peer {
     pub address: String,
 }
 
-/// `cli`: how the command line reaches a server.
+/// How the CLI connects to a server (`cli`).
 #[derive(Clone, PartialEq, Eq)]
 pub struct CliConfig {
-    /// Empty: the socket. Else URLs (or `HOST:PORT`, which means HTTPS), separated by commas.
+    /// Comma-separated URLs, where `HOST:PORT` implies HTTPS. If empty, the Unix socket is used.
     pub address: String,
     pub api_key: Sensitive<String>,
-    /// How long one server is given to answer.
+    /// How long to wait for each server to respond.
     pub timeout: Duration,
-    /// Whether certificates are not checked.
+    /// Whether to skip certificate verification.
     pub insecure: bool,
-    /// Whether JSON is as in Headscale 0.29, and not as in its development.
+    /// Whether JSON output follows Headscale 0.29 rather than its development branch.
     pub older_json: bool,
 }
 

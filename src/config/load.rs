@@ -1,4 +1,4 @@
-//! Where the configuration is found, and what it takes to load it.
+//! Locates and loads the configuration file.
 
 use super::reader::Reader;
 use super::settings::Source;
@@ -7,25 +7,25 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// No configuration file is larger: what is, was named by mistake.
+/// A file larger than this was almost certainly specified by mistake.
 const MAX_FILE: u64 = 4 << 20;
 
-/// What loading depends on besides files: passed in, so that tests need no process of their own.
+/// The process state that loading depends on. Passing it in lets tests run without a subprocess.
 #[derive(Clone, Debug)]
 pub struct Environment {
-    /// The process's environment.
+    /// The environment variables.
     pub env: BTreeMap<String, String>,
-    /// Where a file is looked for when none is named.
+    /// The directories to search if no file is specified.
     pub directories: Vec<PathBuf>,
-    /// Whether the process may write where packages put a server's data.
+    /// Whether the process runs as root and can write to system data directories.
     pub root: bool,
-    /// Where the package has its configuration: a file there is its service's, which has directories of its own
-    /// instead of Headscale's.
+    /// The package's configuration directory. A file in it belongs to the packaged service, which uses its own
+    /// directories instead of Headscale's.
     pub package: Option<PathBuf>,
 }
 
 impl Environment {
-    /// This process's.
+    /// Captures the environment of the current process.
     pub fn of_this_process() -> Self {
         let text = |s: std::ffi::OsString| s.to_string_lossy().into_owned();
         let env: BTreeMap<_, _> = std::env::vars_os().map(|(k, v)| (text(k), text(v))).collect();
@@ -36,12 +36,12 @@ impl Environment {
         Self { env, directories, root: is_root(), package: Some(package) }
     }
 
-    /// The environment's value, unless it is empty, which counts as not set.
+    /// Returns a variable's value, treating an empty value as unset.
     pub(super) fn var(&self, name: &str) -> Option<&str> {
         self.env.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// The file to read: the one that is named, or the first that is there.
+    /// Returns the explicitly specified file, or else the first one found in the search path.
     fn find(&self, named: Option<&Path>) -> Option<PathBuf> {
         let in_env = || self.var("QUORUMSCALE_CONFIG").or_else(|| self.var("HEADSCALE_CONFIG")).map(PathBuf::from);
         if let Some(path) = named.map(PathBuf::from).or_else(in_env) {
@@ -53,14 +53,14 @@ impl Environment {
     }
 }
 
-/// The configuration, and what an operator should know about it.
+/// A configuration and the notices produced while loading it.
 #[derive(Clone, Debug)]
 pub struct LoadedConfig {
     pub config: Config,
     pub notes: Vec<Notice>,
 }
 
-/// One thing that an operator should know, a sentence.
+/// A one-sentence message for the operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
     Info(String),
@@ -76,22 +76,22 @@ impl fmt::Display for Notice {
     }
 }
 
-/// The configuration cannot be used.
+/// An error loading the configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// The file is not there, or cannot be read.
+    /// The file is missing or unreadable.
     #[error("reading {}: {source}", file.display())]
     Read { file: PathBuf, source: std::io::Error },
-    /// It is too large to be a configuration.
+    /// The file exceeds the size limit.
     #[error("reading {}: {size} bytes is more than a configuration file has ({MAX_FILE})", file.display())]
     TooLarge { file: PathBuf, size: u64 },
-    /// Its name ends in something that is not read here.
+    /// The file extension indicates an unsupported format.
     #[error("reading {}: only YAML and JSON are read, not TOML: convert the file", file.display())]
     Format { file: PathBuf },
-    /// It is neither YAML nor JSON, or not a map.
+    /// The file is not a YAML or JSON map.
     #[error("parsing {}: {problem}", file.display())]
     Parse { file: PathBuf, problem: String },
-    /// Everything that is wrong with its values, all at once.
+    /// One or more values are invalid.
     #[error("{}", list(origin, problems))]
     Values { origin: String, problems: Vec<String> },
 }
@@ -106,7 +106,7 @@ fn list(origin: &str, problems: &[String]) -> String {
     }
 }
 
-/// Loads and checks everything. `named` is `--config`.
+/// Loads and validates the full configuration. `named` is the value of `--config`.
 pub fn load(named: Option<&Path>, surroundings: &Environment) -> Result<LoadedConfig, LoadError> {
     let file = surroundings.find(named);
     let mut reader = Reader::open(file.clone(), surroundings)?;
@@ -125,16 +125,16 @@ pub fn load(named: Option<&Path>, surroundings: &Environment) -> Result<LoadedCo
     }
 }
 
-/// What a command needs to reach a server.
+/// The settings that the CLI needs to reach a server.
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
-    /// `None`: no file was found.
+    /// The file that was loaded, if any.
     pub file: Option<PathBuf>,
     pub unix_socket: PathBuf,
     pub cli: CliConfig,
 }
 
-/// Loads only what a command needs to reach a server, and checks nothing else.
+/// Loads and validates only the settings that the CLI needs to reach a server.
 pub fn load_client(named: Option<&Path>, surroundings: &Environment) -> Result<ClientConfig, LoadError> {
     let file = surroundings.find(named);
     let mut reader = Reader::open(file.clone(), surroundings)?;
@@ -152,7 +152,7 @@ pub(super) fn origin(file: Option<&Path>) -> String {
     file.map_or("the environment".into(), |file| file.display().to_string())
 }
 
-/// Reads a file's text.
+/// Reads a configuration file, rejecting TOML and oversized files.
 pub(super) fn read(file: &Path) -> Result<String, LoadError> {
     let of_file = |source| LoadError::Read { file: file.into(), source };
     if file.extension().is_some_and(|extension| extension == "toml") {
@@ -165,7 +165,7 @@ pub(super) fn read(file: &Path) -> Result<String, LoadError> {
     quorumscale_util::text_file::read(file).map_err(of_file)
 }
 
-/// Whether this process runs as root. The owner of its entry in `/proc` is its effective user.
+/// Returns true if the process runs as root. `/proc/self` is owned by the effective user.
 fn is_root() -> bool {
     use std::os::unix::fs::MetadataExt;
     std::fs::metadata("/proc/self").is_ok_and(|entry| entry.uid() == 0)

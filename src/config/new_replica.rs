@@ -1,4 +1,4 @@
-//! Configuration files that the program writes itself: for a first replica, and for one that joins it.
+//! Generates configuration files for the first replica and for replicas that join it.
 
 use super::load::{self, LoadError};
 use super::settings::Setting;
@@ -7,7 +7,7 @@ use super::{Peer, ServerUrl};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-/// What one machine has for itself, beside what is for all of them.
+/// Replica-specific keys, which are not copied to a joining replica.
 const OWN: [&str; 19] = [
     "cli",
     "cluster.advertise_addr",
@@ -30,7 +30,7 @@ const OWN: [&str; 19] = [
     "unix_socket",
 ];
 
-/// Where a machine listens: on every machine the same ports, on its own addresses.
+/// Listener keys. A joining replica keeps the ports but substitutes its own addresses.
 const LISTENERS: [&str; 6] = [
     "listen_addr",
     "metrics_listen_addr",
@@ -40,10 +40,10 @@ const LISTENERS: [&str; 6] = [
     "dns.authoritative.listen_addr",
 ];
 
-/// The port for clients where the server's URL names none.
+/// The default port for clients if no server URL is given.
 const HTTP_PORT: u16 = 8080;
 
-/// The relay's.
+/// The default port of the embedded relay.
 const RELAY_PORT: u16 = 8443;
 
 type Map = Vec<(String, Value)>;
@@ -52,20 +52,20 @@ type Map = Vec<(String, Value)>;
 #[derive(Clone, Debug)]
 pub struct NewReplica {
     pub id: u64,
-    /// Where clients and the other replicas reach this machine.
+    /// The address at which clients and peers reach this replica.
     pub address: IpAddr,
     pub peer_port: u16,
-    /// `None`: what the configuration of the others says, with this machine's address where it has theirs.
+    /// If `None`, the cluster's URL is used, with the member's address replaced by this replica's.
     pub server_url: Option<ServerUrl>,
     /// The cluster's virtual IP, at which this replica also has to accept clients.
     pub virtual_ip: Option<IpAddr>,
     pub data_dir: PathBuf,
     pub unix_socket: PathBuf,
-    /// The members of the cluster that it joins; none: it begins one.
+    /// The members of the cluster to join. Empty when creating a new cluster.
     pub peers: Vec<Peer>,
 }
 
-/// What a replica's file has for all replicas, as YAML; empty if there is no file.
+/// Returns the shared part of a replica's file as YAML, or an empty string if there is no file.
 pub fn shared(file: Option<&Path>) -> Result<String, LoadError> {
     let Some(file) = file else { return Ok(String::new()) };
     let parsed = Value::parse(&load::read(file)?);
@@ -76,23 +76,23 @@ pub fn shared(file: Option<&Path>) -> Result<String, LoadError> {
 }
 
 impl NewReplica {
-    /// The URL that clients are given where nothing else is known.
+    /// Returns the default server URL for an address.
     pub fn plain_url(address: IpAddr) -> String {
         format!("http://{}", SocketAddr::new(address, HTTP_PORT))
     }
 
-    /// Where its peers reach it, on this machine.
+    /// Returns the local address of the peer listener.
     pub fn peer_listener(&self) -> SocketAddr {
         self.listen(self.peer_port)
     }
 
-    /// Where a first replica listens, apart from what is for this machine alone.
+    /// Returns the addresses that a first replica listens on, excluding local-only listeners.
     pub fn listeners(&self) -> Vec<SocketAddr> {
         let main = self.server_url.as_ref().map_or(HTTP_PORT, ServerUrl::port);
         vec![self.main_listener(main), self.peer_listener(), self.listen(RELAY_PORT)]
     }
 
-    /// The file of a replica that begins a cluster. `command` is what wrote it.
+    /// Renders the file for a replica that creates a cluster. `command` names the command that generates it.
     pub fn first_file(&self, command: &str) -> String {
         let url = self.server_url.clone().or_else(|| Self::plain_url(self.address).parse().ok());
         let mut map = Map::new();
@@ -110,7 +110,7 @@ impl NewReplica {
         self.finish(map, command)
     }
 
-    /// The file of a replica that joins. `shared` is what [`shared`] made of that of the member at `member`.
+    /// Renders the file for a joining replica. `shared` is the output of [`shared`] on the replica at `member`.
     pub fn joining_file(&self, command: &str, shared: &str, member: Option<IpAddr>) -> Result<String, String> {
         let mut map = match Value::parse(shared).map_err(|error| error.to_string())? {
             Value::Map(map) if !map.is_empty() => map,
@@ -172,7 +172,7 @@ impl NewReplica {
         }
     }
 
-    /// Adds what is this machine's alone.
+    /// Adds the replica-specific keys and renders the file.
     fn finish(&self, mut map: Map, command: &str) -> String {
         set(&mut map, "data_dir", &self.data_dir.display().to_string());
         set(&mut map, "unix_socket", &self.unix_socket.display().to_string());
@@ -181,7 +181,7 @@ impl NewReplica {
         set(&mut map, "cluster.advertise_addr", &SocketAddr::new(self.address, self.peer_port).to_string());
         put(&mut map, "cluster.client_addresses", Value::List(vec![Value::Text(self.address.to_string())]));
         if self.peers.is_empty() {
-            // It begins a cluster once: without its data it would begin another one.
+            // Bootstrap only once. Otherwise a replica that lost its data would create a second cluster.
             set(&mut map, "cluster.initial_state", "existing");
         } else {
             let peer = |peer: &Peer| {
@@ -196,18 +196,18 @@ impl NewReplica {
         )
     }
 
-    /// All addresses of this machine; one on which several replicas are tried gives each only its own.
+    /// Returns a wildcard listen address. Loopback addresses are kept so that several replicas can run on one host.
     fn listen(&self, port: u16) -> SocketAddr {
         SocketAddr::new(if self.address.is_loopback() { self.address } else { every(self.address) }, port)
     }
 
-    /// What another machine listens on, here.
+    /// Translates a member's listen address to the equivalent on this host.
     fn listen_as(&self, text: &str, member: Option<IpAddr>) -> String {
         let Ok(there) = text.parse::<SocketAddr>() else { return text.to_owned() };
         let ip = match there.ip() {
             ip if Some(ip) == member => self.address,
             ip if ip.is_unspecified() || ip.is_loopback() => ip,
-            // One of its other addresses: which of this machine's that is, nobody knows.
+            // There is no way to tell which local address corresponds to the member's other addresses.
             ip => every(ip),
         };
         SocketAddr::new(ip, there.port()).to_string()
@@ -233,7 +233,7 @@ fn every(family: IpAddr) -> IpAddr {
     }
 }
 
-/// Names of keys are the same in any case.
+/// Returns the index of a key, ignoring case.
 fn find(map: &Map, name: &str) -> Option<usize> {
     map.iter().position(|(known, _)| known.eq_ignore_ascii_case(name))
 }
@@ -282,7 +282,7 @@ fn remove(map: &mut Map, path: &str) {
     }
 }
 
-/// As YAML that reads as the same values.
+/// Renders a map as YAML that parses back to the same values.
 fn render(map: &Map) -> String {
     let mut lines = String::new();
     entries(map, 0, &mut lines);
@@ -291,7 +291,7 @@ fn render(map: &Map) -> String {
 
 fn entries(map: &Map, indent: usize, lines: &mut String) {
     for (n, (name, value)) in map.iter().enumerate() {
-        // The first entry of an item stands behind its dash.
+        // The first entry of a list item goes on the same line as the dash.
         if n > 0 || !lines.ends_with("- ") {
             lines.extend(std::iter::repeat_n(' ', indent));
         }
@@ -316,7 +316,7 @@ fn list(items: &[Value], indent: usize, lines: &mut String) {
         *lines += "- ";
         match item {
             Value::Map(deeper) if !deeper.is_empty() => entries(deeper, indent + 2, lines),
-            // No key has lists of lists; JSON is YAML, too.
+            // No key takes nested lists, so JSON syntax, which is valid YAML, is good enough.
             Value::List(items) => {
                 let items: Vec<String> = items.iter().map(|item| quoted(&item.display())).collect();
                 *lines += &format!("[{}]\n", items.join(", "));
@@ -326,7 +326,7 @@ fn list(items: &[Value], indent: usize, lines: &mut String) {
     }
 }
 
-/// What stands on the line of its key.
+/// Renders a value that fits on the same line as its key.
 fn short(value: &Value) -> String {
     match value {
         Value::Nothing => String::new(),
@@ -336,12 +336,12 @@ fn short(value: &Value) -> String {
     }
 }
 
-/// Plain where that is certain to be read as the same text.
+/// Renders a string, quoting it unless it is certain to parse back unchanged.
 fn scalar(text: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "_./:@-".contains(c);
     let begins_well = text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '/');
     let is_number = text.parse::<f64>().is_ok() && text.parse::<u64>().map(|n| n.to_string()).as_deref() != Ok(text);
-    // Some readers take these for a truth value, whose spelling is lost.
+    // Some parsers read these as booleans or null, which loses the spelling.
     let words = ["null", "true", "false", "yes", "no", "on", "off", "y", "n"];
     let is_word = words.contains(&text.to_ascii_lowercase().as_str()) && text != "true" && text != "false";
     let has_digits_only = text.contains(':') && text.chars().all(|c| c.is_ascii_digit() || c == ':');
@@ -352,7 +352,7 @@ fn scalar(text: &str) -> String {
 }
 
 fn quoted(text: &str) -> String {
-    // What JSON escapes, YAML reads.
+    // JSON string escapes are valid in YAML.
     serde_json::Value::from(text).to_string()
 }
 

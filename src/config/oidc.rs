@@ -1,33 +1,33 @@
-//! `oidc`: login through an OpenID provider.
+//! Settings for OpenID Connect login.
 
 use quorumscale_state::Role;
 use quorumscale_util::sensitive::Sensitive;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The provider, and who may come in by it.
+/// An identity provider and the rules for which users may log in through it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Oidc {
-    /// Its key in `oidc.providers`, or [`Oidc::DEFAULT_NAME`].
+    /// The provider's key in `oidc.providers`, or [`Oidc::DEFAULT_NAME`].
     pub name: String,
-    /// The provider's URL, as it writes it itself.
+    /// The issuer URL, exactly as the provider reports it.
     pub issuer: String,
     pub when_unavailable: WhenUnavailable,
     pub client_id: String,
     pub client_secret: ClientSecret,
-    /// With `openid` in it.
+    /// The scopes to request. Always includes `openid`.
     pub scope: Vec<String>,
-    /// More parameters for the provider's login page, in the file's order.
+    /// Additional parameters for the authorization request, in file order.
     pub extra_params: Vec<(String, String)>,
-    /// Of these three, an empty list allows everybody; all that are not empty must agree.
+    /// A user must match each of the three `allowed_*` lists that is not empty.
     pub allowed_domains: Vec<String>,
     pub allowed_users: Vec<String>,
     pub allowed_groups: Vec<String>,
-    /// Whether an e-mail address counts only when the provider has verified it.
+    /// Whether to use an email address only if the provider has verified it.
     pub email_verified_required: bool,
-    /// Whether a machine's key expires with the token of the login.
+    /// Whether a node key expires together with the login token.
     pub use_expiry_from_token: bool,
-    /// `None`: not used.
+    /// `None` disables PKCE.
     pub pkce: Option<Pkce>,
     pub usernames: Usernames,
     /// The claim that lists a user's groups: its exact name, or a path with dots into nested claims.
@@ -36,7 +36,7 @@ pub struct Oidc {
     pub omits_empty_groups: bool,
     /// The email addresses and groups that have a role.
     pub roles: Vec<(Role, String)>,
-    /// How often the provider is asked about users who have a refresh token. `None`: such tokens are not kept.
+    /// How often to recheck users who have a refresh token. If `None`, refresh tokens are not stored.
     pub refresh_interval: Option<Duration>,
     /// How long a user has to log in again after a refusal that may have nothing to do with their account.
     pub refresh_grace_period: Duration,
@@ -58,24 +58,24 @@ pub enum Usernames {
     KeepStored,
 }
 
-/// `oidc.only_start_if_oidc_is_available`.
+/// What to do if the provider is unreachable at startup (`oidc.only_start_if_oidc_is_available`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhenUnavailable {
-    /// The server does not start. (It goes on when the provider is lost later.)
+    /// Refuse to start. A running server is not affected by a later outage.
     Refuse,
-    /// The server serves, and administrators can let machines in until the provider is there.
+    /// Start anyway. Administrators can register nodes until the provider is back.
     Serve,
 }
 
-/// What proves to the provider that it is this server.
+/// The secret that authenticates this server to the provider.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ClientSecret {
     Text(Sensitive<String>),
-    /// A file with nothing else in it.
+    /// A file that contains only the secret.
     File(PathBuf),
 }
 
-/// How a login's code is bound to whoever began it (RFC 7636).
+/// The PKCE method that binds an authorization code to the login that requested it (RFC 7636).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pkce {
     S256,

@@ -1,27 +1,27 @@
-//! Headscale's directories in a file that the package's own service reads.
+//! Maps Headscale's directories to those of the packaged service.
 //!
-//! That service may write to its own directories only, and on Headscale's machine the old server goes on beside it until
-//! the evening of the move: neither takes the other's data or socket, though both read what was one file.
+//! The service can write only to its own directories, and Headscale may keep running on the same host until the
+//! cutover. Remapping lets both use copies of the same file without sharing data or a socket.
 
 use std::path::{Path, PathBuf};
 
-/// Where the package's service keeps its data.
+/// The packaged service's data directory.
 pub(super) const DATA: &str = "/var/lib/quorumscale";
 
-/// Where its socket is.
+/// The packaged service's socket directory.
 pub(super) const SOCKETS: &str = "/run/quorumscale";
 
-/// The socket's name there.
+/// The file name of the socket.
 pub(super) const SOCKET: &str = "quorumscale.sock";
 
-/// Headscale's directories, and what stands for each.
+/// Headscale's directories and their replacements.
 const PLACES: [(&str, &str); 3] =
     [("/var/lib/headscale", DATA), ("/var/run/headscale", SOCKETS), ("/run/headscale", SOCKETS)];
 
-/// Our place for a path in one of Headscale's directories; `None`: it is in none.
+/// Returns the replacement for a path in one of Headscale's directories, or `None` for any other path.
 pub(super) fn own(path: &Path) -> Option<PathBuf> {
     let (rest, ours) = PLACES.iter().find_map(|(theirs, ours)| Some((path.strip_prefix(theirs).ok()?, ours)))?;
     let rest = if rest == Path::new("headscale.sock") { Path::new(SOCKET) } else { rest };
-    // Without the slash that an empty rest would leave at the end.
+    // Collecting the components drops the trailing slash that an empty `rest` would add.
     Some(Path::new(ours).join(rest).components().collect())
 }

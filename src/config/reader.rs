@@ -1,4 +1,4 @@
-//! Values by key, from the environment or the file, and the problems that are met on the way.
+//! Looks up values in the environment and the file, and collects the problems it finds.
 
 use super::keys::{self, Status};
 use super::load::{self, Environment, LoadError, Notice};
@@ -18,16 +18,16 @@ const OTHER_VARIABLES: [&str; 3] = ["CONFIG", "DEBUG_", "INTEGRATION_"];
 #[derive(Clone)]
 pub(super) struct Reader {
     values: BTreeMap<String, SourceOfValue>,
-    /// Relative paths start here.
+    /// The base directory for relative paths.
     base: PathBuf,
     pub(super) has_file: bool,
-    /// Whether the file is the package's service's.
+    /// Whether the file belongs to the packaged service.
     pub(super) is_packaged: bool,
-    /// The keys whose paths are not where the file says.
+    /// The keys whose paths were remapped to the package's directories.
     moved: BTreeSet<String>,
-    /// What `$NAME` stands for in paths that may have it.
+    /// The variables used to expand `$NAME` in paths.
     env: BTreeMap<String, String>,
-    /// What each key that was asked for has to be, in words: the reference says so.
+    /// The expected type of each key read so far, for the reference page.
     kinds: BTreeMap<String, String>,
     notes: Vec<Notice>,
     ignored: Vec<IgnoredValue>,
@@ -46,18 +46,18 @@ pub(super) struct IgnoredValue {
 #[derive(Clone)]
 struct SourceOfValue {
     value: Value,
-    /// The environment's variable, or the other name under which the file has the key.
+    /// The environment variable or alternative key that supplied the value.
     written_as: Option<String>,
 }
 
 impl Reader {
-    /// Reads the file, if there is one, and lays the environment over it.
+    /// Reads the file, if any, and applies overrides from the environment.
     pub(super) fn open(file: Option<PathBuf>, surroundings: &Environment) -> Result<Self, LoadError> {
         let base = match file.as_deref().and_then(Path::parent) {
             Some(parent) if !parent.as_os_str().is_empty() => parent.to_owned(),
             _ => PathBuf::from("."),
         };
-        // An absolute path stays right whatever directory the process is in later.
+        // An absolute path stays valid if the working directory changes.
         let base = std::path::absolute(&base).unwrap_or(base);
         let has_file = file.is_some();
         let env = surroundings.env.clone();
@@ -114,7 +114,7 @@ impl Reader {
         result
     }
 
-    /// Walks the document down to the known keys.
+    /// Flattens a section of the document into known keys.
     fn take(&mut self, section: String, entries: Vec<(String, Value)>) {
         for (name, value) in entries {
             let name = name.to_lowercase();
@@ -131,7 +131,7 @@ impl Reader {
         }
     }
 
-    /// A key with two names has one value.
+    /// Stores a value under the key's canonical name.
     fn take_key(&mut self, path: String, value: Value) {
         let own = keys::own_name(&path);
         if own == path {
@@ -167,8 +167,8 @@ impl Reader {
         }
     }
 
-    /// Warns of a variable that looks like a slip of a key's. Other programs
-    /// set variables with these prefixes too, so only what is near counts.
+    /// Warns about a variable that looks like a misspelled key. Other programs use these prefixes too, so only close
+    /// matches are reported.
     fn check_variable(&mut self, full_name: &str) {
         let prefixes = ["QUORUMSCALE_", "HEADSCALE_"];
         let Some(name) = prefixes.iter().find_map(|prefix| full_name.strip_prefix(prefix)) else { return };
@@ -185,7 +185,7 @@ impl Reader {
         }
     }
 
-    /// Says what is to be said about each key that is set but does not simply work.
+    /// Reports each key that is set but is ignored, unsupported, renamed or removed.
     pub(super) fn sort_keys(&mut self) {
         let mut harmless: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for key in keys::KEYS.iter() {
@@ -209,7 +209,7 @@ impl Reader {
                     self.warn(format!("{name} has no effect: {new} is set too, and counts; remove {}", key.path));
                 }
                 Status::Alias(new) => self.warn(format!("{name} is now {new}: move its value there")),
-                // Headscale 0.28's example has such a line.
+                // Headscale 0.28's example file sets a removed key to false.
                 Status::Gone(_) if value == "false" => self.warn(format!("{name} is gone, and is off: remove it")),
                 Status::Gone(what) => self.problems.push(format!("{name} is gone: {what}")),
             }
@@ -232,12 +232,12 @@ impl Reader {
         (self.notes, self.problems)
     }
 
-    /// The keys that were asked for so far, and what each has to be.
+    /// Returns the expected type of each key read so far.
     pub(super) fn kinds(&self) -> &BTreeMap<String, String> {
         &self.kinds
     }
 
-    /// The first to ask knows best: it may ask for text, and parse that.
+    /// Records a key's type. The first call wins, because typed getters go on to read the key as text.
     fn note_kind(&mut self, key: &str, kind: &str) {
         if !self.kinds.contains_key(key) {
             self.kinds.insert(key.into(), kind.into());
@@ -303,10 +303,10 @@ impl Reader {
         self.non_empty(key).unwrap_or_else(|| default_of(key).into())
     }
 
-    /// Notes that a key's value cannot be used.
+    /// Records an invalid value.
     pub(super) fn problem(&mut self, key: &str, value: &str, why: impl Display) {
         let name = self.name(key);
-        // Not even a secret that is wrong is shown.
+        // Never echo a secret, even an invalid one.
         let is_secret = ["secret", "api_key", "backup.key", "secret_access_key"].iter().any(|end| key.ends_with(end));
         let value = if is_secret && !value.is_empty() { "(redacted)" } else { value };
         let shown = if value.is_empty() { name } else { format!("{name} {value:?}") };
@@ -322,7 +322,7 @@ impl Reader {
         self.values.get(key).map(|given| &given.value)
     }
 
-    /// The key as its author wrote it.
+    /// Returns the key for use in messages, along with the name it was set under if that differs.
     fn name(&self, key: &str) -> String {
         match self.values.get(key).and_then(|given| given.written_as.as_ref()) {
             Some(other) => format!("{key} (from {other})"),
@@ -330,7 +330,7 @@ impl Reader {
         }
     }
 
-    /// A scalar's text, which may be empty.
+    /// Returns a scalar as text, which may be empty.
     pub(super) fn text(&mut self, key: &str) -> Option<String> {
         self.note_kind(key, "text");
         match self.value(key)? {
@@ -343,12 +343,12 @@ impl Reader {
         }
     }
 
-    /// A scalar's text that is not empty.
+    /// Returns a scalar as text, treating an empty value as unset.
     pub(super) fn non_empty(&mut self, key: &str) -> Option<String> {
         self.text(key).filter(|text| !text.is_empty())
     }
 
-    /// Parses a scalar that is not empty; `remedy` says what it must be.
+    /// Parses a non-empty scalar. `remedy` describes the valid values in the error message.
     pub(super) fn parsed<T: FromStr>(&mut self, key: &str, remedy: &str) -> Option<T> {
         self.note_kind(key, remedy.trim_start_matches("must be "));
         let text = self.non_empty(key)?;
@@ -369,14 +369,14 @@ impl Reader {
         value
     }
 
-    /// A duration in Go's form.
+    /// Parses a duration in Go syntax.
     pub(super) fn duration(&mut self, key: &str) -> Option<Duration> {
         self.note_kind(key, "duration");
         let text = self.non_empty(key)?;
         duration::go(&text).map_err(|error| self.problem(key, &text, error)).ok()
     }
 
-    /// A list of texts; a scalar is split at white space.
+    /// Returns a list of strings. A scalar is split on whitespace.
     pub(super) fn list(&mut self, key: &str) -> Vec<String> {
         self.note_kind(key, "list");
         match self.value(key) {
@@ -391,20 +391,20 @@ impl Reader {
         }
     }
 
-    /// A value of any shape.
+    /// Returns the raw value, whatever its type.
     pub(super) fn any(&mut self, key: &str) -> Option<Value> {
         self.note_kind(key, "list or map");
         self.value(key).filter(|value| **value != Value::Nothing).cloned()
     }
 
-    /// A path, made absolute from the file's directory.
+    /// Returns a path, resolved against the file's directory.
     pub(super) fn path(&mut self, key: &str) -> Option<PathBuf> {
         self.note_kind(key, "path");
         let text = self.non_empty(key)?;
         Some(self.placed(key, &text))
     }
 
-    /// A path of this key's, made absolute, and in this package's place if it is in that of Headscale's.
+    /// Makes a path absolute and, for the packaged service, remaps Headscale's directories to the package's.
     pub(super) fn placed(&mut self, key: &str, text: &str) -> PathBuf {
         let path = self.absolute(text);
         let own = if self.is_packaged { package_paths::own(&path) } else { None };
@@ -414,14 +414,14 @@ impl Reader {
         own.unwrap_or(path)
     }
 
-    /// As [`Reader::path`], with the environment's variables for `$NAME` and `${NAME}`.
+    /// Like [`Reader::path`], but expands `$NAME` and `${NAME}` from the environment.
     pub(super) fn expanded_path(&mut self, key: &str) -> Option<PathBuf> {
         self.note_kind(key, "path");
         let text = self.non_empty(key)?;
         self.expanded(key, &text)
     }
 
-    /// A path of this key's, as [`Reader::expanded_path`] has it.
+    /// Expands and resolves `text` in the same way as [`Reader::expanded_path`].
     pub(super) fn expanded(&mut self, key: &str, text: &str) -> Option<PathBuf> {
         let Some(path) = expand(text, &self.env) else {
             self.problem(key, text, "has a $NAME or ${NAME} of which the environment has no value");
@@ -436,7 +436,7 @@ impl Reader {
         for part in joined.components() {
             match part {
                 std::path::Component::CurDir => {}
-                // `..` after a link would lead elsewhere, so only the file's own words are tidied.
+                // Resolving `..` lexically is wrong after a symlink, so only the configured path is normalized.
                 std::path::Component::ParentDir if tidy.file_name().is_some() => {
                     tidy.pop();
                 }
@@ -446,7 +446,7 @@ impl Reader {
         tidy
     }
 
-    /// An address to listen on: `None` if the key is not set, `Some(None)` if it is empty.
+    /// Parses a listen address. Returns `None` if the key is unset and `Some(None)` if it is empty.
     pub(super) fn listen_addr(&mut self, key: &str) -> Option<Option<SocketAddr>> {
         self.note_kind(key, "IP:PORT");
         let text = self.text(key)?;
@@ -466,7 +466,7 @@ impl Reader {
     }
 }
 
-/// Returns the default of a tailnet-wide setting, as the environment would write it.
+/// Returns the default of a tailnet-wide setting, in environment variable syntax.
 pub(super) fn default_of(key: &str) -> &'static str {
     Setting::find(key).and_then(Setting::default_text).unwrap_or_default()
 }
@@ -479,8 +479,7 @@ pub(super) fn parse_boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// With the environment's values for `$NAME` and `${NAME}`; `None`: there is none for one of them. A `$` before
-/// anything else is one.
+/// Expands `$NAME` and `${NAME}`, leaving any other `$` as is. Returns `None` if a variable is unset.
 fn expand(text: &str, env: &BTreeMap<String, String>) -> Option<String> {
     let (mut expanded, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once('$') {
@@ -498,12 +497,13 @@ fn expand(text: &str, env: &BTreeMap<String, String>) -> Option<String> {
     Some(expanded)
 }
 
-/// The part of a variable's name that stands for a key.
+/// Converts a key to its environment variable name, without the prefix.
 fn variable(path: &str) -> String {
     path.to_uppercase().replace('.', "_")
 }
 
-/// `:8080` is every address, IPv4 too. Ports may have their names, as Headscale's example has.
+/// Parses a listen address. `:8080` means all IPv4 and IPv6 addresses. The port may be `http` or `https`, as in
+/// Headscale's example file.
 fn parse_listen_addr(text: &str) -> Option<SocketAddr> {
     let text = match text.rsplit_once(':') {
         Some((host, "http")) => format!("{host}:80"),

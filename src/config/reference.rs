@@ -1,7 +1,7 @@
-//! The reference of the configuration: a page in Markdown.
+//! Generates the configuration reference in Markdown.
 //!
-//! Tailnet-wide settings come from their catalog. For the other keys, `keys.rs` has the names, the [`Reader`] the types, and
-//! `config-example.yaml` the descriptions and defaults.
+//! Tailnet-wide settings come from their catalog. For the other keys, `keys.rs` provides the names, the [`Reader`] the
+//! types, and `config-example.yaml` the descriptions and defaults.
 
 use super::build;
 use super::example::{self, ExampleEntry};
@@ -28,7 +28,7 @@ same keys as a file.
   [settings](../guides/settings.md). Each replica reads the other keys from its own file when it starts.
 ";
 
-/// The whole page.
+/// Renders the reference page.
 pub fn reference() -> String {
     let (entries, kinds) = (example::entries(), kinds());
     let mut sections: Vec<(&str, Vec<&ExampleEntry>)> = Vec::new();
@@ -90,7 +90,7 @@ fn tailnet_wide() -> String {
     text
 }
 
-/// Keys that Headscale has not.
+/// Returns true if Headscale does not have this key.
 fn is_own(path: &str) -> bool {
     const OWN: [&str; 13] = [
         "derp.map",
@@ -117,14 +117,14 @@ fn is_own(path: &str) -> bool {
         || path.starts_with("limits.")
 }
 
-/// What each key that the program reads has to be.
+/// Returns the expected type of every key that the server reads.
 pub(super) fn kinds() -> BTreeMap<String, String> {
     let nowhere = Environment { env: BTreeMap::new(), directories: Vec::new(), root: false, package: None };
     let Ok(mut reader) = Reader::open(None, &nowhere) else { return BTreeMap::new() };
     let source = Source::new(&reader, None, &nowhere);
     build::config(&mut reader, source, nowhere.root);
     let mut kinds = reader.kinds().clone();
-    // Where neither is set, it is the older name that is asked for.
+    // If neither name is set, only the old one is read.
     for key in KEYS.iter() {
         if let (Status::Alias(new), Some(kind)) = (&key.status, kinds.get(key.path).cloned()) {
             kinds.insert((*new).into(), kind);
@@ -133,7 +133,7 @@ pub(super) fn kinds() -> BTreeMap<String, String> {
     kinds
 }
 
-/// Headscale's keys that do not do here what they do there.
+/// Renders the Headscale keys that behave differently here.
 fn others() -> String {
     let mut rows: Vec<(String, BTreeSet<&str>)> = Vec::new();
     for Key { path, status } in KEYS.iter() {

@@ -1,4 +1,4 @@
-//! `server_url`: the URL that clients know the server by.
+//! Parses `server_url`, the URL that clients connect to.
 //!
 //! This URL is stored, compared between replicas and shown to clients, so it is parsed without
 //! normalization. The `url` crate would rewrite hosts and accept malformed URLs, and `http::Uri`
@@ -7,7 +7,7 @@
 use std::fmt;
 use std::net::IpAddr;
 
-/// A URL with a host, over HTTP or HTTPS.
+/// An HTTP or HTTPS URL with a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerUrl {
     text: String,
@@ -16,7 +16,7 @@ pub struct ServerUrl {
     port: u16,
 }
 
-/// A text is no such URL.
+/// An error parsing a server URL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ServerUrlError {
     #[error("must start with http:// or https://")]
@@ -30,34 +30,33 @@ pub enum ServerUrlError {
 }
 
 impl ServerUrl {
-    /// The whole URL, without a slash at its end.
+    /// Returns the URL without a trailing slash.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// Whether clients speak TLS, to the server or to a proxy before it.
+    /// Returns true if clients use TLS, either to the server or to a proxy in front of it.
     pub fn is_https(&self) -> bool {
         self.https
     }
 
-    /// A name or an IP address, without brackets, in lower case.
+    /// Returns the lowercase host name or IP address, without brackets.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// The host, if it is an address.
+    /// Returns the host if it is an IP address.
     pub fn ip(&self) -> Option<IpAddr> {
         self.host.parse().ok()
     }
 
-    /// 80 or 443 unless the URL says otherwise.
+    /// Returns the port, which defaults to 80 or 443.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Whether every stock client can come back to this URL: with plain HTTP,
-    /// a Go client that reconnects within two minutes dials nothing but TLS on
-    /// port 443, unless the host is `localhost` or a loopback or private address.
+    /// Returns true if all official clients can reconnect to this URL. With plain HTTP, a Go client that reconnects
+    /// within two minutes tries only TLS on port 443, unless the host is `localhost` or a loopback or private address.
     pub fn reconnects(&self) -> bool {
         self.https || self.host == "localhost" || self.ip().is_some_and(is_local)
     }

@@ -1,7 +1,7 @@
 //! Suggests a known word for a misspelled one.
 
-/// The candidate with the smallest edit distance to `word`, if it is near
-/// enough to be a slip: at most a third of the letters differ.
+/// Returns the candidate with the smallest edit distance to `word`, if it is close enough to be a typo: about a third
+/// of the characters may differ, up to six.
 pub(super) fn nearest<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let furthest = word.chars().count().div_ceil(3).min(6);
     candidates

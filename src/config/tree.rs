@@ -1,18 +1,18 @@
-//! A YAML (or JSON) document, before anybody knows what its values mean.
+//! An untyped YAML or JSON document.
 
 use jsonc_parser::{CollectOptions, ParseOptions, ast, parse_to_ast};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::fmt;
 
-/// Scalars stay text: what they mean depends on the key, and the environment
-/// has nothing but text either.
+/// A document node. Scalars are kept as text because their type depends on the key, and environment variables are text
+/// as well.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Value {
-    /// A key with nothing behind it: as if it were not there.
+    /// A key without a value, which is treated as unset.
     Nothing,
     Text(String),
     List(Vec<Value>),
-    /// In the document's order.
+    /// Entries in document order.
     Map(Vec<(String, Value)>),
 }
 
@@ -32,7 +32,7 @@ pub(super) enum SyntaxError {
 impl Value {
     /// Parses a whole document.
     pub(super) fn parse(text: &str) -> Result<Self, SyntaxError> {
-        // A file of comments alone has no document to parse.
+        // A file that contains only comments has no document to parse.
         if text.lines().all(|line| line.trim().is_empty() || line.trim_start().starts_with('#')) {
             return Ok(Value::Map(Vec::new()));
         }
@@ -41,12 +41,12 @@ impl Value {
             strict_booleans: true,
             with_snippet: false,
         };
-        // What it says by itself is for programmers: which of its options they could set.
+        // The default messages are aimed at programmers and suggest parser options.
         serde_saphyr::from_str_with_options(text, options)
             .map_err(|error| SyntaxError::Yaml(error.render_with_formatter(&serde_saphyr::UserMessageFormatter)))
     }
 
-    /// Parses JSON that may have comments, and commas behind the last items.
+    /// Parses JSON, allowing comments and trailing commas.
     pub(super) fn parse_json(text: &str) -> Result<Self, SyntaxError> {
         let options = ParseOptions { allow_comments: true, allow_trailing_commas: true, ..Default::default() };
         let parsed = parse_to_ast(text, &CollectOptions::default(), &options)
@@ -77,7 +77,7 @@ impl Value {
         })
     }
 
-    /// The value on one line, for messages; lists as the environment writes them.
+    /// Formats the value on one line for messages. List items are separated by spaces.
     pub(super) fn display(&self) -> String {
         match self {
             Value::Nothing => String::new(),

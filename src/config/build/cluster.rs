@@ -1,4 +1,4 @@
-//! `cluster`: the replica among the others.
+//! Parses the `cluster` section.
 
 use crate::reader::Reader;
 use crate::tree::Value;
@@ -9,13 +9,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
-/// Where peers reach a replica of a cluster of one, which nobody dials.
+/// The placeholder peer address of a single-replica cluster. It is never dialed.
 const NOBODY_DIALS: &str = "127.0.0.1:7946";
 
-/// A replica that the autopilot takes for dead has been away for longer than this.
+/// The minimum time a replica must be unreachable before autopilot considers it dead.
 const MIN_DEAD_AFTER: Duration = Duration::from_secs(60);
 
-/// More voters than this make every write slower and the cluster no safer.
+/// Additional voters would slow down every write without making the cluster safer.
 const MAX_PEERS: usize = 9;
 
 pub(super) fn cluster(
@@ -35,7 +35,7 @@ pub(super) fn cluster(
     let advertise_addr = advertise_addr(reader, listen_addr, own);
     let timing = super::timing::configured(reader);
     let (heartbeat_interval, election_timeout) = super::timing::timing(reader, timing);
-    // With TLS in front of it, clients cannot dial what this replica listens on.
+    // Behind a TLS-terminating proxy, clients cannot dial the listen address directly.
     let clients_dial = (tls || !server_url.is_https()).then_some(main_listener.ip());
     let client_access = super::client_access::client_access(reader);
     // The virtual IP moves between replicas, so it is not this replica's address.
@@ -106,7 +106,7 @@ fn autopilot(reader: &mut Reader) -> Autopilot {
     }
 }
 
-/// A number of log entries.
+/// Parses a positive number of log entries.
 fn entries(reader: &mut Reader, key: &'static str, default: u64) -> u64 {
     let count = reader.parsed(key, "must be a number from 1 on").unwrap_or(default);
     if count == 0 {
@@ -115,7 +115,7 @@ fn entries(reader: &mut Reader, key: &'static str, default: u64) -> u64 {
     count
 }
 
-/// A number of bytes, with or without a unit.
+/// Parses a size in bytes, with an optional unit.
 fn bytes(reader: &mut Reader, key: &'static str, default: u64) -> u64 {
     let Some(text) = reader.non_empty(key) else { return default };
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
@@ -134,7 +134,7 @@ fn bytes(reader: &mut Reader, key: &'static str, default: u64) -> u64 {
     })
 }
 
-/// A list of `{id, address}` or of `ID=ADDRESS`, or a map from id to address.
+/// Parses a list of `{id, address}` or `ID=ADDRESS` items, or a map from ID to address.
 fn peers(reader: &mut Reader) -> Vec<Peer> {
     const KEY: &str = "cluster.peers";
     let pairs: Vec<Option<(String, String)>> = match reader.any(KEY) {
@@ -190,7 +190,8 @@ fn pair(value: &Value) -> Option<(String, String)> {
     }
 }
 
-/// Where it is not set: the address in `peers` if that is an IP, else every address on its port.
+/// Returns the peer listen address. Defaults to this replica's address in `peers` if that is an IP address, and
+/// otherwise to the wildcard address on the same port.
 fn listen_addr(reader: &mut Reader, peers: &[Peer], own: Option<&str>) -> Option<SocketAddr> {
     if let Some(given) = reader.listen_addr("cluster.listen_addr") {
         if given.is_none() && !peers.is_empty() {
@@ -207,7 +208,8 @@ fn listen_addr(reader: &mut Reader, peers: &[Peer], own: Option<&str>) -> Option
     Some(from_own.unwrap_or(SocketAddr::from(([0, 0, 0, 0], 7946))))
 }
 
-/// Where it is not set: the address in `peers`, else `cluster.listen_addr` if that names one address.
+/// Returns the advertised address. Defaults to this replica's address in `peers`, and then to `cluster.listen_addr`
+/// unless that is a wildcard address.
 fn advertise_addr(reader: &mut Reader, listen_addr: Option<SocketAddr>, own: Option<String>) -> String {
     const KEY: &str = "cluster.advertise_addr";
     let given = reader.non_empty(KEY);

@@ -1,4 +1,4 @@
-//! `console`.
+//! Parses the `console` section.
 
 use crate::reader::Reader;
 use crate::{Console, Oidc};

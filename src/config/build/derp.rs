@@ -1,4 +1,4 @@
-//! `derp`: the relays.
+//! Parses the `derp` section.
 
 use crate::reader::Reader;
 use crate::{Derp, RelayConfig, RelayListener, ServerUrl};
@@ -7,26 +7,26 @@ use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The region that is a replica's alone unless its file says otherwise. Numbers below 900 are
-/// Tailscale's own; 900 to 999 are left to others.
+/// Returns a replica's default DERP region ID. Tailscale reserves IDs below 900 and leaves 900 to 999 for custom
+/// regions.
 pub fn own_region(replica: u64) -> u32 {
     u32::try_from(900 + replica).unwrap_or(u32::MAX)
 }
 
-/// A map cannot be of use before it is read: whoever asks for less gets this.
+/// The minimum refresh interval for DERP maps. Shorter intervals are raised to this.
 const MIN_UPDATE: Duration = Duration::from_secs(1);
 
-/// What the relay's defaults depend on.
+/// The inputs from which the relay's defaults are derived.
 pub(super) struct RelayDefaults<'a> {
     pub(super) data_dir: &'a Path,
     pub(super) listen_addr: SocketAddr,
     pub(super) server_url: &'a ServerUrl,
-    /// Whether the main listener speaks TLS.
+    /// Whether the main listener uses TLS.
     pub(super) tls: bool,
     pub(super) replica: u64,
-    /// Whether the file names no other replica.
+    /// Whether the file lists no other replicas.
     pub(super) alone: bool,
-    /// Where clients reach this replica, if the file says so.
+    /// This replica's client-facing addresses, if configured.
     pub(super) client_addresses: &'a [IpAddr],
 }
 
@@ -38,7 +38,7 @@ pub(super) fn derp(reader: &mut Reader, around: &RelayDefaults<'_>) -> Derp {
     if let Some(Err(reason)) = map.as_deref().map(quorumscale_derp::check_map) {
         reader.problem("derp.map", "", reason);
     }
-    // Clients reach "Running" only with a relay, so there is one unless the file names others.
+    // Clients need a relay to reach "Running", so enable the built-in one unless others are configured.
     let other_relays = !urls.is_empty() || !paths.is_empty() || map.is_some();
     let enabled = reader.boolean("derp.server.enabled").unwrap_or(!other_relays);
     if !enabled && !other_relays {
@@ -63,7 +63,7 @@ fn urls(reader: &mut Reader) -> Vec<String> {
         let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
         rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && !rest.contains(' '))
     });
-    // Headscale leaves such a URL out and starts, so this does too.
+    // Like Headscale, skip invalid URLs instead of refusing to start.
     bad.iter().for_each(|url| reader.leave_out_item(format!("derp.urls {url:?} is not a URL")));
     good
 }
@@ -89,7 +89,8 @@ fn server(reader: &mut Reader, around: &RelayDefaults<'_>) -> RelayConfig {
     }
 }
 
-/// Where there is TLS already, the relay is on the main listener; else it brings its own.
+/// Chooses the relay's listener. Defaults to the main listener if TLS is available there, and to a dedicated one
+/// otherwise.
 fn listener(reader: &mut Reader, around: &RelayDefaults<'_>) -> RelayListener {
     const KEY: &str = "derp.server.listen_addr";
     let tls_in_front = around.tls || around.server_url.is_https();
@@ -109,8 +110,8 @@ fn listener(reader: &mut Reader, around: &RelayDefaults<'_>) -> RelayListener {
     }
 }
 
-/// This replica's own. A name that all replicas share would lead clients to the wrong relay,
-/// so where the file names none, they are those at which clients reach the replica.
+/// Returns the relay's IP addresses, which default to the replica's client addresses. A host name shared by all
+/// replicas would send clients to the wrong relay.
 fn addresses(
     reader: &mut Reader,
     around: &RelayDefaults<'_>,
@@ -120,7 +121,7 @@ fn addresses(
     let ipv6: Option<Ipv6Addr> = own_address(reader, "derp.server.ipv6", "must be an IPv6 address");
     let known = around.client_addresses;
     if !around.alone {
-        // One file for all replicas is what makes this happen.
+        // This mistake is typical when all replicas share one file.
         let given = [("derp.server.ipv4", ipv4.map(IpAddr::V4)), ("derp.server.ipv6", ipv6.map(IpAddr::V6))];
         for (key, address) in given.into_iter().filter_map(|(key, address)| Some((key, address?))) {
             if known.iter().any(|known| known.is_ipv4() == address.is_ipv4()) && !known.contains(&address) {
@@ -144,7 +145,7 @@ fn own_address<T: FromStr>(reader: &mut Reader, key: &str, remedy: &str) -> Opti
     reader.parsed::<AddressOrNone<T>>(key, remedy)?.0
 }
 
-/// `none` is how a DERP map says that a relay has no such address.
+/// An IP address, or `none`, which a DERP map uses to disable an address family.
 struct AddressOrNone<T>(Option<T>);
 
 impl<T: FromStr> FromStr for AddressOrNone<T> {
@@ -199,7 +200,7 @@ fn region(reader: &mut Reader, around: &RelayDefaults<'_>) -> (u32, String, Stri
     const KEY: &str = "derp.server.region_id";
     let region_id = match reader.parsed::<u32>(KEY, "must be a number from 1 on") {
         Some(0) | None => own_region(around.replica),
-        // Replicas that have the same, as with one file for all, settle it (`server/region.rs`).
+        // Replicas that share a file get the same ID. They resolve the conflict in `server/region.rs`.
         Some(id) => id,
     };
     let code = reader.non_empty("derp.server.region_code").unwrap_or_else(|| format!("replica-{}", around.replica));

@@ -1,4 +1,4 @@
-//! `dns`.
+//! Parses the `dns` section.
 
 use super::rfc2136;
 use crate::reader::{Reader, default_of};
@@ -70,7 +70,7 @@ fn base_domain(reader: &mut Reader, server_url: &ServerUrl, magic_dns: bool) -> 
     let host = server_url.host();
     let is_within = host.strip_suffix(&domain).is_some_and(|rest| rest.ends_with('.'));
     if is_within && server_url.as_str().ends_with(&format!(":{}", server_url.port())) {
-        // Headscale overlooks it where server_url names a port, so there are such tailnets.
+        // Headscale skips this check if server_url has a port, so existing tailnets may be configured this way.
         reader.warn(format!(
             "{KEY} {domain:?}: server_url's host {host:?} lies within it, so clients may look for the server inside the \
              tailnet and not reach it"
@@ -178,7 +178,7 @@ fn search_domains(reader: &mut Reader) -> Vec<String> {
     listed.iter().filter_map(|text| suffix(reader, KEY, text)).collect()
 }
 
-/// Without name servers of the tailnet there is nothing to override with, and clients keep their own.
+/// Reads `dns.override_local_dns`. It has no effect without global name servers, so clients then keep their own.
 fn override_local_dns(reader: &mut Reader, nameservers: &[String]) -> bool {
     const KEY: &str = "dns.override_local_dns";
     let wanted = reader.boolean(KEY).unwrap_or(true);
@@ -192,7 +192,7 @@ fn reader_list(reader: &mut Reader, key: &str) -> Vec<String> {
     reader.list(key)
 }
 
-/// Name servers: what is none is left out with a warning, as Headscale does.
+/// Reads a list of name servers. Like Headscale, skips invalid entries with a warning.
 fn servers(reader: &mut Reader, key: &str, list: impl Fn(&mut Reader, &str) -> Vec<String>) -> Vec<String> {
     let (good, bad): (Vec<_>, Vec<_>) = list(reader, key).into_iter().partition(|server| is_server(server));
     for server in bad {
@@ -269,11 +269,11 @@ fn extra_record(reader: &mut Reader, key: &str, item: &Value) -> Option<ExtraRec
         return None;
     };
     let kind = get("type").unwrap_or_default().to_ascii_uppercase();
-    // Clients look for names in lower case, whatever somebody asks them for.
+    // Clients lowercase each query before they look it up.
     let record = ExtraRecord { name: name.to_ascii_lowercase(), kind, value };
     match record.check() {
         Ok(()) => Some(record),
-        // Clients pass over it, too.
+        // Clients would ignore the record too.
         Err(fault) => {
             leave_out_record(reader, key, fault);
             None
@@ -285,9 +285,9 @@ fn leave_out_record(reader: &mut Reader, key: &str, fault: impl std::fmt::Displa
     reader.leave_out_with_warning(format!("{key}: {fault}"), format!("{key}: a record is left out: {fault}"));
 }
 
-/// What names end in, written in the ways that clients take: `corp.example`, `.corp.example`, `*.corp.example`, or
-/// nothing for all names. One that is no domain is left out with a warning: Tailscale's Linux client does not read it
-/// and then panics, at each start anew.
+/// Parses a domain suffix in a form that clients accept: `corp.example`, `.corp.example`, `*.corp.example`, or an empty
+/// string to match all names. Skips invalid domains with a warning, because they make Tailscale's Linux client panic on
+/// every start.
 fn suffix(reader: &mut Reader, key: &str, text: &str) -> Option<String> {
     let plain = plain_domain(text);
     let domain = plain.strip_prefix('.').unwrap_or(&plain);
@@ -298,7 +298,7 @@ fn suffix(reader: &mut Reader, key: &str, text: &str) -> Option<String> {
     None
 }
 
-/// Whether this can be a domain's name, without the root's dot.
+/// Returns true if `text` is a valid domain name without a trailing dot.
 fn is_domain(text: &str) -> bool {
     let is_label = |label: &str| {
         let plain = label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_');
@@ -307,7 +307,7 @@ fn is_domain(text: &str) -> bool {
     text.len() <= 253 && text.split('.').all(is_label)
 }
 
-/// In lower case, without the root's dot.
+/// Lowercases a domain name and strips the trailing dot.
 fn plain_domain(text: &str) -> String {
     text.trim().trim_end_matches('.').to_ascii_lowercase()
 }

@@ -1,4 +1,4 @@
-//! The keys without a section of their own, and the small sections.
+//! Parses the top-level keys and the smaller sections.
 
 use crate::reader::{Reader, default_of};
 use crate::{
@@ -12,17 +12,18 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The longest path of a socket that the system takes, its final zero aside.
+/// The maximum length of a Unix socket path, excluding the NUL terminator.
 const MAX_SOCKET_PATH: usize = 107;
 
-/// Stock clients send something at least once a minute: a node is not gone before that.
+/// Official clients send traffic at least once a minute, so a shorter timeout could delete live nodes.
 const MIN_EPHEMERAL_TIMEOUT: Duration = Duration::from_secs(65);
 
-/// A silent replica's sessions are kept for 130 s: a grace beyond that would mean nothing.
+/// An unresponsive replica's sessions expire after 130 s, so a longer grace period would have no effect.
 const MAX_GRACE: Duration = Duration::from_secs(120);
 
-/// `data_dir`; beside the Noise key when that is set, so that a file made for
-/// Headscale keeps its data where it did; else the package's or, as root, Headscale's place, else here.
+/// Returns `data_dir`. Defaults to the Noise key's directory if that key is set, so that a Headscale configuration
+/// keeps its data in place. Otherwise uses the package's directory, Headscale's directory when running as root, or a
+/// local one.
 pub(crate) fn data_dir(reader: &mut Reader, root: bool) -> PathBuf {
     let beside_key = |reader: &mut Reader| {
         let key = reader.path("noise.private_key_path")?;
@@ -35,7 +36,8 @@ pub(crate) fn data_dir(reader: &mut Reader, root: bool) -> PathBuf {
     })
 }
 
-/// `unix_socket`; the package's or, as root, Headscale's place, else in the data directory.
+/// Returns `unix_socket`. Defaults to the package's path, Headscale's path when running as root, or a path in the data
+/// directory.
 pub(crate) fn unix_socket(reader: &mut Reader, data_dir: &Path, root: bool) -> PathBuf {
     let default = match (reader.is_packaged, root) {
         (true, _) => Path::new(package_paths::SOCKETS).join(package_paths::SOCKET),
@@ -50,7 +52,7 @@ pub(crate) fn unix_socket(reader: &mut Reader, data_dir: &Path, root: bool) -> P
     path
 }
 
-/// `unix_socket_permission`: octal digits.
+/// Parses `unix_socket_permission` as an octal mode.
 pub(super) fn unix_socket_permission(reader: &mut Reader) -> u32 {
     const DEFAULT: u32 = 0o770;
     let Some(text) = reader.non_empty("unix_socket_permission") else { return DEFAULT };
@@ -58,7 +60,7 @@ pub(super) fn unix_socket_permission(reader: &mut Reader) -> u32 {
     // Without these bits the server's own user could not connect.
     let is_mode = |mode: &u32| *mode <= 0o777 && *mode & 0o600 == 0o600;
     let octal = u32::from_str_radix(digits, 8).ok().filter(is_mode);
-    // YAML reads 0o770 without quotes as the number 504. In octal digits that is no mode which its owner can use.
+    // YAML parses an unquoted 0o770 as 504. Read as octal, that mode would lock out the owner, so try decimal.
     octal.or_else(|| digits.parse().ok().filter(is_mode)).unwrap_or_else(|| {
         let why = "must be a mode in octal digits, in quotes, that its owner can use, such as \"0770\"";
         reader.problem("unix_socket_permission", &text, why);
@@ -76,7 +78,7 @@ pub(super) fn metrics_listen_addr(reader: &mut Reader) -> Option<SocketAddr> {
     reader.listen_addr("metrics_listen_addr").unwrap_or(default)
 }
 
-/// `server_url`; what `listen_addr` says if that names one address.
+/// Returns `server_url`. Defaults to a URL built from `listen_addr`, unless that is a wildcard address.
 pub(super) fn server_url(reader: &mut Reader, listen_addr: SocketAddr, tls: bool) -> ServerUrl {
     let scheme = if tls { "https" } else { "http" };
     let stand_in = |addr: SocketAddr| format!("{scheme}://{addr}").parse().expect("an address makes a URL");
@@ -106,7 +108,7 @@ pub(super) fn server_url(reader: &mut Reader, listen_addr: SocketAddr, tls: bool
     url
 }
 
-/// Names or addresses, without scheme and port.
+/// Reads a list of host names or IP addresses, without a scheme or port.
 pub(super) fn trusted_hosts(reader: &mut Reader) -> Vec<String> {
     let hosts = reader.list("trusted_hosts");
     for host in &hosts {
@@ -139,7 +141,7 @@ pub(super) fn trusted_proxies(reader: &mut Reader) -> Vec<IpNet> {
     nets
 }
 
-/// Says where a proxy has to be before this server, and is not known.
+/// Warns if the configuration implies a reverse proxy but `trusted_proxies` is empty.
 pub(super) fn check_proxies(reader: &mut Reader, config: &Config) {
     if config.server_url.is_https() && config.tls.is_none() && config.trusted_proxies.is_empty() {
         reader.warn(
@@ -210,7 +212,7 @@ pub(crate) fn node(reader: &mut Reader) -> NodeRules {
     NodeRules { expiry, ephemeral_inactivity_timeout: timeout }
 }
 
-/// Headscale's bounds.
+/// Reads the router probe settings and enforces the same bounds as Headscale.
 pub(super) fn probing(reader: &mut Reader) -> Option<RouterProbing> {
     const INTERVAL: &str = "node.routes.ha.probe_interval";
     const TIMEOUT: &str = "node.routes.ha.probe_timeout";
@@ -238,7 +240,7 @@ pub(super) fn offline_grace(reader: &mut Reader) -> Duration {
     grace
 }
 
-/// `policy.mode` decides where it is given; else a path means a file.
+/// Returns the policy source. If `policy.mode` is unset, setting `policy.path` selects file mode.
 pub(super) fn policy(reader: &mut Reader) -> PolicySource {
     let path = reader.path("policy.path");
     match reader.non_empty("policy.mode").as_deref() {
@@ -267,7 +269,7 @@ pub(super) fn log(reader: &mut Reader) -> LogConfig {
         Some("error" | "fatal" | "panic") => LogLevel::Error,
         Some("disabled" | "off") => LogLevel::Off,
         Some(other) => {
-            // Headscale starts with such a value, so this does too.
+            // Headscale starts despite an unknown level, so only warn.
             reader.warn(format!(
                 "log.level {other:?} is not one of trace, debug, info, warn, error, disabled: debug is used"
             ));
@@ -278,7 +280,7 @@ pub(super) fn log(reader: &mut Reader) -> LogConfig {
         None | Some("text") => false,
         Some("json") => true,
         Some(other) => {
-            // As with the level.
+            // Headscale also tolerates an unknown format.
             reader.warn(format!("log.format {other:?} is neither text nor json: text is used"));
             false
         }
@@ -299,7 +301,7 @@ fn older_json(reader: &mut Reader) -> bool {
     }
 }
 
-/// The key itself, or `file:` and the path of a file that has it.
+/// Reads the API key, given either inline or as `file:PATH`.
 fn api_key(reader: &mut Reader) -> Sensitive<String> {
     const KEY: &str = "cli.api_key";
     let text = Sensitive::new(reader.text(KEY).unwrap_or_default());
@@ -307,7 +309,7 @@ fn api_key(reader: &mut Reader) -> Sensitive<String> {
     let Some(path) = reader.expanded(KEY, path) else { return Sensitive::default() };
     match std::fs::read_to_string(&path) {
         Ok(text) => Sensitive::new(Sensitive::new(text).trim().to_owned()),
-        // A server needs none, and a command says that it has none.
+        // Only warn: the server doesn't need the key, and CLI commands report a missing key themselves.
         Err(error) => {
             reader.warn(format!("{KEY}: {}: {error}", path.display()));
             Sensitive::default()

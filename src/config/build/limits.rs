@@ -1,4 +1,4 @@
-//! `limits`: what strangers may make the replica do.
+//! Parses the `limits` section, which restricts unauthenticated clients.
 
 use crate::duration;
 use crate::reader::Reader;
@@ -16,7 +16,7 @@ pub(super) fn limits(reader: &mut Reader) -> Limits {
         connections: number(reader, "limits.connections", default.connections, 16..=1_000_000),
         strangers: number(reader, "limits.strangers", default.strangers, 16..=1_000_000),
         handshakes,
-        // Whoever lowers the one need not know of the other.
+        // Cap the default so that lowering the total doesn't require lowering this limit too.
         handshakes_per_address: number(
             reader,
             "limits.handshakes_per_address",
@@ -43,7 +43,7 @@ pub(super) fn limits(reader: &mut Reader) -> Limits {
     }
 }
 
-/// How long a login link is valid. Headscale's key, in which 0 is the default too.
+/// Returns the lifetime of a login link. As in Headscale, 0 selects the default.
 fn login_lifetime(reader: &mut Reader, default: Duration) -> Duration {
     const KEY: &str = "tuning.register_cache_expiration";
     let lifetime = reader.duration(KEY).filter(|lifetime| !lifetime.is_zero()).unwrap_or(default);

@@ -1,8 +1,7 @@
-//! From keys and values to a [`Config`].
+//! Builds a [`Config`] from raw keys and values.
 //!
-//! Each function reads one section, fills in its defaults and notes what is
-//! wrong with it. When something is wrong, it goes on with a stand-in, so that
-//! everything that is wrong is found at once; nobody sees the stand-ins.
+//! Each function reads one section, applies its defaults and records any problems. After an error it continues with a
+//! placeholder, so that all problems are reported together. Placeholders are never shown to the user.
 
 mod backup;
 mod client_access;
@@ -25,7 +24,7 @@ use super::settings::Source;
 use super::{Config, PolicySource, RelayListener};
 use quorumscale_client_messages::MessageSettings;
 
-/// Reads everything.
+/// Builds the full configuration.
 pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config {
     let data_dir = general::data_dir(reader, root);
     let listen_addr = general::listen_addr(reader);
@@ -42,7 +41,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
             tls: tls.is_some(),
             replica: cluster.id,
             alone: cluster.peers.len() < 2,
-            // An address that was only guessed is too little: a relay has no other.
+            // Don't pass on a guessed address, because clients would have no other way to reach the relay.
             client_addresses: match reader.is_set("cluster.client_addresses")
                 || cluster.client_access.virtual_ip.is_some()
             {
@@ -91,7 +90,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
     config
 }
 
-/// What an operator who wrote no file should know, a line each.
+/// Summarizes the defaults, one per line, for an operator who has no configuration file.
 pub(super) fn summary(config: &Config) -> Vec<String> {
     let prefixes = [config.prefixes.v4.map(|p| p.to_string()), config.prefixes.v6.map(|p| p.to_string())];
     let prefixes: Vec<String> = prefixes.into_iter().flatten().collect();

@@ -1,4 +1,4 @@
-//! `oidc`: login through an OpenID provider.
+//! Parses the `oidc` section.
 
 use crate::keys;
 use crate::reader::{Reader, default_of};
@@ -11,7 +11,7 @@ use std::time::Duration;
 
 const PROVIDERS: &str = "oidc.providers";
 
-/// What a login itself sends to the provider: nobody may set it to something else.
+/// Authorization parameters that the login flow sets itself. They cannot be overridden.
 const OWN_PARAMETERS: [&str; 10] = [
     "client_id",
     "client_secret",
@@ -89,8 +89,8 @@ fn roles(reader: &mut Reader) -> Vec<(Role, String)> {
     keys.into_iter().flat_map(|(key, role)| reader.list(key).into_iter().map(move |entry| (role, entry))).collect()
 }
 
-/// Some providers send refresh tokens unasked, which end with the browser's session. These are not used by default,
-/// because their end looks like a disabled user.
+/// Returns the refresh interval, which is on by default only if offline access is requested. Some providers also issue
+/// unsolicited refresh tokens that expire with the browser session, which would look like a disabled user.
 fn refresh_interval(reader: &mut Reader, scope: &[String], params: &[(String, String)]) -> Option<Duration> {
     let is_offline = scope.iter().any(|name| name == "offline_access")
         || params.iter().any(|(name, value)| name == "access_type" && value == "offline");
@@ -99,13 +99,13 @@ fn refresh_interval(reader: &mut Reader, scope: &[String], params: &[(String, St
 }
 
 fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
-    // Everything is read, so that everything that is wrong is told.
+    // Read every key first so that all problems are reported.
     let issuer = issuer(reader);
     let client_id = reader.non_empty("oidc.client_id");
     let client_secret = client_secret(reader);
     let when_unavailable = match reader.boolean("oidc.only_start_if_oidc_is_available") {
         Some(true) => WhenUnavailable::Refuse,
-        // Not Headscale's default: a replica that restarts while the provider is down has to serve.
+        // Unlike Headscale, default to serving: a replica must be able to restart while the provider is down.
         Some(false) | None => WhenUnavailable::Serve,
     };
     let scope = scope(reader);
@@ -137,7 +137,7 @@ fn provider(reader: &mut Reader, name: &str) -> Option<Oidc> {
     if client_id.is_none() {
         reader.problem("oidc.client_id", "", "is missing: oidc.issuer needs the client ID that the provider assigned");
     }
-    // With PKCE there are clients without one.
+    // Public clients use PKCE instead of a secret.
     if client_secret.is_none() && pkce.is_none() {
         let why = "is missing: oidc.issuer needs this, oidc.client_secret_path or oidc.pkce";
         reader.problem("oidc.client_secret", "", why);
@@ -192,7 +192,7 @@ fn issuer(reader: &mut Reader) -> Option<String> {
     Some(text)
 }
 
-/// The secret, or `file:` and the path of a file that has it.
+/// Reads the client secret, given inline, as `file:PATH`, or in `oidc.client_secret_path`.
 fn client_secret(reader: &mut Reader) -> Option<ClientSecret> {
     const KEY: &str = "oidc.client_secret";
     let text = reader.non_empty(KEY).map(Sensitive::new);

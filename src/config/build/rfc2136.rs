@@ -1,4 +1,4 @@
-//! `dns.rfc2136`.
+//! Parses the `dns.rfc2136` section.
 
 use crate::reader::Reader;
 use base64::Engine;
@@ -41,7 +41,7 @@ pub(super) fn update_server(reader: &mut Reader, base_domain: &str) -> Option<Up
     Some(UpdateServer { server, zone, key_name: key_name?.to_string(), algorithm, secret: bytes, propagation_delay })
 }
 
-/// Adds the port of DNS to an address that has none.
+/// Appends the default DNS port if the address has no port.
 pub(super) fn with_port(server: String) -> String {
     match server.parse::<IpAddr>() {
         Ok(address) => SocketAddr::new(address, 53).to_string(),

@@ -22,7 +22,7 @@ pub(super) fn timing(reader: &mut Reader, configured: ConfiguredTiming) -> (Dura
     if heartbeat < Duration::from_millis(10) {
         reader.problem("cluster.heartbeat_interval", &duration::display(heartbeat), "must be at least 10ms");
     }
-    // The lease that a follower gives its leader comes on top.
+    // The leader lease is added to this timeout.
     if shortest <= heartbeat {
         let why = "must be more than cluster.heartbeat_interval, so that one late message starts no election";
         reader.problem("cluster.election_timeout_min", &duration::display(shortest), why);

@@ -1,4 +1,4 @@
-//! The main listener's certificate: from files, or from a CA by ACME.
+//! Parses the main listener's TLS settings: certificate files or ACME.
 
 use crate::reader::Reader;
 use crate::{Acme, AcmeChallenge, ExternalAccount, ServerUrl, Tls, TlsFiles};
@@ -12,7 +12,7 @@ const HOST_NAME: &str = "tls_letsencrypt_hostname";
 const CACHE: &str = "tls_letsencrypt_cache_dir";
 const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 
-/// `None`: plain HTTP. What is wrong with a key is told even if it has no effect.
+/// Returns `None` for plain HTTP. Invalid keys are reported even if they have no effect.
 pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr) -> Option<Tls> {
     let files = files(reader);
     let host_name = reader.non_empty(HOST_NAME);
@@ -48,7 +48,7 @@ pub(super) fn tls(reader: &mut Reader, listen_addr: SocketAddr) -> Option<Tls> {
     }))
 }
 
-/// Says where clients would not take the certificate.
+/// Reports mismatches between `server_url` and the ACME certificate.
 pub(super) fn check_name(reader: &mut Reader, tls: Option<&Tls>, server_url: &ServerUrl) {
     let Some(Tls::Acme(acme)) = tls else { return };
     if !server_url.is_https() {
@@ -100,7 +100,8 @@ fn email(reader: &mut Reader) -> Option<String> {
     Some(email)
 }
 
-/// CAs write the key in base64 for URLs; who copies it may have the other alphabet, or padding.
+/// Reads the external account binding. CAs issue the key as base64url, but standard base64 and padding are accepted
+/// too.
 fn external_account(reader: &mut Reader) -> Option<ExternalAccount> {
     const KEY_ID: &str = "acme_eab_kid";
     const HMAC_KEY: &str = "acme_eab_hmac_key";
@@ -120,7 +121,7 @@ fn external_account(reader: &mut Reader) -> Option<ExternalAccount> {
     let plain = Sensitive::new(text.trim().trim_end_matches('=').replace('+', "-").replace('/', "_"));
     match URL_SAFE_NO_PAD.decode(plain.as_bytes()) {
         Ok(key) if !key.is_empty() => Some(ExternalAccount { key_id, hmac_key: Sensitive::new(key) }),
-        // Not even a secret that is wrong is shown.
+        // Never echo a secret, even an invalid one.
         _ => {
             reader.problem(
                 HMAC_KEY,
@@ -132,7 +133,7 @@ fn external_account(reader: &mut Reader) -> Option<ExternalAccount> {
     }
 }
 
-/// `is_used`: whether somebody would have to lead ports to where they belong.
+/// Reads the challenge type. Warns about required port forwarding only if `is_used` is true.
 fn challenge(reader: &mut Reader, listen_addr: SocketAddr, is_used: bool) -> AcmeChallenge {
     const KEY: &str = "tls_letsencrypt_challenge_type";
     const LISTEN: &str = "tls_letsencrypt_listen";

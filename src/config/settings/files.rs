@@ -7,7 +7,7 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-/// A file that is larger is not a valid source of any setting.
+/// The maximum size of a file that provides a setting.
 const MAX_FILE: u64 = 4 << 20;
 /// The longest value that a comparison shows.
 const MAX_SHOWN: usize = 48;
@@ -62,7 +62,7 @@ pub struct ComparedValue {
     pub key: &'static str,
     /// The setting that overrides it.
     pub setting: Option<&'static str>,
-    /// A description for people, which never contains a secret.
+    /// A human-readable description that never contains a secret.
     pub label: String,
     /// The content, if the label does not identify it.
     pub content: Option<String>,

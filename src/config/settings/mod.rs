@@ -45,7 +45,7 @@ pub struct Setting {
     pub kind: Kind,
     pub default: DefaultValue,
     pub description: &'static str,
-    /// A key for files only that has the same purpose. It is ignored once this setting is stored in the cluster.
+    /// The equivalent file-only key, which is ignored once this setting is stored in the cluster.
     pub replaces: Option<&'static str>,
 }
 
@@ -56,7 +56,7 @@ pub enum Kind {
     /// A whole number, at least 1.
     Number,
     Duration,
-    /// A duration that a file writes in days.
+    /// A duration that may be written in days.
     Expiry,
     Choice(&'static [&'static str]),
     Text,
@@ -77,7 +77,7 @@ pub enum Kind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DefaultValue {
     Unset,
-    /// The value, as the environment would write it.
+    /// A fixed value, in environment variable syntax.
     Value(&'static str),
     /// A description of a default that depends on other keys.
     Derived(&'static str),

@@ -1,4 +1,4 @@
-//! Lays stored settings over a replica's file.
+//! Applies stored settings on top of a replica's file.
 
 use super::{SECTIONS, Setting, SettingValues};
 use crate::load::{self, Environment, LoadError, Notice};
@@ -56,7 +56,7 @@ impl Source {
         self.0.file.as_deref()
     }
 
-    /// Loads the file again, as it is now.
+    /// Reloads the file from disk.
     pub fn reload(&self) -> Result<Config, LoadError> {
         let environment = Environment { directories: Vec::new(), ..self.0.environment.clone() };
         Ok(load::load(self.file(), &environment)?.config)
@@ -73,7 +73,7 @@ impl Source {
         let mut given = keys.iter().filter_map(|key| self.reader().given(key));
         let (first, is_from_environment) = given.next()?;
         let mut value = setting.value_from_file(first);
-        // The role lists are extended by their older names.
+        // Merge in the role entries that are listed under the legacy key.
         if let (Some(list), Some((more, _))) = (value.as_array_mut(), given.next()) {
             list.extend(setting.value_from_file(more).as_array().cloned().unwrap_or_default());
         }
@@ -126,7 +126,8 @@ impl Source {
         redundant
     }
 
-    /// Returns what a joining replica copies from this file, as YAML. `current` is the configuration with `stored`.
+    /// Returns the YAML that a joining replica copies from this file. `current` is the configuration with `stored`
+    /// applied.
     pub fn for_joining_replica(&self, stored: &SettingValues, current: &Config) -> Result<String, LoadError> {
         let file = self.file().map(Path::to_owned).unwrap_or_default();
         let mut shared = Tree::parse(&new_replica::shared(self.file())?)
@@ -155,14 +156,14 @@ fn overridden_keys(key: &'static str) -> impl Iterator<Item = &'static str> {
     std::iter::once(key).chain(Setting::find(key).and_then(|setting| setting.replaces))
 }
 
-/// Two configurations are equal if their parsed values are, however they were written.
+/// Always equal, so that configurations are compared only by their parsed values.
 impl PartialEq for Source {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-/// The values include secrets.
+/// Omits the values, which include secrets.
 impl std::fmt::Debug for Source {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Source")

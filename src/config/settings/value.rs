@@ -6,11 +6,11 @@ use crate::tree::{SyntaxError, Value as Tree};
 use serde_json::Value;
 use std::time::Duration;
 
-/// What is shown in place of a secret. Sending it back keeps the secret.
+/// The placeholder for a secret. Submitting it leaves the secret unchanged.
 pub const REDACTED: &str = "(redacted)";
 /// The size limit of a value. Every replica keeps it in memory, and clients receive some values with every full map.
 const MAX_BYTES: usize = 256 << 10;
-/// The most characters of a value that an error repeats.
+/// The maximum number of characters of a value to quote in an error.
 const MAX_SHOWN: usize = 80;
 
 /// A value that does not fit its setting.

@@ -1,10 +1,10 @@
-//! Certificates from a CA.
+//! Tests for the ACME settings.
 
 use super::*;
 use crate::{Acme, AcmeChallenge, ExternalAccount, Tls};
 use quorumscale_util::sensitive::Sensitive;
 
-/// Headscale's example with a name filled in.
+/// Headscale's example configuration with a host name filled in.
 const USUAL: &str = "server_url: https://vpn.example.com\nlisten_addr: 0.0.0.0:443\ntls_letsencrypt_hostname: VPN.example.com\n\
                      tls_letsencrypt_cache_dir: /var/lib/headscale/cache\ntls_letsencrypt_challenge_type: HTTP-01\n\
                      tls_letsencrypt_listen: \":http\"\ntls_cert_path: \"\"\ntls_key_path: \"\"\n\

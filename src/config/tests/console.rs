@@ -1,4 +1,4 @@
-//! `console`.
+//! Tests for the `console` section.
 
 use super::*;
 use crate::Console;

@@ -1,4 +1,4 @@
-//! Whatever is in a configuration file.
+//! Fuzzes the configuration parser.
 
 use super::*;
 use quorumscale_testing::fuzzing::{Bent, bent};

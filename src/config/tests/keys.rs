@@ -1,4 +1,4 @@
-//! What becomes of each known key, and of unknown ones.
+//! Tests for the handling of known and unknown keys.
 
 use super::*;
 use crate::keys::{KEYS, Status};
@@ -18,7 +18,7 @@ fn the_example_shows_the_defaults() {
     let text = "data_dir: quorumscale-data\nmetrics_listen_addr: 127.0.0.1:9090\n";
     let beside = project().join("config-example.yaml");
     let mut default = loaded(text);
-    // The two files lie in different directories.
+    // The two files are in different directories.
     let data = beside.parent().unwrap().join("quorumscale-data");
     default.file = Some(beside);
     default.unix_socket = data.join("quorumscale.sock");
@@ -128,7 +128,7 @@ fn harmless_keys_get_a_line_for_each_reason() {
     assert!(!notes.concat().contains("hunter2"));
 }
 
-/// Sets one key, at its place in the document.
+/// Returns a YAML document that sets a single nested key.
 fn document(path: &str, value: &str) -> String {
     let parts: Vec<&str> = path.split('.').collect();
     let sections: String = (0..parts.len() - 1).map(|i| format!("{}{}:\n", "  ".repeat(i), parts[i])).collect();

@@ -1,4 +1,4 @@
-//! Which file is read, and what the environment adds to it.
+//! Tests for file lookup and environment overrides.
 
 use super::*;
 use crate::{LoadedConfig, PolicySource, RelayListener, load_client};

@@ -1,4 +1,4 @@
-//! What a configuration file means, and what is said about it.
+//! Tests for configuration loading and diagnostics.
 
 mod acme;
 mod console;
@@ -13,7 +13,7 @@ mod sections;
 use super::{Config, Environment, Notice, load};
 use std::path::{Path, PathBuf};
 
-/// An environment without files or variables.
+/// Returns an environment without files or variables.
 fn nowhere() -> Environment {
     Environment { env: Default::default(), directories: Vec::new(), root: false, package: None }
 }
@@ -22,7 +22,7 @@ fn with_env<const N: usize>(env: [(&str, &str); N]) -> Environment {
     Environment { env: env.map(|(k, v)| (k.into(), v.into())).into(), ..nowhere() }
 }
 
-/// A file with this text in a directory of its own.
+/// A configuration file in a temporary directory.
 struct File {
     dir: tempfile::TempDir,
     path: PathBuf,
@@ -35,7 +35,7 @@ fn file(text: &str) -> File {
     File { dir, path }
 }
 
-/// Loads a text in which nothing is wrong.
+/// Loads a valid configuration.
 fn loaded(text: &str) -> Config {
     loaded_with(text, &nowhere())
 }
@@ -44,7 +44,7 @@ fn loaded_with(text: &str, surroundings: &Environment) -> Config {
     load(Some(&file(text).path), surroundings).unwrap_or_else(|error| panic!("{error}")).config
 }
 
-/// Why a text is refused.
+/// Returns the error message for an invalid configuration.
 fn refused(text: &str) -> String {
     load(Some(&file(text).path), &nowhere()).expect_err("should be refused").to_string()
 }

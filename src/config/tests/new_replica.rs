@@ -1,4 +1,4 @@
-//! Files that the program writes.
+//! Tests for generated configuration files.
 
 use super::*;
 use crate::{NewReplica, Peer, RelayListener, Tls, shared};

@@ -1,4 +1,4 @@
-//! `oidc`.
+//! Tests for the `oidc` section.
 
 use super::*;
 use crate::{ClientSecret, Pkce, Usernames, WhenUnavailable};

@@ -1,11 +1,11 @@
-//! What is written about keys is true.
+//! Checks that the documentation of each key matches the code.
 
 use super::*;
 use crate::example;
 use crate::keys::{KEYS, Status};
 use crate::reference::kinds;
 
-/// For tests of other programs alone.
+/// Keys that are undocumented because they exist only for external test suites.
 const UNTOLD: [&str; 1] = ["derp.server.insecure_for_tests"];
 
 #[test]
@@ -49,7 +49,7 @@ fn a_value_that_the_example_shows_is_the_default_unless_its_comment_says_another
     };
     let usual = with("LOG_LEVEL", "info");
     for entry in example::entries().iter().filter(|entry| entry.default.is_none()) {
-        // As the environment writes it.
+        // Convert to environment variable syntax.
         let value = entry.value.trim_matches('"').replace(['[', ']', ','], " ");
         let key = entry.path.to_uppercase().replace('.', "_");
         assert_eq!(with(&key, value.trim()), usual, "{}: {}", entry.path, entry.value);

@@ -1,4 +1,4 @@
-//! What each section means, and what is wrong with it.
+//! Tests for the parsing and validation of each section.
 
 use super::*;
 use crate::{LogLevel, PolicySource, RelayListener, Tls, TlsFiles};
@@ -128,7 +128,7 @@ fn a_server_within_the_tailnets_domain_is_refused() {
     for host in ["example.com", "headts.example.com"] {
         loaded(&within(host));
     }
-    // As Headscale does it, by mistake.
+    // Headscale misses this case, so it is only a warning.
     assert!(warnings(&within("head.ts.example.com:443"))[0].contains("lies within it"));
     assert!(refused(&within("ts.example.com:443")).contains("lies within it"));
 }
@@ -206,7 +206,7 @@ fn name_servers_that_are_none_are_left_out_with_a_warning() {
     assert_eq!(warnings(text).len(), 2);
 }
 
-/// A file that works is not refused, and clients ask the other servers.
+/// The file still loads, because clients can use the other servers.
 #[test]
 fn servers_that_clients_cannot_ask_over_https_are_warned_of_with_what_they_can() {
     let text = "dns: {nameservers: {global: [9.9.9.9, 'https://doh.example.com/dns-query', 'https://dns.google/dns-query'], \
@@ -219,7 +219,7 @@ fn servers_that_clients_cannot_ask_over_https_are_warned_of_with_what_they_can()
     assert!(warnings[1].contains("hexadecimal"), "{warnings:?}");
 }
 
-/// Each Linux client panicked at each start when it was told of one.
+/// An invalid domain makes Linux clients panic on every start.
 #[test]
 fn search_and_split_domains_that_are_none_are_left_out_with_a_warning() {
     let text = "dns: {search_domains: [corp..example, Corp.example., 'a b', .lab.example, '*.web.example'], \
@@ -283,7 +283,7 @@ fn a_relay_among_several_is_where_clients_reach_its_replica() {
 
     let warned = |text: &str, of: &str| assert!(warnings(text).iter().any(|w| w.contains(of)), "{:?}", warnings(text));
     warned(&several("http://localhost:8080", ""), "Set derp.server.ipv4 to this replica's own address");
-    // Behind a proxy, clients know no replica.
+    // Behind a proxy, clients can't address individual replicas.
     warned(&several("https://a.example", ", client_addresses: []"), "clients would meet the wrong one");
     let copied = format!("{named}derp: {{server: {{ipv4: 198.51.100.1}}}}");
     warned(&copied, "derp.server.ipv4 198.51.100.1 is not in cluster.client_addresses");
@@ -339,7 +339,7 @@ fn a_socket_path_that_is_too_long_is_refused() {
     assert!(refused(&format!("unix_socket: /{}", "x".repeat(120))).contains("choose a shorter one"));
 }
 
-/// Each with what is said about it, if anything is.
+/// Each case lists the expected warning, if any.
 #[test]
 fn values_that_headscale_accepts_do_not_stop_the_start() {
     for (text, warning) in [
