@@ -1,4 +1,4 @@
-//! What one node is told about DNS.
+//! Builds the DNS configuration for a node.
 
 use super::nameserver::{ResolverProfiles, for_node};
 use super::reverse::{zones_v4, zones_v6};
@@ -7,23 +7,23 @@ use quorumscale_state::{Node, State};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// `tailcfg.DNSConfig`. What is empty is left out: strict clients take no `null`.
+/// `tailcfg.DNSConfig`. Empty fields are omitted because strict clients reject `null`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct DnsConfig {
-    /// Name servers in place of the node's own.
+    /// Resolvers that replace the node's local ones.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub resolvers: Vec<Resolver>,
-    /// Name servers by domain; an empty list: the client answers by itself.
+    /// Split DNS resolvers by domain. An empty list means that the client resolves the domain itself.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub routes: BTreeMap<String, Vec<Resolver>>,
-    /// Name servers for a node that has none of its own that it could use.
+    /// Resolvers for a node that has no usable local ones.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fallback_resolvers: Vec<Resolver>,
-    /// Search domains, the base domain first.
+    /// Search domains, starting with the base domain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub domains: Vec<String>,
-    /// MagicDNS.
+    /// Whether MagicDNS is enabled.
     pub proxied: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub extra_records: Vec<ExtraRecord>,
@@ -34,13 +34,13 @@ pub struct DnsConfig {
 #[serde(rename_all = "PascalCase")]
 pub struct Resolver {
     pub addr: String,
-    /// Whether clients use this resolver while they use an exit node. They replace all others with the exit node.
+    /// Whether clients keep this resolver while using an exit node. Otherwise the exit node resolves their queries.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub use_with_exit_node: bool,
 }
 
-/// The DNS configuration of `node`: the same for all nodes unless
-/// [`DnsSettings::differs_by_node`].
+/// Returns the DNS configuration for `node`. It is the same for all nodes unless [`DnsSettings::differs_by_node`]
+/// returns true.
 pub fn config(settings: &DnsSettings, state: &State, node: &Node, profiles: &ResolverProfiles) -> DnsConfig {
     let resolvers = |domain: Option<&str>, servers: &[String]| -> Vec<Resolver> {
         let resolver = |server: &String| Resolver {
@@ -65,7 +65,7 @@ pub fn config(settings: &DnsSettings, state: &State, node: &Node, profiles: &Res
     }
 }
 
-/// The reverse zones of the tailnet's addresses, which MagicDNS answers.
+/// Returns the reverse zones that MagicDNS serves for the tailnet's addresses.
 fn own_zones(state: &State) -> BTreeMap<String, Vec<Resolver>> {
     let (v4, v6) = state.settings().map_or((None, None), |settings| (settings.prefix_v4, settings.prefix_v6));
     let zones = v4.map(zones_v4).into_iter().flatten().chain(v6.map(zones_v6).into_iter().flatten());

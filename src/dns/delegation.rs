@@ -6,11 +6,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 use tokio::net::UdpSocket;
 
-/// The timeout of each resolver. `configtest` waits for it.
+/// The timeout per resolver, kept short because `configtest` waits for it.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Asks resolvers for the NS records of `domain`, as a CA would. Returns what is wrong and the remedy, or `None` if they
-/// are `expected`. Without `resolvers`, it uses those of the system.
+/// Queries the NS records of `domain`, as a CA would. Returns a description of the problem and its fix, or `None` if
+/// they match `expected`. Uses the system's resolvers if `resolvers` is empty.
 pub async fn problem(domain: &str, expected: &[String], resolvers: &[SocketAddr]) -> Option<String> {
     let resolvers = if resolvers.is_empty() { system_resolvers() } else { resolvers.to_vec() };
     for resolver in resolvers {
@@ -47,7 +47,7 @@ async fn query(resolver: SocketAddr, domain: &str) -> Option<Message> {
 
 fn check_response(domain: &str, expected: &[String], response: &Message) -> Option<String> {
     let plain = |name: &Name| name.to_ascii().trim_end_matches('.').to_ascii_lowercase();
-    // A name server of the parent zone has them in the authority section.
+    // A name server of the parent zone returns the NS records in the authority section.
     let records = response.answers.iter().chain(&response.authorities).filter(|record| plain(&record.name) == domain);
     let found: Vec<String> = records
         .filter_map(|record| if let RData::NS(server) = &record.data { Some(plain(server)) } else { None })

@@ -1,9 +1,9 @@
-//! The DNS-over-HTTPS servers that Tailscale's clients can ask.
+//! The DNS-over-HTTPS servers that Tailscale clients support.
 //!
-//! A client looks for the addresses of such a server in a list that is part of it (`net/dns/publicdns`), by the server's
-//! whole URL. For any other `https://` server it answers each question with a failure.
+//! Clients look up a server's addresses by its full URL in a built-in list (`net/dns/publicdns`). Queries to any other
+//! `https://` server fail.
 
-/// The URLs of the servers that are the same for everybody.
+/// Public servers with a fixed URL.
 const KNOWN: &[&str] = &[
     "https://cloudflare-dns.com/dns-query",
     "https://security.cloudflare-dns.com/dns-query",
@@ -29,15 +29,15 @@ const KNOWN: &[&str] = &[
     "https://family.canadianshield.cira.ca/dns-query",
 ];
 
-/// Servers with an address for each customer.
+/// Services with a separate URL for each customer.
 const NEXT_DNS: &str = "https://dns.nextdns.io/";
 const CONTROL_D: &str = "https://dns.controld.com/";
 
-/// The most digits of a NextDNS profile's id that clients read.
+/// The maximum length of a NextDNS profile ID that clients accept.
 const MAX_PROFILE: usize = 24;
 
-/// Why clients get no answers from an `https://` name server, and what to write instead; `None`: they get them, or it is
-/// another kind of server.
+/// Explains why clients can't use an `https://` name server and suggests an alternative. Returns `None` if the server
+/// is supported or is not a DoH server.
 pub fn doh_fault(server: &str) -> Option<String> {
     let rest = server.strip_prefix("https://")?;
     if let Some(profile) = server.strip_prefix(NEXT_DNS).or((server == NEXT_DNS.trim_end_matches('/')).then_some("")) {
@@ -62,7 +62,7 @@ pub fn doh_fault(server: &str) -> Option<String> {
     )
 }
 
-/// Whether a text can be the id of a NextDNS profile, as clients read it.
+/// Returns true if clients accept `id` as a NextDNS profile ID.
 pub fn is_next_dns_profile(id: &str) -> bool {
     !id.is_empty() && id.len() <= MAX_PROFILE && id.len().is_multiple_of(2) && id.bytes().all(|b| b.is_ascii_hexdigit())
 }

@@ -1,5 +1,4 @@
-//! Records that clients answer by themselves: `dns.extra_records`, or a file of
-//! them that may change at any time.
+//! Extra records that clients resolve locally, from `dns.extra_records` or from a file that may change at any time.
 
 use super::DnsSettings;
 use quorumscale_state::DnsName;
@@ -13,25 +12,24 @@ use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tokio::sync::watch;
 
-/// How often the file is looked at. Looking is cheap, and works with every file
-/// system and every way of replacing a file.
+/// How often to poll the file. Polling is cheap and works on any file system, however the file is replaced.
 const INTERVAL: Duration = Duration::from_secs(3);
-/// The largest file: every client gets all of it with each map.
+/// The maximum file size. Every client receives all records with each map.
 const MAX_FILE: u64 = 1024 * 1024;
 
-/// A record that clients answer by themselves.
+/// A record that clients resolve locally.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ExtraRecord {
     #[serde(rename = "Name", alias = "name")]
     pub name: String,
-    /// `A`, `AAAA`, or empty (the value decides).
+    /// `A`, `AAAA`, or empty to infer the type from the value.
     #[serde(rename = "Type", alias = "type", default, skip_serializing_if = "String::is_empty")]
     pub kind: String,
     #[serde(rename = "Value", alias = "value")]
     pub value: String,
 }
 
-/// Why a record, or a file of them, is not good.
+/// An invalid record or records file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     #[error("it is not JSON: {0}")]
@@ -49,7 +47,7 @@ pub enum RecordError {
 }
 
 impl ExtraRecord {
-    /// Refuses what clients would not answer, or could not even read.
+    /// Rejects records that clients would ignore or fail to parse.
     pub fn check(&self) -> Result<(), RecordError> {
         let is_label = |label: &str| {
             let plain = |b: u8| b.is_ascii_alphanumeric() || b == b'-' || b == b'_';
@@ -60,7 +58,7 @@ impl ExtraRecord {
             return Err(RecordError::Name(self.name.clone()));
         }
         let ip = self.value.parse::<IpAddr>();
-        // Clients go by the value alone.
+        // Clients use only the value, so the type need not match its address family.
         match self.kind.as_str() {
             "" | "A" | "AAAA" if ip.is_ok() => Ok(()),
             "" | "A" | "AAAA" => Err(RecordError::Value { name: self.name.clone(), value: self.value.clone() }),
@@ -69,8 +67,8 @@ impl ExtraRecord {
     }
 }
 
-/// Reads a JSON list of records. The case of the members' names does not matter. What clients would not answer
-/// is left out, with a log line: it takes no other record along.
+/// Parses a JSON list of records. Field names are case-insensitive. Records that clients would ignore are logged and
+/// skipped without affecting the others.
 pub fn parse_extra_records(text: &str) -> Result<Vec<ExtraRecord>, RecordError> {
     parse(text, |fault| tracing::warn!("an extra DNS record is left out: {fault}"))
 }
@@ -87,7 +85,7 @@ fn parse(text: &str, on_invalid: impl Fn(&RecordError)) -> Result<Vec<ExtraRecor
             return Err(RecordError::NotARecord(number + 1));
         };
         let kind = get("type").unwrap_or_default().to_ascii_uppercase();
-        // Clients look for names in lower case, whatever somebody asks them for.
+        // Clients lowercase each query before they look it up.
         let record = ExtraRecord { name: name.to_ascii_lowercase(), kind, value: value.into() };
         let fault = record.check().inspect_err(&on_invalid);
         Ok(fault.is_ok().then_some(record))
@@ -95,15 +93,14 @@ fn parse(text: &str, on_invalid: impl Fn(&RecordError)) -> Result<Vec<ExtraRecor
     items.iter().enumerate().map(record).filter_map(Result::transpose).collect()
 }
 
-/// Reads a file as [`watch_extra_records`] does; the error says what is wrong with it.
+/// Reads a records file once, in the same way as [`watch_extra_records`].
 pub async fn read_extra_records(path: &Path) -> Result<Vec<ExtraRecord>, String> {
     let text = read(path).await.map_err(|error| error.to_string())?;
     if text.trim().is_empty() { Ok(Vec::new()) } else { parse_extra_records(&text).map_err(|error| error.to_string()) }
 }
 
-/// Keeps `settings` up to date with the records in a file, until nobody listens
-/// any more. An empty, bad or missing file leaves the last good records in force, with
-/// a log line.
+/// Keeps `settings` in sync with a records file until all receivers are dropped. If the file is empty, invalid or
+/// missing, the last valid records stay in effect. Errors are logged.
 pub async fn watch_extra_records(path: PathBuf, settings: watch::Sender<Arc<DnsSettings>>) {
     watch_every(INTERVAL, path, settings).await;
 }
@@ -129,7 +126,7 @@ async fn watch_every(interval: Duration, path: PathBuf, settings: watch::Sender<
 
 fn take_over(path: &Path, text: &str, settings: &watch::Sender<Arc<DnsSettings>>) {
     if text.trim().is_empty() {
-        // Somebody is just writing it.
+        // The file is probably being rewritten.
         return;
     }
     match parse_extra_records(text) {
@@ -191,7 +188,7 @@ fn log_fault(path: &Path, fault: &str) {
     tracing::error!(path = %path.display(), "the extra DNS records stay as they were: {fault}");
 }
 
-/// The file of extra records cannot be read.
+/// An error reading the records file.
 #[derive(Debug, thiserror::Error)]
 enum ReadError {
     #[error(transparent)]
@@ -258,7 +255,7 @@ mod tests {
         }
     }
 
-    /// Waits until the records have this value; panics after a time that says it never will.
+    /// Waits until the first record has the given value. Panics on timeout.
     async fn value_becomes(settings: &mut watch::Receiver<Arc<DnsSettings>>, value: &str) {
         let found = settings.wait_for(|s| s.extra_records.first().is_some_and(|record| record.value == value));
         tokio::time::timeout(Duration::from_secs(15), found).await.expect("in time").expect("still watched");

@@ -38,16 +38,16 @@ pub use self::ResolverProfiles as NextDns;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DnsSettings {
     pub magic_dns: bool,
-    /// As configured, for warnings: clients get the one that the cluster was set up with.
+    /// The configured domain, used only for warnings. Clients get the domain that the cluster was set up with.
     pub base_domain: String,
     pub override_local_dns: bool,
-    /// IP addresses or DoH URLs: what [`is_nameserver`] accepts.
+    /// IP addresses or DoH URLs, as accepted by [`is_nameserver`].
     pub nameservers: Vec<String>,
-    /// Domain and its name servers, in the order of the file.
+    /// Split DNS domains and their name servers, in file order.
     pub split: Vec<(String, Vec<String>)>,
-    /// The name servers among the above that clients use even while they use an exit node.
+    /// The name servers that clients keep using while connected to an exit node.
     pub used_with_exit_node: Vec<String>,
-    /// Without the base domain, which always comes first.
+    /// Additional search domains. The base domain always precedes them.
     pub search_domains: Vec<String>,
     pub extra_records: Vec<ExtraRecord>,
     /// How nodes get certificates for their names.
@@ -57,19 +57,19 @@ pub struct DnsSettings {
 /// Where the responses to ACME DNS challenges are published.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Certificates {
-    /// Nowhere, so there are no certificates.
+    /// Certificates are disabled.
     #[default]
     Nowhere,
     /// On the replicas' own name servers.
     NameServer,
-    /// On another name server, by dynamic updates.
+    /// On an external name server, through dynamic updates.
     Update(update::UpdateServer),
-    /// On other name servers, by this program.
+    /// On external name servers, by running the given program.
     Command(PathBuf),
 }
 
 impl DnsSettings {
-    /// Whether nodes get different configurations: some services are told which node asks, or have a profile for it.
+    /// Returns true if the configuration varies by node, because a DNS service takes per-node profiles or metadata.
     pub fn differs_by_node(&self) -> bool {
         let split = self.split.iter().flat_map(|(_, servers)| servers);
         self.nameservers.iter().chain(split).any(|server| nameserver::differs_by_node(server))

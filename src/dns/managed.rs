@@ -5,7 +5,7 @@ use quorumscale_state::{DnsRecord, RecordData, State};
 use std::net::IpAddr;
 
 impl DnsSettings {
-    /// Returns these settings together with what administrators added to the cluster.
+    /// Returns these settings merged with the records and name servers stored in the cluster.
     pub fn with_managed(&self, state: &State) -> Self {
         let mut all = Self { base_domain: state.base_domain().into(), ..self.clone() };
         for server in &state.dns().nameservers {
@@ -20,7 +20,7 @@ impl DnsSettings {
         for record in &state.dns().records {
             all.extra_records.extend(self.addresses_of(state, record).into_iter().map(|address| ExtraRecord {
                 name: record.name.to_string(),
-                // Clients use only records without a type for their own connections.
+                // For their own connections, clients only use records that have no type.
                 kind: String::new(),
                 value: address.to_string(),
             }));
@@ -46,8 +46,8 @@ impl DnsSettings {
             })
     }
 
-    /// Returns the addresses with which clients answer for a record. Clients know no other types than A and AAAA, so a
-    /// CNAME is replaced by the addresses of the node or the records that it leads to.
+    /// Returns the addresses that a record resolves to. Clients support only A and AAAA records, so a CNAME is
+    /// flattened to the addresses of its target node or records.
     pub fn addresses_of(&self, state: &State, record: &DnsRecord) -> Vec<IpAddr> {
         let Some(target) = record.data.target() else { return address(record).into_iter().collect() };
         let Some(name) = state.dns().canonical(target) else { return Vec::new() };

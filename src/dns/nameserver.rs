@@ -1,12 +1,12 @@
-//! Name servers as configuration and clients write them.
+//! Validates name server addresses and customizes them per node.
 
 use quorumscale_state::DnsProfile;
 use quorumscale_state::Node;
 use std::net::{IpAddr, SocketAddr};
 
-/// A DNS service whose customers have several profiles. A node attribute chooses the one of a node.
+/// A DNS service with multiple profiles per customer. A node attribute selects the profile.
 struct ProfileService {
-    /// What its attributes begin with.
+    /// The prefix of the service's node attributes.
     attribute: &'static str,
     url: &'static str,
 }
@@ -14,9 +14,8 @@ struct ProfileService {
 const NEXT_DNS: ProfileService = ProfileService { attribute: "nextdns:", url: "https://dns.nextdns.io" };
 const CONTROL_D: ProfileService = ProfileService { attribute: "controld:", url: "https://dns.controld.com" };
 
-/// Whether a text is a name server that clients understand: an IP address, one
-/// with a port, or the `https:` URL of a DoH server. (A strict client drops a whole map
-/// for one that it does not understand.)
+/// Returns true if `text` is an IP address, optionally with a port, or the `https:` URL of a DoH server. Strict clients
+/// reject the entire map if it contains any other kind of name server.
 pub fn is_nameserver(text: &str) -> bool {
     let is_url = text.strip_prefix("https://").is_some_and(|rest| {
         let plain = |b: u8| b.is_ascii_graphic() && b != b'"' && b != b'\\';
@@ -25,7 +24,7 @@ pub fn is_nameserver(text: &str) -> bool {
     is_url || text.parse::<IpAddr>().is_ok() || text.parse::<SocketAddr>().is_ok()
 }
 
-/// Whether what it is told hangs on the node that asks.
+/// Returns true if the server's URL depends on the node.
 pub(super) fn differs_by_node(server: &str) -> bool {
     NEXT_DNS.answers_at(server) || CONTROL_D.answers_at(server)
 }
@@ -35,7 +34,7 @@ impl ProfileService {
         server.strip_prefix(self.url).is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?']))
     }
 
-    /// The profile that a node's attributes choose: the one with the highest priority, of several the first.
+    /// Returns the highest-priority profile in a node's attributes. The first one wins a tie.
     fn chosen<'a>(&self, attributes: impl Iterator<Item = &'a str>) -> Option<DnsProfile> {
         let choices = attributes.filter_map(|attribute| attribute.strip_prefix(self.attribute));
         let profiles = choices.filter(|choice| *choice != NO_DEVICE_INFO).filter_map(DnsProfile::parse);
@@ -43,10 +42,10 @@ impl ProfileService {
     }
 }
 
-/// `nextdns:no-device-info`: NextDNS is not told which node asks.
+/// The `nextdns:no-device-info` attribute, which keeps node metadata from being sent to NextDNS.
 const NO_DEVICE_INFO: &str = "no-device-info";
 
-/// What node attributes say about resolvers with profiles.
+/// The resolver profiles selected by a node's attributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResolverProfiles {
     next_dns: Option<DnsProfile>,
@@ -66,8 +65,8 @@ impl ResolverProfiles {
     }
 }
 
-/// The name server for one node: with the node's own profile, if it has one. NextDNS is told which node asks, as
-/// Headscale does it, so that its logs and rules can name machines.
+/// Returns the server's address for a node, using the node's profile if it has one. As in Headscale, NextDNS URLs
+/// include node metadata so that NextDNS logs and rules can identify the node.
 pub(super) fn for_node(server: &str, node: &Node, profiles: &ResolverProfiles) -> String {
     let with = |service: &ProfileService, profile: &Option<DnsProfile>| match profile {
         Some(profile) => format!("{}/{}", service.url, profile.name()),
@@ -90,7 +89,7 @@ pub(super) fn for_node(server: &str, node: &Node, profiles: &ResolverProfiles) -
     format!("{server}{separator}{ip}device_model={os}&device_name={name}")
 }
 
-/// As a value in a URL's query.
+/// Escapes a URL query value.
 fn escape(text: &str) -> String {
     let mut escaped = String::new();
     for byte in text.bytes() {

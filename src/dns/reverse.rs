@@ -1,10 +1,9 @@
-//! Reverse zones of the tailnet's prefixes, which clients answer by themselves.
+//! Reverse DNS zones for the tailnet's prefixes, which clients resolve locally.
 
 use ipnet::{Ipv4Net, Ipv6Net};
 
-/// The zones that together cover a prefix: one, or, where it ends within an octet,
-/// one for each value of that octet (`100.64.0.0/10`: 64 of them). None for a prefix
-/// of length 0, whose zone would be everybody's.
+/// Returns the zones that cover a prefix. A prefix that ends within an octet needs a zone for each value of that octet,
+/// so `100.64.0.0/10` has 64. Returns no zones for a /0 prefix, which would capture all reverse lookups.
 pub(super) fn zones_v4(prefix: Ipv4Net) -> Vec<String> {
     let length = u32::from(prefix.prefix_len());
     let octets = length.div_ceil(8);
@@ -20,7 +19,7 @@ pub(super) fn zones_v4(prefix: Ipv4Net) -> Vec<String> {
     (first..=first + (count - 1)).map(zone).collect()
 }
 
-/// As [`zones_v4`], with the hexadecimal digits of IPv6.
+/// Like [`zones_v4`], but splits on the hexadecimal digits of an IPv6 prefix.
 pub(super) fn zones_v6(prefix: Ipv6Net) -> Vec<String> {
     let length = u32::from(prefix.prefix_len());
     let digits = length.div_ceil(4);

@@ -1,15 +1,15 @@
-//! Extra records that some clients never ask for.
+//! Detects extra records that some clients can't resolve.
 //!
-//! A client whose system can send each domain's questions to another resolver (split DNS) asks the tailnet's for the
-//! tailnet's domains only, unless `dns.override_local_dns` makes it the resolver of all names.
+//! On systems that support split DNS, only queries for the tailnet's domains reach the tailnet's resolver, unless
+//! `dns.override_local_dns` makes it the default resolver.
 
 use super::DnsSettings;
 
-/// How many names a warning lists.
+/// The maximum number of names in a warning.
 const SHOWN: usize = 5;
 
 impl DnsSettings {
-    /// A warning for extra records that clients with split DNS do not find; `key` is where they are configured.
+    /// Returns a warning if split DNS clients can't resolve some extra records. `key` is the setting that defines them.
     pub fn unasked_records(&self, key: &str) -> Option<String> {
         let mut unasked: Vec<&str> =
             self.extra_records.iter().map(|record| record.name.as_str()).filter(|name| !self.is_asked(name)).collect();
@@ -28,7 +28,7 @@ impl DnsSettings {
         ))
     }
 
-    /// Returns whether all clients ask the tailnet's resolver for this name.
+    /// Returns true if all clients send queries for this name to the tailnet's resolver.
     pub fn is_asked(&self, name: &str) -> bool {
         let name = name.trim_end_matches('.').to_ascii_lowercase();
         let is_within = |domain: &str| {

@@ -12,9 +12,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// In seconds. A node that retries publishes a new value soon.
+/// The record TTL in seconds, kept short because a node that retries publishes a new value.
 const TTL: u32 = 10;
-/// The clock difference that a signature permits, in seconds, as RFC 8945 recommends.
+/// The clock skew that a signature allows, in seconds, as recommended by RFC 8945.
 const FUDGE: u16 = 300;
 
 /// `dns.rfc2136`: the primary name server of the zone that contains the tailnet's domain.
@@ -26,11 +26,11 @@ pub struct UpdateServer {
     pub key_name: String,
     pub algorithm: TsigAlgorithm,
     pub secret: Sensitive<Vec<u8>>,
-    /// How long the zone's secondary name servers need to get a change.
+    /// How long a change takes to reach the zone's secondary name servers.
     pub propagation_delay: Duration,
 }
 
-/// An update may not have been applied. The client shows the message.
+/// An update failed or was not confirmed. The client displays the message.
 #[derive(Debug, thiserror::Error)]
 #[error("dns.rfc2136.server {server}: {reason}")]
 pub struct UpdateError {
@@ -39,7 +39,7 @@ pub struct UpdateError {
 }
 
 impl UpdateServer {
-    /// Replaces the TXT records of a name. Without values, it deletes them.
+    /// Replaces the TXT records of a name, or deletes them if `values` is empty.
     pub async fn replace_texts(&self, name: &str, values: &[String]) -> Result<(), UpdateError> {
         let reason = match tokio::time::timeout(TIMEOUT, self.update(name, values)).await {
             Ok(Ok(())) => return Ok(()),

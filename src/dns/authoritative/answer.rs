@@ -7,7 +7,7 @@ use hickory_proto::rr::{DNSClass, RecordType};
 use hickory_proto::serialize::binary::{BinDecodable, BinDecoder};
 use quorumscale_state::State;
 
-/// The maximum size of a response by UDP. Larger ones could be fragmented on the way.
+/// The maximum size of a UDP response. Larger responses could be fragmented in transit.
 const MAX_UDP: u16 = 1232;
 
 /// The transport of a query.
@@ -21,7 +21,7 @@ pub(super) enum Transport {
 pub(super) struct ZoneData<'a> {
     pub state: &'a State,
     pub settings: &'a ZoneSettings,
-    /// Whether the state may be outdated. The server gives no negative answers then.
+    /// Whether the state may be stale, in which case the server gives no negative answers.
     pub may_be_behind: bool,
 }
 
@@ -40,7 +40,7 @@ pub(super) fn answer(zone_data: &ZoneData, question: &[u8], transport: Transport
     if bytes.len() <= usize::from(most) { Some(bytes) } else { answer.truncate().to_vec().ok() }
 }
 
-/// Returns a truncated response, which makes the resolver repeat the query by TCP. It is not longer than the query, so that
+/// Returns a truncated response, which makes the resolver retry over TCP. The response is no larger than the query, so
 /// it cannot be used for amplification.
 pub(super) fn ask_by_tcp(question: &[u8]) -> Option<Vec<u8>> {
     let request = read(question)?.ok()?;
@@ -98,7 +98,7 @@ fn fill(zone_data: &ZoneData, query: &Query, answer: &mut Message) -> ResponseCo
     let found = zone.look_up(query.name(), query.query_type());
     let code = match found {
         Found::OtherZone => return ResponseCode::Refused,
-        // The resolver asks another name server then.
+        // SERVFAIL makes the resolver try another name server.
         Found::NoData | Found::NoName if zone_data.may_be_behind => return ResponseCode::ServFail,
         Found::Records(records) => {
             answer.answers = records;

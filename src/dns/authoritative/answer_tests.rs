@@ -1,4 +1,4 @@
-//! Tests of responses as resolvers decode them.
+//! Tests that decode responses the way a resolver would.
 
 use super::super::testing::{LONG, settings, state};
 use super::*;
@@ -20,7 +20,7 @@ fn with_edns(mut message: Message, payload: u16, version: u8) -> Message {
     message
 }
 
-/// Returns the response of a name server where `web` has this many challenges.
+/// Returns the encoded response from a zone in which `web` has the given number of challenges.
 fn bytes(challenges: u64, question: &[u8], transport: Transport) -> Option<Vec<u8>> {
     let (state, settings) = (state(challenges), settings());
     answer(&ZoneData { state: &state, settings: &settings, may_be_behind: false }, question, transport)
@@ -101,7 +101,7 @@ fn what_is_too_long_is_cut_and_comes_whole_by_tcp_or_edns() {
 fn what_is_not_understood_is_refused_in_its_own_way() {
     let asked = || question("net.example.com.", RecordType::NS);
     let code = |message: Message| ask(0, &message).metadata.response_code;
-    // Two codes have the number 16, and the library decodes it as the other one.
+    // BADVERS and BADSIG share code 16, which the library decodes as BADSIG.
     assert_eq!(u16::from(code(with_edns(asked(), 1232, 1))), u16::from(ResponseCode::BADVERS));
     let mut notify = asked();
     notify.metadata.op_code = OpCode::Notify;
@@ -115,7 +115,7 @@ fn what_is_not_understood_is_refused_in_its_own_way() {
     let cut = &asked().to_vec().unwrap()[..20];
     let answer = Message::from_vec(&bytes(0, cut, Transport::Udp).unwrap()).unwrap();
     assert_eq!(answer.metadata.response_code, ResponseCode::FormErr);
-    // Responses are not answered, which could start a loop.
+    // Answering a response could start a loop.
     let answer = asked().into_response().to_vec().unwrap();
     assert_eq!((bytes(0, &answer, Transport::Udp), ask_by_tcp(&answer)), (None, None));
 }
@@ -146,7 +146,7 @@ fn being_sent_to_tcp_is_no_longer_than_the_question() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Any bytes are answered with a response that fits and has the query's id, or not at all, and without a panic.
+    /// Arbitrary input never causes a panic. Any response fits the size limit and has the query's ID.
     #[test]
     fn any_bytes_are_answered_or_passed_over(
         name in prop::sample::select(vec!["net.example.com.", "_acme-challenge.web.net.example.com.", "."]),

@@ -12,7 +12,7 @@ mod zone;
 
 pub use serve::{NameServer, serve_tcp, serve_udp};
 
-/// The parts of the zone that are configured.
+/// The configurable parts of the zone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ZoneSettings {
     /// The names in the NS records, here and in the parent zone. There is at least one, and none is in the zone itself.

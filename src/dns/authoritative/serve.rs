@@ -1,4 +1,4 @@
-//! Serves DNS by UDP and TCP, with limits for each source.
+//! Serves DNS over UDP and TCP, with per-source limits.
 
 use super::ZoneSettings;
 use super::answer::{Transport, ZoneData, answer, ask_by_tcp};
@@ -14,16 +14,16 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::sync::watch;
 
-/// The maximum size of a query. Typical queries have less than 100 bytes.
+/// The maximum size of a query. Typical queries are under 100 bytes.
 const MAX_QUESTION: usize = 1024;
-/// The maximum number of complete responses by UDP to one source in a minute, because source addresses can be forged. A
-/// resolver can repeat the query by TCP. A CA needs about ten responses for a certificate.
+/// The per-source limit on full UDP responses per minute, needed because source addresses can be spoofed. A resolver
+/// that exceeds it can retry over TCP. A CA needs about ten responses per certificate.
 const ANSWERS_PER_MINUTE: u32 = 600;
 /// The maximum number of TCP connections.
 const MAX_CONNECTIONS: usize = 512;
-/// The timeout for each read and write of a connection.
+/// The timeout for each read or write on a connection.
 const IDLE: Duration = Duration::from_secs(5);
-/// The pause after a socket error, which may occur again immediately.
+/// The delay after a socket error, which avoids spinning if the error persists.
 const ERROR_PAUSE: Duration = Duration::from_millis(100);
 
 /// The state that all sockets share.
@@ -51,7 +51,7 @@ impl NameServer {
     fn answer(&self, question: &[u8], transport: Transport) -> Option<Vec<u8>> {
         let (state, settings) = ((self.view)(), self.settings.get());
         let zone_data = ZoneData { state: &state, settings: &settings, may_be_behind: !*self.quorum.borrow() };
-        // Anyone can send any bytes. A panic of the decoder must not end the replica.
+        // The input is untrusted, so a panic in the decoder must not take down the replica.
         let answered = catch_unwind(AssertUnwindSafe(|| answer(&zone_data, question, transport)));
         answered.unwrap_or_else(|_| {
             tracing::error!(question = hex::encode(question), "a DNS question could not be read: please report it");
@@ -59,7 +59,7 @@ impl NameServer {
         })
     }
 
-    /// Answers a query by UDP. Beyond the limit, every second query gets a truncated response, and the others get none.
+    /// Answers a UDP query. Over the rate limit, every other query gets a truncated response and the rest are dropped.
     fn answer_datagram(&self, question: &[u8], from: IpAddr) -> Option<Vec<u8>> {
         let source = SourceNetwork::of(from);
         if self.answers.wait(source).is_none() {
@@ -75,7 +75,7 @@ impl NameServer {
     }
 }
 
-/// Answers queries on this socket. Does not return.
+/// Serves queries on a UDP socket forever.
 pub async fn serve_udp(server: Arc<NameServer>, socket: UdpSocket) {
     let mut buffer = [0; MAX_QUESTION];
     loop {
@@ -94,7 +94,7 @@ pub async fn serve_udp(server: Arc<NameServer>, socket: UdpSocket) {
     }
 }
 
-/// Answers queries on the connections of this listener. Does not return.
+/// Accepts TCP connections and serves their queries forever.
 pub async fn serve_tcp(server: Arc<NameServer>, listener: TcpListener) {
     let connections = ConnectionLimiter::new(MAX_CONNECTIONS);
     loop {
@@ -117,7 +117,7 @@ pub async fn serve_tcp(server: Arc<NameServer>, listener: TcpListener) {
     }
 }
 
-/// Answers the queries of a connection. Each message is preceded by its length.
+/// Serves the length-prefixed queries on one connection.
 async fn serve_connection(server: &NameServer, mut stream: TcpStream, from: SocketAddr) {
     let mut buffer = [0; MAX_QUESTION];
     while let Ok(Ok(length)) = tokio::time::timeout(IDLE, stream.read_u16()).await {

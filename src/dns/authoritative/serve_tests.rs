@@ -62,7 +62,7 @@ fn an_address_gets_so_many_answers_and_then_is_sent_to_tcp_or_not_answered() {
     }
     let excess: Vec<_> = (0..100).map(|_| ask("192.0.2.1")).collect();
     let sent: usize = excess.iter().flatten().map(Vec::len).sum();
-    // The budget grows by one response each 100 ms.
+    // The budget refills by one response every 100 ms.
     assert!(sent <= 60 * question.len() && excess.iter().flatten().count() >= 45, "{sent}");
     assert!(ask("192.0.2.2").is_some_and(|answer| answer.len() > question.len()), "others have their own");
 }

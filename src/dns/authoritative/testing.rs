@@ -1,4 +1,4 @@
-//! A tailnet with a domain for the tests of the name server.
+//! Fixtures for the name server tests.
 
 use super::ZoneSettings;
 use quorumscale_state::*;
@@ -18,7 +18,8 @@ pub fn settings() -> ZoneSettings {
 /// A node name of the maximum length.
 pub const LONG: &str = "a-machine-that-has-a-name-which-is-as-long-as-a-label-can-be-63";
 
-/// Creates a state with the domain `net.example.com`. The nodes `web` and [`LONG`] have this many challenges, `db` has none.
+/// Creates a state with the domain `net.example.com`. The nodes `web` and [`LONG`] have the given number of challenges,
+/// and `db` has none.
 pub fn state(challenges: u64) -> State {
     let settings = Settings {
         prefix_v4: Some("100.64.0.0/10".parse().unwrap()),

@@ -11,10 +11,10 @@ const TTL: u32 = 3600;
 const RECORD_TTL: u32 = 60;
 /// The TTL of challenges and of negative answers, in seconds. A node that retries publishes a new challenge at once.
 const CHALLENGE_TTL: u32 = 1;
-/// The label that is put before a name for its challenges (RFC 8555, section 8.4).
+/// The label prepended to a name for its challenge records (RFC 8555, section 8.4).
 const CHALLENGE_LABEL: &[u8] = b"_acme-challenge";
 
-/// The zone in one version of the state.
+/// A view of the zone at one version of the state.
 pub(super) struct Zone<'a> {
     state: &'a State,
     settings: &'a ZoneSettings,
@@ -49,12 +49,12 @@ impl<'a> Zone<'a> {
         }
     }
 
-    /// Looks among the records that administrators made public.
+    /// Looks up a name in the records that administrators made public.
     fn public(&self, asked: &Name, kind: RecordType) -> Found {
         let Ok(name) = asked.to_ascii().parse::<DnsName>() else { return Found::NoName };
         let dns = self.state.dns();
         let all = dns.records_of(&name).filter(|record| record.public).filter_map(|record| encode(&record.data));
-        // Resolvers follow a CNAME by themselves.
+        // Resolvers follow CNAMEs themselves.
         let fits = |data: &RData| kind == RecordType::ANY || [kind, RecordType::CNAME].contains(&data.record_type());
         let found: Vec<RData> = all.filter(fits).collect();
         if !found.is_empty() {
@@ -64,7 +64,7 @@ impl<'a> Zone<'a> {
         if exists { Found::NoData } else { Found::NoName }
     }
 
-    /// Looks among the records of the apex and the challenges.
+    /// Looks up a name in the apex and challenge records.
     fn built_in(&self, asked: &Name, kind: RecordType) -> Found {
         let depth = asked.iter().len() - self.name.iter().len();
         let labels: Vec<&[u8]> = asked.iter().take(depth).collect();
@@ -112,7 +112,7 @@ impl<'a> Zone<'a> {
         if found.is_empty() { Found::NoData } else { Found::Records(records(asked, TTL, found)) }
     }
 
-    /// Returns the SOA record for negative answers, which says how long they may be cached.
+    /// Returns the SOA record for negative answers, which sets how long they may be cached.
     pub(super) fn authority(&self) -> Record {
         Record::from_rdata(self.name.clone(), CHALLENGE_TTL, self.start())
     }
@@ -120,7 +120,7 @@ impl<'a> Zone<'a> {
     fn start(&self) -> RData {
         let first = self.name_servers().next().unwrap_or_else(|| self.name.clone());
         let contact = self.name.prepend_label("hostmaster").unwrap_or_else(|_| self.name.clone());
-        // The log index increases with each change. There are no secondary servers that compare it.
+        // The log index increases with each change. Truncating it is harmless because no secondary servers compare it.
         #[allow(clippy::cast_possible_truncation)]
         let serial = self.state.index() as u32;
         RData::SOA(SOA::new(first, contact, serial, 3600, 600, 86_400, CHALLENGE_TTL))
