@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio_util::sync::CancellationToken;
 
-/// The limiter. Clones share the same connections.
+/// A connection limiter. Clones share the same state.
 #[derive(Clone)]
 pub struct ConnectionLimiter {
     most: usize,
@@ -17,13 +17,13 @@ pub struct ConnectionLimiter {
 struct Connections {
     entered: u64,
     count: usize,
-    /// The connections of each source, the oldest first. Sources without connections are removed.
+    /// Each source's connections, oldest first. Sources without connections are removed.
     of_source: HashMap<SourceNetwork, BTreeMap<u64, CancellationToken>>,
-    /// The sources, sorted by the number of their connections.
+    /// The sources, ordered by connection count.
     by_count: BTreeSet<(usize, SourceNetwork)>,
 }
 
-/// The permit of a connection, which counts until this is dropped.
+/// A permit that counts a connection toward the limit until it is dropped.
 pub struct ConnectionPermit {
     limiter: ConnectionLimiter,
     source: SourceNetwork,
@@ -37,8 +37,8 @@ impl ConnectionLimiter {
         Self { most, members: Arc::default() }
     }
 
-    /// Adds a connection. If that exceeds the limit, evicts the oldest connection of the source
-    /// that has the most. So a source with many connections only displaces its own.
+    /// Adds a connection. If that exceeds the limit, evicts the oldest connection of the busiest source, so a flood
+    /// only displaces its own connections.
     pub fn enter(&self, source: SourceNetwork) -> ConnectionPermit {
         let evicted = CancellationToken::new();
         let mut members = self.members();
@@ -61,7 +61,7 @@ impl ConnectionLimiter {
 }
 
 impl ConnectionPermit {
-    /// Returns when this connection is evicted.
+    /// Waits until this connection is evicted.
     pub async fn evicted(&self) {
         self.evicted.cancelled().await;
     }
@@ -82,7 +82,7 @@ impl Connections {
         self.count += 1;
     }
 
-    /// Removes a connection. Does nothing if it was removed before.
+    /// Removes a connection if it is still present.
     fn remove(&mut self, source: SourceNetwork, number: u64) -> Option<CancellationToken> {
         let guests = self.of_source.get_mut(&source)?;
         let before = guests.len();

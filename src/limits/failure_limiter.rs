@@ -1,4 +1,4 @@
-//! Limits how often a source may fail.
+//! Rate-limits failures per source.
 
 use super::SourceNetwork;
 use std::collections::HashMap;
@@ -6,11 +6,11 @@ use std::hash::Hash;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How many sources are remembered, which needs some megabytes. With more, some sources are
-/// removed, and get their whole budget again.
+/// The maximum number of tracked sources, which take a few megabytes. Beyond that, some sources are evicted and regain
+/// their full budget.
 const MAX_SOURCES: usize = 65_536;
 
-/// A budget of failures for each source. It is refilled continuously within a minute.
+/// A per-source failure budget that refills continuously over a minute.
 pub struct FailureLimiter<Source = SourceNetwork> {
     most: u32,
     /// The time after which one failure is forgiven.
@@ -35,7 +35,7 @@ impl<Source: Copy + Eq + Hash> FailureLimiter<Source> {
         Self { most, each: Duration::from_secs(60) / most, free_at: Mutex::default() }
     }
 
-    /// Returns how long this source has to wait until it may fail again, or `None` if it may now.
+    /// Returns how long the source must wait before its next attempt, or `None` if it has budget left.
     pub fn wait(&self, source: Source) -> Option<Duration> {
         self.wait_at(source, Instant::now())
     }
@@ -50,9 +50,9 @@ impl<Source: Copy + Eq + Hash> FailureLimiter<Source> {
         self.wait(source).map_or(Ok(()), Err).inspect(|()| self.spend(source))
     }
 
-    /// Runs an attempt and returns its result. The attempt counts as a failure until it ends, so
-    /// that many concurrent attempts do not count as one, and a cancelled attempt remains counted.
-    /// The caller counts a real failure separately.
+    /// Runs an attempt and returns its result. The attempt counts as a failure while it runs, so that concurrent
+    /// attempts can't bypass the limit. A canceled attempt stays counted. The caller records an actual failure
+    /// separately.
     pub async fn attempt<T>(&self, source: Source, attempt: impl Future<Output = T>) -> T {
         let spent = self.spend_at(source, Instant::now());
         let outcome = attempt.await;
@@ -79,8 +79,8 @@ impl<Source: Copy + Eq + Hash> FailureLimiter<Source> {
         CountedFailure { took: *free_at - before, until: *free_at }
     }
 
-    /// Removes a failure that was counted. The part that was forgiven in the meantime is not given
-    /// back, because that would forgive another failure.
+    /// Refunds a counted failure, except for the part that was already forgiven. Refunding that part would cancel out
+    /// another failure.
     fn refund_at(&self, source: Source, spent: &CountedFailure, now: Instant) {
         if let Some(free_at) = self.sources().get_mut(&source) {
             *free_at -= spent.until.saturating_duration_since(now).min(spent.took);
@@ -92,8 +92,7 @@ impl<Source: Copy + Eq + Hash> FailureLimiter<Source> {
     }
 }
 
-/// Removes sources whose failures are forgiven. If there are none, removes random ones, because the
-/// order of a map is random.
+/// Evicts sources whose failures are all forgiven. If the map is still full, evicts arbitrary ones.
 fn make_room<Source: Copy + Eq + Hash>(sources: &mut HashMap<Source, Instant>, now: Instant) {
     sources.retain(|_, free_at| *free_at > now);
     if sources.len() >= MAX_SOURCES {

@@ -5,9 +5,8 @@ use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 
-/// A number of slots, of which one source (an address or a machine) can use a part. Requests
-/// without a free slot wait, and the sources take turns: many requests of one source only delay
-/// each other. Clones share the same queue.
+/// A pool of slots with a cap for each source (an address or a machine). Waiting sources are served round-robin, so a
+/// flood of requests from one source only delays that source. Clones share the same queue.
 ///
 /// The number of waiting requests is not limited here, because each of them has a connection, and
 /// connections are limited.
@@ -35,7 +34,7 @@ struct SourceQueue<S: Requester> {
     has_turn: bool,
 }
 
-/// A slot, which is free again when this is dropped.
+/// A slot that is released on drop.
 pub struct QueueSlot<S: Requester> {
     /// The queue, or `None` if the slot was not delivered.
     queue: Option<FairQueue<S>>,
@@ -133,8 +132,7 @@ impl<S: Requester> Inner<S> {
             line.held += 1;
             self.free -= 1;
             if let Err(mut slot) = waiter.send(QueueSlot { queue: Some(queue.clone()), source }) {
-                // The request was cancelled at this moment. Dropping its slot here would cause a
-                // deadlock, because the queue is locked.
+                // The request was just canceled. Dropping its slot would deadlock, because the queue is locked.
                 slot.queue = None;
                 line.held -= 1;
                 self.free += 1;
@@ -144,8 +142,7 @@ impl<S: Requester> Inner<S> {
         }
     }
 
-    /// Forgets a source that has nothing here. One with a turn stays until then, so that it gets no
-    /// second turn meanwhile.
+    /// Removes an idle source. A source with a pending turn is kept so that it can't get a second one.
     fn tidy(&mut self, source: S) {
         if self.lines.get(&source).is_some_and(|line| line.held == 0 && line.waiting.is_empty() && !line.has_turn) {
             self.lines.remove(&source);
@@ -153,7 +150,7 @@ impl<S: Requester> Inner<S> {
     }
 }
 
-/// The place of a waiting request. Dropping this removes the request from the queue.
+/// Removes a waiting request from the queue on drop.
 struct WaiterGuard<'a, S: Requester> {
     queue: &'a FairQueue<S>,
     source: S,
@@ -233,8 +230,7 @@ mod tests {
         let mut flood = waiters(&queue, 1, 1000);
         let mut client = waiters(&queue, 2, 1);
         drop(slot);
-        // The first slot goes to the source whose turn it is, and the next one to the client, not
-        // to a thousand other requests.
+        // The flooding source gets the first slot, and the client gets the next without waiting for the whole flood.
         let mut served = 0;
         while client[0].as_mut().now_or_never().is_none() {
             let slot = flood[0].as_mut().now_or_never();

@@ -1,19 +1,17 @@
-//! Limits what unauthenticated clients can make a replica do, for each address, and shares the
-//! resources fairly between them.
+//! Per-address resource limits and fair scheduling for unauthenticated clients.
 //!
-//! A client is unauthenticated until it has proven that it is a node. Everything that costs the
-//! replica resources is counted for the client's address ([`SourceNetwork`]), and each kind is
-//! counted separately:
+//! A client is unauthenticated until it proves that it is a node. Each kind of resource is counted separately for the
+//! client's address ([`SourceNetwork`]):
 //!
-//! | what | limit | beyond it |
+//! | Resource | Limiter | Over the limit |
 //! |---|---|---|
-//! | handshakes in progress | [`FairQueue`] | they wait, and the addresses take turns |
-//! | unauthenticated connections | [`ConnectionLimiter`] | the address with the most loses its oldest |
+//! | handshakes in progress | [`FairQueue`] | addresses are served round-robin |
+//! | unauthenticated connections | [`ConnectionLimiter`] | the busiest address loses its oldest connection |
 //! | invalid keys | [`FailureLimiter`] | further keys are refused with "try later" and not looked up |
-//! | questions to the leader about unknown keys and nodes | [`FailureLimiter`] | the same |
+//! | leader lookups of unknown keys and nodes | [`FailureLimiter`] | same as for invalid keys |
 //!
-//! None of these limits applies to clients that have proven to be a node. All clients together have to leave
-//! some file descriptors free ([`accept_client`]).
+//! These limits don't apply to authenticated nodes. A reserve of file descriptors is protected from all clients
+//! ([`accept_client`]).
 
 #![forbid(unsafe_code)]
 
@@ -38,32 +36,31 @@ pub use self::{
     SourceNetwork as Source,
 };
 
-/// The limits, from the configuration section `limits`.
+/// The `limits` section of the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Unauthenticated connections on one listener.
     pub connections: usize,
-    /// Noise connections of machines that have no node.
+    /// Noise connections from machines that are not registered as nodes.
     pub strangers: usize,
     /// Handshakes in progress. TLS and Noise are counted separately.
     pub handshakes: usize,
-    /// Handshakes in progress of one address.
+    /// Handshakes in progress per address.
     pub handshakes_per_address: usize,
-    /// Invalid keys of one address per minute. Keys for nodes and API keys are counted separately.
+    /// Invalid keys per address per minute. Auth keys and API keys are counted separately.
     pub failed_keys_per_minute: u32,
-    /// Questions of one address per minute that this replica has to forward to the leader, because
-    /// it does not know the answer. Map requests, registrations, SSH sessions and login pages are
-    /// counted separately.
+    /// Lookups per address per minute that this replica can't answer locally and forwards to the leader. Map requests,
+    /// registrations, SSH sessions and login pages are counted separately.
     pub lookups_per_minute: u32,
-    /// Connections to the relay that are not admitted yet.
+    /// Relay connections that have not been admitted yet.
     pub relay_handshakes: usize,
-    /// Handshakes on the port for peers.
+    /// Handshakes in progress on the peer port.
     pub peer_handshakes: usize,
-    /// Logins of one address that wait for a decision.
+    /// Pending logins per address.
     pub pending_logins_per_address: usize,
-    /// All logins that are kept.
+    /// Stored logins across all addresses.
     pub pending_logins: usize,
-    /// How long a login waits for a decision (`tuning.register_cache_expiration`).
+    /// How long a login may stay pending (`tuning.register_cache_expiration`).
     pub login_lifetime: Duration,
 }
 

@@ -1,7 +1,7 @@
 //! Keeps file descriptors free for the store, the peers and the administrator's socket.
 //!
-//! A replica stops when its store cannot open a file. Without a reserve, the clients of a failed replica could use all
-//! descriptors of the others, and one failure would end the quorum.
+//! A replica exits if its store cannot open a file. Without a reserve, the clients of a failed replica could exhaust
+//! the descriptors of the others, turning one failure into a loss of quorum.
 
 use rustix::process::{Resource, getrlimit};
 use std::io;
@@ -10,13 +10,13 @@ use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::net::{TcpListener, TcpStream};
 
-/// The store has up to 256 files open, and as many peer connections can be in their handshake.
+/// Covers up to 256 open files in the store and the same number of peer handshakes.
 const RESERVE: u64 = 640;
 /// With a low limit, the reserve is at most this fraction of it.
 const RESERVE_SHARE: u64 = 4;
 
-/// Returns the next connection that leaves the reserve free. The others are closed at once, so that their clients try
-/// another replica. Cancelling this loses no connection.
+/// Accepts the next connection that doesn't use a reserved descriptor. Other connections are closed immediately so that
+/// their clients try another replica. This function is cancel safe.
 pub async fn accept_client(listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
     static REFUSED: AtomicU64 = AtomicU64::new(0);
     loop {
