@@ -1,18 +1,18 @@
-//! What the fuzz targets have in common. A target is a test that ends in `bolero::check!()`:
-//! `cargo test fuzz` gives each a thousand inputs, `make fuzz` as many as fit into its time.
+//! Shared helpers for fuzz targets. A target is a test that ends in `bolero::check!()`. `cargo test fuzz` runs each one
+//! on a thousand inputs, and `make fuzz` runs it for a fixed time.
 
 use serde_json::Value;
 
-/// One change to a good input: where, what, and with which byte.
+/// A mutation of a seed input: the position, the kind of edit, and a byte.
 pub type Edit = (u16, u8, u8);
 
-/// Which of the good inputs, and what is done to it.
+/// The index of a seed input and the mutations to apply to it.
 pub type Bent = (u8, Vec<Edit>);
 
-/// With more, little is left of what was good.
+/// More edits would leave little of the seed intact.
 const MAX_JSON_EDITS: usize = 6;
 
-/// Values that have surprised somebody.
+/// Edge-case values that tend to expose bugs.
 const SURPRISES: [&str; 16] = [
     "null",
     "true",
@@ -32,7 +32,7 @@ const SURPRISES: [&str; 16] = [
     "{}",
 ];
 
-/// One of the good inputs, changed; without a change it is the bytes of the edits themselves.
+/// Returns a mutated seed. Index 255 ignores the seeds and returns the raw bytes of the edits.
 pub fn bent(good: &[Vec<u8>], (which, edits): &Bent) -> Vec<u8> {
     let mut bytes = good[usize::from(*which) % good.len()].clone();
     if *which == u8::MAX {
@@ -52,7 +52,7 @@ pub fn bent(good: &[Vec<u8>], (which, edits): &Bent) -> Vec<u8> {
     bytes
 }
 
-/// As [`bent`], for JSON that stays JSON: values are replaced, not bytes.
+/// Like [`bent`], but replaces JSON values instead of bytes, so the result is still valid JSON.
 pub fn bent_json(good: &[Value], (which, edits): &Bent) -> Value {
     let mut value = good[usize::from(*which) % good.len()].clone();
     for (at, kind, byte) in edits.iter().take(MAX_JSON_EDITS) {

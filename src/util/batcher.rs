@@ -9,9 +9,9 @@ use tokio::sync::oneshot;
 
 /// The size limit of a batch in bytes. A single item may be larger.
 const MAX_BYTES: usize = 1 << 20;
-/// Only after a batch with at least this many items is the next one delayed.
+/// The minimum size of a batch that causes the next one to be delayed.
 const MANY: usize = 3;
-/// A batch that was taken longer ago than this says nothing about how many items arrive now.
+/// A batch older than this no longer predicts the arrival rate.
 const RECENT: Duration = Duration::from_millis(100);
 /// How long a pipelined batch delays the next one.
 const PIPELINE_INTERVAL: Duration = Duration::from_millis(10);
@@ -32,8 +32,7 @@ pub struct BatchLimits {
     pub max_delay: Duration,
 }
 
-/// Batches items of type `T`, each of which gets an answer of type `R`. An item that arrives alone
-/// is not delayed.
+/// Batches items of type `T`, each of which gets a result of type `R`. An isolated item is not delayed.
 pub struct Batcher<T, R> {
     queue: Arc<Queue<T, R>>,
 }
@@ -59,25 +58,23 @@ struct Item<T, R> {
 }
 
 impl<T: Send + 'static, R: Send + 'static> Batcher<T, R> {
-    /// Returns a batcher without items.
+    /// Creates an empty batcher.
     pub fn new(limits: BatchLimits) -> Self {
         let content = Content { items: VecDeque::new(), workers: 0, last: None };
         Self { queue: Arc::new(Queue { limits, pipelined: AtomicBool::new(false), content: Mutex::new(content) }) }
     }
 
-    /// Sets whether a batch stops counting as in flight after a few milliseconds. That suits batches that spend their
-    /// time crossing a long distance. Pipelined batches may overtake each other.
+    /// Sets whether a batch stops counting as in flight after a few milliseconds, which suits high-latency links.
+    /// Pipelined batches may complete out of order.
     pub fn set_pipelined(&self, pipelined: bool) {
         self.queue.pipelined.store(pipelined, Ordering::Relaxed);
     }
 
-    /// Adds an item with a size of `bytes` and returns the answer to it. Items are sent in the
-    /// order in which they were added.
+    /// Adds an item of size `bytes` and waits for its result. Items are sent in the order they were added.
     ///
-    /// `run` sends a batch and returns the answers in the same order. It is called in a task on
-    /// `handle`, possibly with other callers' items, and should have a timeout of its own. Returns
-    /// `None` if `run` ended without an answer for this item. If the caller is cancelled before the
-    /// item is in a batch, the item is not sent.
+    /// `run` sends a batch and returns the results in the same order. It is called in a task on `handle`, possibly with
+    /// other callers' items, and should enforce its own timeout. Returns `None` if `run` produces no result for this
+    /// item. The item is not sent if the caller is canceled before it joins a batch.
     pub async fn add<F>(
         &self,
         handle: &Handle,
@@ -137,7 +134,7 @@ impl<T, R: Send + 'static> Worker<T, R> {
             let results = run(items);
             let batch = async move {
                 for (answer, result) in answers.into_iter().zip(results.await) {
-                    // An error means that the caller no longer waits for the answer.
+                    // Sending fails only if the caller has stopped waiting.
                     let _ = answer.send(result);
                 }
             };
@@ -201,8 +198,7 @@ mod tests {
         max_delay: Duration::from_millis(5),
     };
 
-    /// Returns a function that records each batch, takes 50 ms for it, and answers with ten times
-    /// the item.
+    /// Returns a function that records each batch, sleeps for 50 ms, and multiplies each item by ten.
     fn slowly(batches: &Batches) -> impl Fn(Vec<u32>) -> BoxFuture<'static, Vec<u32>> + Send + use<> {
         let batches = batches.clone();
         move |items| {

@@ -1,4 +1,4 @@
-//! Verification of servers' certificates for TLS clients that do not use a list of CAs.
+//! Server certificate verification for TLS clients that don't use a CA list.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
@@ -6,8 +6,8 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 use std::fmt;
 
-/// Verifies servers' certificates with a function of the caller. Whatever that function accepts,
-/// the server still has to prove that it has the certificate's key.
+/// Verifies server certificates with a caller-supplied function. The server must still prove possession of the
+/// certificate's private key.
 pub struct CertificateVerifier<F> {
     verify: F,
     algorithms: WebPkiSupportedAlgorithms,

@@ -1,5 +1,4 @@
-//! Requests to other servers over HTTP or HTTPS, with limits for time and size. Redirections are
-//! not followed.
+//! An HTTP and HTTPS client with time and size limits. It does not follow redirects.
 
 use bytes::Bytes;
 use http::header::InvalidHeaderValue;
@@ -22,21 +21,21 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
-/// The file with the system's CA certificates, on Debian and distributions derived from it.
+/// The system CA bundle on Debian and its derivatives.
 const SYSTEM_ROOTS: &str = "/etc/ssl/certs/ca-certificates.crt";
 
-/// A client for servers whose certificates were signed by one of its CAs.
+/// An HTTP client that verifies servers against a set of CAs.
 pub struct HttpClient {
     tls: Arc<rustls::ClientConfig>,
     limits: RequestLimits,
 }
 
-/// The limits of one request.
+/// Per-request limits.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestLimits {
-    /// For the name lookup, the connection, and the complete response.
+    /// The total timeout, covering the DNS lookup, the connection and the full response.
     pub time: Duration,
-    /// The size in bytes of the largest body that is read.
+    /// The maximum size of the response body, in bytes.
     pub body: usize,
 }
 
@@ -44,7 +43,7 @@ pub struct RequestLimits {
 pub struct HttpRequest<'a> {
     pub url: &'a Uri,
     pub authorization: Option<&'a str>,
-    /// A form to post; `None`: the request is a GET.
+    /// A form to POST. Without one, the request is a GET.
     pub form: Option<&'a str>,
 }
 
@@ -56,16 +55,16 @@ pub struct HttpError {
     reason: Arc<RequestError>,
 }
 
-/// A response with any status except a redirection.
+/// A response with any non-redirect status.
 pub struct HttpResponse {
     pub status: StatusCode,
     pub body: Bytes,
 }
 
-/// A response whose body is read in parts. Dropping it closes the connection.
+/// A response whose body is read in chunks. Dropping it closes the connection.
 pub struct StreamingResponse {
     response: Response<Incoming>,
-    /// The timeout for each part.
+    /// The timeout for each chunk.
     idle: Duration,
     _connection: AbortOnDropHandle<hyper::Result<()>>,
 }
@@ -111,8 +110,8 @@ pub enum RequestError {
 }
 
 impl HttpClient {
-    /// Returns a client that trusts Mozilla's list of CAs and those of this machine
-    /// (`SSL_CERT_FILE`, or the system's file), because many servers are in-house.
+    /// Creates a client that trusts Mozilla's CAs. It also trusts the local ones (`SSL_CERT_FILE` or the system
+    /// bundle), because many servers use a private CA.
     pub fn new(limits: RequestLimits) -> Self {
         Self::with_roots(the_machines_roots(), limits)
     }
@@ -134,21 +133,21 @@ impl HttpClient {
         }
     }
 
-    /// Sends a request and returns the response, whatever its status. A redirection is an error.
+    /// Sends a request and returns the response. Only a redirect status is treated as an error.
     pub async fn ask(&self, ask: HttpRequest<'_>) -> Result<HttpResponse, HttpError> {
         let request = request(&ask).map_err(|reason| HttpError::at(ask.url, reason))?;
         let response = self.send(request).await?;
         Ok(HttpResponse { status: response.status(), body: response.into_body() })
     }
 
-    /// Sends any request with an absolute URL. The response is as with [`HttpClient::ask`].
+    /// Sends an arbitrary request with an absolute URL. Treats statuses like [`HttpClient::ask`].
     pub async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         let url = request.uri().clone();
         self.fetch(request).await.map_err(|reason| HttpError::at(&url, reason))
     }
 
-    /// Sends a request whose body may be large, and returns as soon as the response's headers
-    /// arrive. The caller handles redirections and limits the size of the response.
+    /// Sends a request whose body may be large, and returns as soon as the response headers arrive. The caller must
+    /// handle redirects and limit the response size.
     pub async fn stream<B>(&self, request: Request<B>, within: Duration) -> Result<StreamingResponse, RequestError>
     where
         B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
@@ -204,7 +203,7 @@ impl StreamingResponse {
         self.response.status()
     }
 
-    /// Returns the next part of the body, or `None` at its end.
+    /// Returns the next chunk of the body, or `None` at the end.
     pub async fn next_part(&mut self) -> Result<Option<Bytes>, RequestError> {
         let frame = timeout(self.idle, self.response.body_mut().frame()).await;
         let frame = frame.map_err(|_| RequestError::IdleTimeout(self.idle))?;
@@ -230,8 +229,7 @@ pub fn client_config(roots: RootCertStore) -> rustls::ClientConfig {
         .with_no_client_auth()
 }
 
-/// Returns Mozilla's list of CAs and those that this machine trusts (`SSL_CERT_FILE`, or the
-/// system's file).
+/// Returns Mozilla's CAs plus the local ones (`SSL_CERT_FILE` or the system bundle).
 pub fn the_machines_roots() -> RootCertStore {
     let file = std::env::var_os("SSL_CERT_FILE").map_or_else(|| PathBuf::from(SYSTEM_ROOTS), PathBuf::from);
     roots_with(&file).unwrap_or_else(|_| mozilla_roots())
@@ -257,14 +255,13 @@ where
     B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
 {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(RequestError::Http)?;
-    // Ends the connection's task when the response is dropped or this function is cancelled.
+    // Aborts the connection task when the response is dropped or this function is canceled.
     let connection = AbortOnDropHandle::new(tokio::spawn(connection));
     let response = sender.send_request(to_origin(request)?).await.map_err(RequestError::Http)?;
     Ok(StreamingResponse { response, idle, _connection: connection })
 }
 
-/// Converts a request to the form that the server itself expects: only a path in the request line,
-/// and the host in a header.
+/// Converts a request to origin form, with only the path in the request line and the host in a header.
 fn to_origin<B>(request: Request<B>) -> Result<Request<B>, RequestError> {
     let (mut head, body) = request.into_parts();
     let authority = head.uri.authority().map(|a| a.as_str()).unwrap_or_default();

@@ -1,18 +1,18 @@
-//! A persistent map for ids that count up: a radix tree whose clones share their unchanged parts.
+//! A persistent map for sequential IDs, implemented as a radix tree whose clones share unchanged nodes.
 //!
-//! A B-tree to which ascending keys are added has half-empty nodes, and searches each of them. With 100,000 entries that
-//! is a dozen cache misses for a lookup. Here the digits of an id are the path. `imbl` has no such map that is ordered and
-//! can be compared with an earlier version of itself.
+//! Inserting ascending keys into a B-tree leaves its nodes half empty, and a lookup searches every node on its path.
+//! With 100,000 entries that costs a dozen cache misses. A radix tree indexes each level directly by a digit of the ID.
+//! `imbl` has no equivalent that is ordered and can be diffed against an earlier version.
 
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-/// The bits of an id that choose a child. A change copies one node of each level, so wider nodes make changes slower.
+/// The number of ID bits per level. A write copies one node on each level, so wider nodes make writes slower.
 const BITS: u32 = 4;
 const WIDTH: usize = 1 << BITS;
 
-/// A key that is a number. Any number works; those that are close to each other take less memory.
+/// A numeric key. Any value works, but dense keys use less memory.
 pub trait Id: Copy {
     fn number(self) -> u64;
     fn of_number(number: u64) -> Self;
@@ -28,24 +28,24 @@ impl Id for usize {
     }
 }
 
-/// Values by id, in ascending order. Cloning is cheap.
+/// A map ordered by ID. Cloning is cheap.
 #[derive(Clone)]
 pub struct IdMap<K, V> {
     root: Option<Arc<Node<V>>>,
-    /// How far an id is shifted to get the root's digit; 0 if the root is a leaf.
+    /// The shift that extracts the root's digit from an ID, or 0 if the root is a leaf.
     shift: u32,
     len: usize,
     key: PhantomData<K>,
 }
 
-/// None is empty.
+/// A tree node. Empty nodes are always removed.
 #[derive(Clone)]
 enum Node<V> {
     Branch([Option<Arc<Node<V>>>; WIDTH]),
     Leaf([Option<V>; WIDTH]),
 }
 
-/// An id with its value in one map and in another, which are not the same.
+/// An ID and its differing values in two maps.
 pub type Difference<'m, K, V> = (K, Option<&'m V>, Option<&'m V>);
 
 fn digit(number: u64, shift: u32) -> usize {
@@ -98,7 +98,7 @@ impl<K: Id, V> IdMap<K, V> {
         entries.filter(move |(number, _)| *number >= first).map(|(number, value)| (K::of_number(number), value))
     }
 
-    /// Returns what is different in `other`, ascending. Parts that both maps share are skipped.
+    /// Returns the entries that differ in `other`, in ascending order. Shared subtrees are skipped.
     pub fn diff<'m>(&'m self, other: &'m Self) -> Vec<Difference<'m, K, V>>
     where
         V: PartialEq,
@@ -139,7 +139,7 @@ impl<K: Id, V: Clone> IdMap<K, V> {
         }
     }
 
-    /// Returns the place of a value. Nodes on its path are made if they are missing, and copied if they are shared.
+    /// Returns the slot for a value, creating missing nodes and copying shared ones along the path.
     fn slot(&mut self, number: u64) -> &mut Option<V> {
         let (mut place, mut shift) = (&mut self.root, self.shift);
         loop {
@@ -163,7 +163,7 @@ impl<V> Node<V> {
         if shift == 0 { Self::Leaf([const { None }; WIDTH]) } else { Self::Branch([const { None }; WIDTH]) }
     }
 
-    /// Returns the leaf that `from` belongs in, or else the next one, with the number of its first place.
+    /// Returns the leaf that covers `from`, or else the next one, along with the ID of its first slot.
     fn leaf_from(&self, shift: u32, from: u64) -> Option<(u64, &[Option<V>; WIDTH])> {
         let own = digit(from, shift);
         let start_of = |at: usize| ((from >> shift) + (at - own) as u64) << shift;
@@ -175,7 +175,7 @@ impl<V> Node<V> {
         }
     }
 
-    /// Removes a value, and the nodes that become empty: ids are not used again.
+    /// Removes a value and prunes empty nodes, since IDs are never reused.
     fn remove(place: &mut Option<Arc<Self>>, shift: u32, number: u64)
     where
         V: Clone,
@@ -196,14 +196,14 @@ impl<V> Node<V> {
     }
 }
 
-/// One side of a comparison. The root of the lower tree stands for the levels that only the other one has.
+/// One side of a diff. The root of the shallower tree stands in for the levels that it lacks.
 struct Subtree<'m, V> {
     node: Option<&'m Node<V>>,
     shift: u32,
 }
 
 impl<'m, V: PartialEq> Subtree<'m, V> {
-    /// Compares the ids from `start` on that a node with this `shift` has room for.
+    /// Diffs the range of IDs that starts at `start` and is covered by a node with this `shift`.
     fn diff<K: Id>(&self, other: &Self, shift: u32, start: u64, found: &mut Vec<Difference<'m, K, V>>) {
         if self.node.map(std::ptr::from_ref) == other.node.map(std::ptr::from_ref) {
             return;

@@ -7,9 +7,8 @@ use std::str::FromStr;
 use subtle::ConstantTimeEq;
 use zeroize::Zeroize;
 
-/// Something that nobody may read in a log, an error or a debug page: it prints as redacted,
-/// cannot be serialised, is compared in constant time, and is overwritten when it is dropped.
-/// Whoever uses what is inside has to dereference it.
+/// A secret that must not appear in logs, errors or debug pages. It prints as redacted, cannot be serialized, is
+/// compared in constant time, and is zeroed on drop. Dereference it to access the value.
 #[derive(Clone, Default)]
 pub struct Sensitive<T: Zeroize>(T);
 
@@ -44,7 +43,7 @@ impl<T: Zeroize> fmt::Debug for Sensitive<T> {
     }
 }
 
-/// Of equal length, in a time that does not depend on where they differ.
+/// Runs in constant time for values of equal length.
 impl<T: Zeroize + AsRef<[u8]>> PartialEq for Sensitive<T> {
     fn eq(&self, other: &Self) -> bool {
         self.0.as_ref().ct_eq(other.0.as_ref()).into()

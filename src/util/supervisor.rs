@@ -1,9 +1,8 @@
 //! Supervision of the background tasks that a replica needs.
 //!
-//! When a task panics, tokio drops it and the rest of the process continues: the replica would
-//! still report that it is ready, but no longer do the task's work. A supervised task ends the
-//! process instead, with the reason in the log and exit status 1, so that systemd or the container
-//! runtime starts the replica again. Meanwhile clients connect to another replica.
+//! When a task panics, tokio drops it and the rest of the process keeps running, so the replica would report ready
+//! without doing the task's work. A supervised task instead logs the reason and exits the process with status 1, so
+//! that systemd or the container runtime restarts it. Clients fail over to another replica in the meantime.
 
 use crate::process::end_process;
 use futures::FutureExt;
@@ -13,17 +12,17 @@ use tokio_util::sync::CancellationToken;
 
 const NEXT: &str = "systemd starts it again; if this repeats, report it with the lines above";
 
-/// Starts a task that has to run until `stop` is cancelled.
+/// Spawns a task that must keep running until `stop` is canceled.
 pub fn spawn_until(stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
     tokio::spawn(supervised_until(stop.clone(), task));
 }
 
-/// Starts a task that runs forever, and drops it when `stop` is cancelled.
+/// Spawns a task that runs forever, and drops it when `stop` is canceled.
 pub fn spawn_cancellable(stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {
     tokio::spawn(stop.clone().run_until_cancelled_owned(supervised_until(stop.clone(), task)));
 }
 
-/// Runs a task that may end when its work is done. Ends the process if the task panics.
+/// Runs a task that is allowed to finish. Exits the process if it panics.
 pub async fn supervised(task: impl Future<Output = ()>) {
     let name = task_name(&task);
     if let Err(panic) = AssertUnwindSafe(task).catch_unwind().await {
@@ -31,8 +30,7 @@ pub async fn supervised(task: impl Future<Output = ()>) {
     }
 }
 
-/// Runs a task that has to run until `stop` is cancelled. Ends the process if the task panics or
-/// ends earlier.
+/// Runs a task that must keep running until `stop` is canceled. Exits the process if it panics or returns early.
 pub async fn supervised_until(stop: CancellationToken, task: impl Future<Output = ()>) {
     let name = task_name(&task);
     supervised(task).await;
@@ -41,7 +39,7 @@ pub async fn supervised_until(stop: CancellationToken, task: impl Future<Output 
     }
 }
 
-/// Runs the work of a thread. Ends the process if it panics.
+/// Runs the body of a thread. Exits the process if it panics.
 pub fn supervised_thread(work: impl FnOnce()) {
     let Err(panic) = catch_unwind(AssertUnwindSafe(work)) else { return };
     let thread = std::thread::current();

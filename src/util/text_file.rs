@@ -1,9 +1,9 @@
-//! Text files that people write, as editors on any system save them.
+//! Reads hand-edited text files, whichever editor or operating system saved them.
 
 use std::io;
 use std::path::Path;
 
-/// U+FEFF, which editors on Windows put before UTF-8 text.
+/// U+FEFF, which Windows editors prepend to UTF-8 text.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// Why a file is not UTF-8 text. The functions here wrap it in an [`io::Error`] of kind `InvalidData`.
@@ -23,25 +23,25 @@ impl From<EncodingError> for io::Error {
     }
 }
 
-/// Reads a file's text, without a byte order mark. The error for other encodings names them.
+/// Reads a UTF-8 file and strips any byte order mark. If the file has another encoding, the error names it.
 pub fn read(path: &Path) -> io::Result<String> {
     decode(std::fs::read(path)?)
 }
 
-/// As [`read`], for files in which only some lines are for this program: comments between certificates may be in any
-/// encoding that has ASCII in it.
+/// Like [`read`], but accepts any ASCII-compatible encoding. Use it for files with free-form parts, such as the
+/// comments between certificates.
 pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     decode_bytes(std::fs::read(path)?)
 }
 
-/// As [`read`], for a file that was read already.
+/// Like [`read`], but for bytes that are already in memory.
 pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
     let mut text = String::from_utf8(decode_bytes(bytes)?).map_err(|error| {
         let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = valid.iter().filter(|byte| **byte == b'\n').count() + 1;
         EncodingError::InvalidUtf8 { line }
     })?;
-    // Not only at the beginning of the bytes: a mark that was already there when another program added its own.
+    // There can be several marks if a program added one to a file that already had one.
     while text.starts_with(BYTE_ORDER_MARK) {
         text.drain(..BYTE_ORDER_MARK.len());
     }
@@ -58,12 +58,12 @@ fn decode_bytes(mut bytes: Vec<u8>) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The text without a byte order mark.
+/// Strips any leading byte order marks.
 pub fn without_mark(text: &str) -> &str {
     text.trim_start_matches(BYTE_ORDER_MARK)
 }
 
-/// Encodings with two or four bytes for each letter, by their byte order mark, or by the zeros in ASCII text.
+/// Detects UTF-16 and UTF-32 from the byte order mark or from the zero bytes in ASCII text.
 fn other_encoding(bytes: &[u8]) -> Option<EncodingError> {
     const SNIFFED_BYTES: usize = 64;
     let has_zeros = |offset: usize| {

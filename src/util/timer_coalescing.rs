@@ -1,13 +1,13 @@
-//! Lets the timers of many connections fire at the same time.
+//! Coalesces the timers of many connections to reduce wakeups.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-/// A period has so many times at which timers fire.
+/// The number of ticks per period.
 const TIMES_PER_PERIOD: u32 = 100;
 
-/// The first time from `deadline` on at which timers with this period fire, on all connections: up to a hundredth of
-/// the period later. For something as small as a keep-alive, waking a thread costs more than what it does then.
+/// Rounds `deadline` up to the next tick shared by all timers with this period, adding at most 1% of the period. For
+/// work as small as a keep-alive, waking a thread costs more than the work itself.
 pub fn coalesce(deadline: Instant, period: Duration) -> Instant {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
     let interval = (period / TIMES_PER_PERIOD).as_nanos().max(1);
