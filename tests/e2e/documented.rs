@@ -1,8 +1,8 @@
-//! The documentation is true: what it tells to type is typed, in its order, against real replicas and clients, and what
-//! it names is there.
+//! Tests the documentation by running each page's commands in order against real replicas and clients, and by checking
+//! that everything a page refers to exists.
 //!
-//! Each page has a reader here. Commands of a page are run as they are, without a word in this file; a reader only
-//! does what the page leaves to its reader: stopping a server, copying a file, knowing an address.
+//! Each page has a test here that plays the reader. Commands are taken from the page itself. The test only performs the
+//! steps that the page describes in prose, such as stopping a server, copying a file or supplying an address.
 
 mod client_access;
 mod markdown;
@@ -21,7 +21,7 @@ use quorumscale::state::State;
 async fn the_readme() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("README.md").with(&cluster);
-    // The quick start deploys on other servers than the local cluster.
+    // The quick start uses separate servers from the local cluster.
     page.go_to("first");
     page.fill("setup", &format!("setup --address {}", cluster.address_of(7)));
     page.up_to("sudo quorumscale join").await;
@@ -43,7 +43,7 @@ async fn adding_nodes() {
     page.finish().await;
 }
 
-/// Types what the page has next, an invitation, for the machine with this address; TOKEN is what it gives.
+/// Runs the page's `cluster invite` command and substitutes the resulting token and `address` for TOKEN.
 async fn invite(page: &mut Page, address: &str) {
     let printed = page.again("sudo quorumscale cluster invite").await;
     let token = printed.split_whitespace().find(|word| word.starts_with("qsjoin-"));
@@ -160,7 +160,7 @@ async fn moving_in() {
     page.finish().await;
 }
 
-/// The directory `headscale`, with what a server without nodes has written.
+/// Creates a `headscale` directory with the data of a Headscale server that has no nodes.
 fn headscale(page: &Page, cluster: &Cluster) {
     let noise = page.dir().join("noise_private.key");
     std::fs::write(&noise, quorumscale::tailcfg::PrivateKey::generate().reveal()).expect("a key");
@@ -168,7 +168,7 @@ fn headscale(page: &Page, cluster: &Cluster) {
     std::os::unix::fs::symlink(written, page.dir().join("headscale")).expect("a link");
 }
 
-/// The reader's own machine.
+/// Registers the reader's own machine as a node.
 async fn join(page: &mut Page, cluster: &Cluster) {
     let user = cluster.json(1, &["users", "list"])[0]["id"].as_str().expect("a user").to_owned();
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &user]);
@@ -268,7 +268,7 @@ async fn the_policy() {
     page.finish().await;
 }
 
-/// With line 8 as `docs/guides/policy.md` shows it.
+/// Line 8 must match the output shown in `docs/guides/policy.md`.
 const POLICY: &str = r#"{
   "tagOwners": {"tag:server": ["alice@"], "tag:db": ["alice@"]},
   "autoApprovers": {"routes": {"10.0.0.0/8": ["alice@"]}},
@@ -281,7 +281,7 @@ const POLICY: &str = r#"{
 }
 "#;
 
-/// Alice's laptop, phone and router, which are the nodes 1 to 3, and two servers; gives the first of these, node 4.
+/// Registers Alice's laptop, phone and router (nodes 1 to 3) and two servers. Returns the first server, node 4.
 async fn machines(cluster: &Cluster, alice: &str) -> Machine {
     let personal = cluster.ok(1, &["preauthkeys", "create", "--user", alice, "--reusable"]);
     for name in ["laptop", "phone", "router"] {
@@ -295,7 +295,7 @@ async fn machines(cluster: &Cluster, alice: &str) -> Machine {
     server
 }
 
-/// An SSH session from this node to the server, node 4, that waits for an approval; gives its key.
+/// Starts an SSH check from node `from` to the server (node 4) and returns the key needed to approve it.
 async fn ssh_session(cluster: &Cluster, from: u64, server: &Machine) -> String {
     let noise = server_key(&cluster.url(1)).await;
     let mut session = Session::open(cluster.address(1), &noise, server).await.expect("a session");
@@ -327,7 +327,7 @@ async fn clients() {
     cluster.create_user(1, "alice");
     let mut page = Page::open("docs/guides/clients.md").with(&cluster);
     page.fill("https://hs.example.com", &cluster.url(1));
-    // On Linux the machine asks, and somebody lets it in; it is the router.
+    // The Linux machine logs in interactively and is approved by an administrator. It acts as the router.
     page.next().await;
     page.also("quorumscale auth register --user alice --auth-id KEY").await;
     page.is_named("tailscale logout").await;
@@ -339,7 +339,7 @@ async fn clients() {
     page.up_to("sudo tailscale set --exit-node router").await;
     page.sit_at(laptop);
     page.up_to("tailscale status").await;
-    // The laptop had to go.
+    // The page removed the laptop, so register a new node.
     join(&mut page, &cluster).await;
     page.next().await;
     page.is_named("quorumscale policy explain").await;
@@ -377,7 +377,7 @@ async fn the_reference_of_commands() {
     for (word, meaning) in [("DIRECTORY", "pages"), ("COMMAND", "users")] {
         page.fill(word, meaning);
     }
-    // A cluster of two beside it, which is set up without root.
+    // Set up a separate two-replica cluster without root.
     for n in [8, 9] {
         page.fill(&format!("127.0.0.{n}"), &cluster.address_of(n).to_string());
     }
@@ -396,7 +396,7 @@ async fn the_reference_of_commands() {
     for _ in 0..2 {
         page.also("echo >> policy.hujson && quorumscale policy set -f policy.hujson").await;
     }
-    // After carol and bob.
+    // Alice is user 3, after carol and bob.
     let server = machines(&cluster, "3").await;
     page.up_to("quorumscale auth register").await;
     let waits = Machine::new("waits").register(cluster.address(1), &server_key(&cluster.url(1)).await, "").await;
@@ -414,7 +414,7 @@ async fn the_reference_of_commands() {
     }
     page.next().await;
 
-    // Who moves in has a cluster without anybody.
+    // An import needs an empty cluster.
     std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).expect("its data");
     for id in 1..=3 {
         cluster.start_replica(id);

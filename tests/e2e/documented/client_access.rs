@@ -1,4 +1,4 @@
-//! The reader of the page on client access.
+//! Runs the commands in the client access guide.
 
 use super::page::Page;
 use crate::support::eventually;

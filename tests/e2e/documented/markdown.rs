@@ -1,29 +1,29 @@
-//! What a page of the documentation tells its reader to type, and what it names.
+//! Extracts commands, code and links from a documentation page.
 
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 
-/// Something to type, at its place in the page.
+/// A command and its position in the page.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Command {
     pub line: usize,
     pub text: String,
-    /// What the page shows below it, line by line.
+    /// The lines of expected output shown below the command.
     pub shown: Vec<String>,
 }
 
-/// Programs whose commands are run. `echo` and `cat` write the files that others read.
+/// The programs whose commands are run. `echo` and `cat` create input files for the others.
 const PROGRAMS: [&str; 7] = ["quorumscale", "qs", "headscale", "make", "alias", "echo", "cat"];
 
-/// `tailscale clients` are no command.
+/// The `tailscale` subcommands to run. The list keeps prose such as `tailscale clients` from matching.
 const TAILSCALE: [&str; 8] = ["up", "down", "logout", "status", "ping", "ip", "netcheck", "set"];
 
-/// All commands, in the order of the page: lines of code blocks, and code within sentences.
+/// Returns the commands in code blocks and inline code, in page order.
 pub fn commands(page: &str) -> Vec<Command> {
     let mut found = Vec::new();
     for code in code(page) {
         match code {
             Code::Block { line, text, .. } => found.extend(of_block(line, &text)),
-            // A word alone is a name.
+            // A single word names a program and is not a command.
             Code::Span { line, text } if is_command(&text) && text.contains(' ') => {
                 found.push(Command { line, text, shown: Vec::new() });
             }
@@ -33,13 +33,13 @@ pub fn commands(page: &str) -> Vec<Command> {
     found
 }
 
-/// A piece of code, with the line that it begins in.
+/// A piece of code and the line on which it starts.
 pub enum Code {
     Block {
         line: usize,
         text: String,
     },
-    /// Within a sentence.
+    /// Inline code.
     Span {
         line: usize,
         text: String,
@@ -71,7 +71,7 @@ pub fn code(page: &str) -> Vec<Code> {
     found
 }
 
-/// Where the page's links lead, each with its line.
+/// Returns the line number and target of each link.
 pub fn links(page: &str) -> Vec<(usize, String)> {
     let parser = Parser::new_ext(page, Options::ENABLE_TABLES).into_offset_iter();
     let link = |(event, range): (Event<'_>, std::ops::Range<usize>)| match event {
@@ -83,7 +83,7 @@ pub fn links(page: &str) -> Vec<(usize, String)> {
     parser.filter_map(link).collect()
 }
 
-/// The names by which links reach the page's headings, as forges make them.
+/// Returns the anchors of the page's headings, as code hosting sites generate them.
 pub fn anchors(page: &str) -> Vec<String> {
     let (mut found, mut heading) = (Vec::new(), None::<String>);
     for event in Parser::new_ext(page, Options::ENABLE_TABLES) {
@@ -101,13 +101,13 @@ pub fn anchors(page: &str) -> Vec<String> {
     found
 }
 
-/// The name of one heading.
+/// Returns the anchor for a heading.
 pub fn anchor(heading: &str) -> String {
     let kept = heading.to_lowercase().chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c)).collect::<String>();
     kept.replace(' ', "-")
 }
 
-/// In a block with prompts, what has none is output.
+/// Extracts the commands in a code block. If the block uses prompts, lines without one are output.
 fn of_block(first: usize, text: &str) -> Vec<Command> {
     let has_prompts = text.lines().any(|line| line.starts_with("$ "));
     let mut found: Vec<Command> = Vec::new();
@@ -121,7 +121,7 @@ fn of_block(first: usize, text: &str) -> Vec<Command> {
             continue;
         };
         let mut text = typed.to_owned();
-        // A file that is typed in, or a line that goes on.
+        // Join here-documents and continuation lines.
         let end = typed.split_once("<<").map(|(_, word)| word.trim_matches(['\'', ' ']).to_owned());
         while text.ends_with('\\') || end.is_some() {
             let Some((more, _)) = lines.next() else { break };
@@ -142,7 +142,7 @@ fn is_command(text: &str) -> bool {
     PROGRAMS.contains(&program) || program == "tailscale" && words.next().is_some_and(|word| TAILSCALE.contains(&word))
 }
 
-/// Without what comes before the program: `sudo`, and variables.
+/// Splits a command into words, skipping a leading `sudo` and variable assignments.
 pub fn words(text: &str) -> impl Iterator<Item = &str> {
     let is_variable = |word: &str| {
         word.split_once('=').is_some_and(|(name, _)| name.chars().all(|c| c.is_ascii_uppercase() || c == '_'))

@@ -1,11 +1,11 @@
-//! What the pages name is there: links, files, tests, metrics, keys, commands.
+//! Checks that the links, files, tests, metrics, keys and commands in the documentation exist.
 
 use super::markdown::{Code, anchor, anchors, code, links};
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// All pages, by their path in the project.
+/// Returns the repository-relative path and the text of every page.
 pub fn pages() -> Vec<(String, String)> {
     let mut pages = vec![read("README.md".into()), read("CONTRIBUTING.md".into())];
     for file in files_below(&project().join("docs")) {
@@ -40,7 +40,7 @@ fn files_below(directory: &Path) -> Vec<PathBuf> {
     files(directory).into_iter().chain(directories.flat_map(|path| files_below(&path))).collect()
 }
 
-/// Pieces of code in the pages' sentences and tables, with where they are.
+/// Returns the location and text of all inline code in the pages.
 fn spans() -> Vec<(String, String)> {
     let of_page = |(name, text): (String, String)| {
         let span = move |code| match code {
@@ -68,7 +68,7 @@ fn every_link_leads_somewhere() {
                 dead.push(format!("{name}:{line}: {link}: there is no such file"));
                 continue;
             }
-            // Pictures have no headings.
+            // Images aren't valid UTF-8 and have no headings.
             let text = std::fs::read_to_string(&path).unwrap_or_default();
             if !anchor.is_empty() && !anchors(&text).iter().any(|known| known == anchor) {
                 dead.push(format!("{name}:{line}: {link}: there is no such heading"));
@@ -92,14 +92,14 @@ fn every_file_test_metric_and_key_that_is_named_is_there() {
         for path in
             text.split([' ', ',', '=']).filter(|path| directories.iter().any(|d| path.starts_with(&format!("{d}/"))))
         {
-            // VERSION and the like stand for something.
+            // Uppercase components such as VERSION are placeholders.
             let is_path =
                 !path.contains(['*', '<']) && !path.split('/').any(|part| part.chars().all(|c| c.is_ascii_uppercase()));
             if is_path && !project().join(path.trim_end_matches('/')).exists() {
                 dead.push(format!("{place}: there is no {path}"));
             }
         }
-        // Two words may be anything; three are somebody's name.
+        // Only check identifiers of three or more words. Shorter ones are too ambiguous.
         let is_name = |word: &String| {
             word.trim_matches('_').matches('_').count() > 1 && !word.contains(|c: char| c.is_ascii_uppercase())
         };
@@ -116,14 +116,14 @@ fn every_file_test_metric_and_key_that_is_named_is_there() {
 fn every_section_that_a_comment_cites_is_there() {
     let mut titles: Vec<(String, Vec<String>)> = Vec::new();
     for (name, text) in pages() {
-        // Without the number that a heading begins with.
+        // Strip the heading's leading number.
         let title = |anchor: String| anchor.trim_start_matches(|c: char| c.is_ascii_digit() || c == '-').to_owned();
         titles.push((format!("{name}, \""), anchors(&text).into_iter().map(title).collect()));
     }
     let (mut dead, mut cited) = (Vec::new(), 0);
     for file in ["src", "tests"].iter().flat_map(|directory| files_below(&project().join(directory))) {
         let Ok(text) = std::fs::read_to_string(&file) else { continue };
-        // A comment may go on in the next line.
+        // A citation may wrap onto the next line.
         let lines = text.lines().map(|line| line.trim().trim_start_matches(['/', '!']).trim_start());
         let text = lines.collect::<Vec<_>>().join(" ");
         for (citation, titles) in &titles {
@@ -146,7 +146,7 @@ fn every_section_that_a_comment_cites_is_there() {
     assert!(cited > 50, "citations are found as they are written");
 }
 
-/// As in `cluster status`, which a sentence says without the program's name.
+/// Covers commands that are mentioned without the program name, such as `cluster status`.
 #[test]
 fn every_command_that_is_named_is_there() {
     let groups = [

@@ -1,4 +1,4 @@
-//! Runs the commands of the page on outages.
+//! Runs the commands in the outages page.
 
 use super::page::Page;
 use crate::support::Cluster;

@@ -1,4 +1,4 @@
-//! A reader who types what a page says, from its top to its end.
+//! Runs the commands of a documentation page from top to bottom.
 
 use super::markdown::{Code, Command, code, commands, words};
 use crate::support::{Cluster, Network, Process, Tailscaled, eventually, eventually_some, without_settings};
@@ -8,62 +8,62 @@ use std::path::{Path, PathBuf};
 use std::process::{Command as Program, Output};
 use std::time::{Duration, Instant};
 
-/// How long servers and machines may need to start, or to find each other again; five times that.
+/// Five times the expected time for servers and clients to start or reconnect.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// What a command shows may need a moment to come about; five times that.
+/// Five times the expected time for a change to appear in a command's output.
 const MOMENT: Duration = Duration::from_secs(10);
 
-/// No command of a page takes longer, in seconds; `make` and what goes on aside.
+/// The timeout for a command in seconds, except for `make` and background commands.
 const LONGEST: &str = "120";
 
-/// The number of the first client's machine on a subnet.
+/// The host number of the first client on a subnet.
 const FIRST_CLIENT_HOST: u64 = 20;
 
-/// Commands that write the configuration, and then go on as the server.
+/// Commands that write a configuration file and then run the server.
 const WRITERS: [&str; 2] = ["setup", "join"];
 
 /// The scripts that run `make` targets in CI.
 const CI_SCRIPTS: [&str; 3] = [".ci/run", "tools/suites", "tools/lint"];
 
-/// What to do about a command that fails.
+/// The advice to print when a command fails.
 const REMEDY: &str = "Mend the page or the program. If a reader has something by then that the test has not, give it to \
                       the reader of this page in tests/e2e/documented.rs.";
 
-/// The page, and where its reader is.
+/// A documentation page and the reader's progress through it.
 ///
-/// Everything that the page tells to type is typed, in its order, in a directory of its own. What a reader does in
-/// between, or knows, is said by the test: [`Page::fill`] gives words of the page their meaning.
+/// The page's commands run in order in a temporary directory. The test performs any manual steps in between and uses
+/// [`Page::fill`] to supply values for placeholders.
 pub struct Page {
     name: &'static str,
     text: String,
     ahead: VecDeque<Command>,
     filled: Vec<(String, String)>,
     aliases: String,
-    /// The configuration of commands that name none.
+    /// The configuration file for commands that don't specify one.
     config: PathBuf,
     running: Vec<Running>,
-    /// Until then a reader tries again: a server was started or stopped a moment ago.
+    /// Failed commands are retried until this time, because a server recently started or stopped.
     patient_until: Instant,
     machines: Vec<Tailscaled>,
     /// The subnet of the reader's machines, if they are in network namespaces.
     network: Option<Network>,
-    /// The machine on that subnet at which the reader types.
+    /// The host on that subnet where commands run.
     host: u64,
-    /// Where commands are typed, below `dir`.
+    /// The working directory for commands, inside `dir`.
     place: PathBuf,
     dir: tempfile::TempDir,
 }
 
-/// What goes on while the reader does: a server, or `tailscale up` that waits for somebody.
+/// A background command: a server, or a `tailscale up` that is waiting for a login.
 struct Running {
     command: Command,
-    /// The directory in which it was typed.
+    /// The command's working directory.
     place: PathBuf,
     process: Process,
 }
 
 impl Page {
-    /// `name` is its path in the project.
+    /// Opens the page at the repository-relative path `name`.
     pub fn open(name: &'static str) -> Page {
         let project = Path::new(env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(project.join(name)).unwrap_or_else(|e| panic!("{name}: {e}"));
@@ -93,7 +93,7 @@ impl Page {
         page
     }
 
-    /// A reader with three replicas, which are those that the page calls 127.0.0.1, 127.0.0.2 and 127.0.0.3.
+    /// Maps the page's 127.0.0.1, 127.0.0.2 and 127.0.0.3 to the cluster's three replicas.
     pub fn with(mut self, cluster: &Cluster) -> Page {
         for id in 1..=3 {
             self.fill(&format!("127.0.0.{id}"), &cluster.address(id).to_string());
@@ -107,12 +107,12 @@ impl Page {
         self
     }
 
-    /// From now on the reader is on this replica's machine.
+    /// Runs subsequent commands with this replica's configuration.
     pub fn at(&mut self, cluster: &Cluster, id: u64) {
         self.config = cluster.replica_dir(id).join("config.yaml");
     }
 
-    /// From now on the reader is in another directory, which is another machine: commands take the file in there.
+    /// Simulates moving to another machine. Subsequent commands run in `directory` and use its configuration file.
     pub fn go_to(&mut self, directory: &str) {
         self.place = self.dir().join(directory);
         std::fs::create_dir_all(&self.place).expect("a directory");
@@ -132,17 +132,17 @@ impl Page {
         self.go_to(&format!("host{host}"));
     }
 
-    /// Restarts the `tailscaled` of the machine that joined as this one, from 0 on.
+    /// Restarts a client's `tailscaled`. Clients are numbered from 0 in the order they joined.
     pub async fn restart_client(&mut self, machine: usize) {
         self.machines[machine].restart().await;
         self.sit_at(machine);
     }
 
-    /// What a word of the page stands for; the newest meaning counts.
+    /// Sets the value of a placeholder, replacing any earlier value.
     pub fn fill(&mut self, word: &str, meaning: &str) {
         self.filled.retain(|(known, _)| known != word);
         self.filled.push((word.into(), meaning.into()));
-        // The longest first: one may begin as another does.
+        // Match longer placeholders first, since one may be a prefix of another.
         self.filled.sort_by_key(|(word, _)| std::cmp::Reverse(word.len()));
     }
 
@@ -150,14 +150,14 @@ impl Page {
         self.dir.path()
     }
 
-    /// A file that the reader has.
+    /// Writes a file in the test directory.
     pub fn write(&self, path: &str, text: &str) {
         let path = self.dir().join(path);
         std::fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
         std::fs::write(path, text).expect("a file");
     }
 
-    /// The page's first code block with these words in it, with what its words stand for.
+    /// Returns the first code block that contains `with`, with its placeholders filled in.
     pub fn block(&self, with: &str) -> String {
         let blocks = code(&self.text).into_iter().filter_map(|code| match code {
             Code::Block { text, .. } => Some(text),
@@ -167,7 +167,7 @@ impl Page {
         self.filled_in(&block.unwrap_or_else(|| panic!("{} shows a block with {with:?}", self.name)))
     }
 
-    /// Types everything that comes before the next command that begins so, which the page has.
+    /// Runs all commands before the next one that starts with `start`. Panics if there is no such command.
     pub async fn up_to(&mut self, start: &str) {
         assert!(
             self.ahead.iter().any(|command| command.text.starts_with(start)),
@@ -179,7 +179,7 @@ impl Page {
         }
     }
 
-    /// Types everything that is left.
+    /// Runs the remaining commands.
     pub async fn finish(mut self) {
         while !self.ahead.is_empty() {
             self.next().await;
@@ -195,30 +195,30 @@ impl Page {
         }
     }
 
-    /// Types the next command; gives what it printed.
+    /// Runs the next command and returns its output.
     pub async fn next(&mut self) -> String {
         let command = self.ahead.pop_front().unwrap_or_else(|| panic!("{} has another command", self.name));
         self.run(&command).await
     }
 
-    /// Types a command that the page has, once more, such as on another machine.
+    /// Repeats one of the page's commands, for example on another machine.
     pub async fn again(&mut self, start: &str) -> String {
         let known = commands(&self.text).into_iter().find(|command| command.text.starts_with(start));
         self.run(&known.unwrap_or_else(|| panic!("{} has a command {start:?}", self.name))).await
     }
 
-    /// Types something that the page says in other words, or that its reader has done before.
+    /// Runs a command that the page only describes in prose or assumes as a prerequisite.
     pub async fn also(&mut self, text: &str) -> String {
         self.run(&Command { line: 0, text: text.into(), shown: Vec::new() }).await
     }
 
-    /// Types a command until it shows these words.
+    /// Retries a command until its output contains `shown`.
     pub async fn sees(&mut self, text: &str, shown: &str) {
         self.patient_until = Instant::now() + TIMEOUT;
         self.run(&Command { line: 0, text: text.into(), shown: vec![shown.into()] }).await;
     }
 
-    /// From now on `tailscale` is that of the machine that joined as this one, from 0 on.
+    /// Points `tailscale` at a client. Clients are numbered from 0 in the order they joined.
     pub fn sit_at(&mut self, machine: usize) {
         let (tailscale, socket) = self.machines[machine].client();
         let script = format!("exec {:?} --socket={:?} \"$@\"", tailscale.display(), socket.display());
@@ -226,7 +226,7 @@ impl Page {
         self.patient_until = Instant::now() + TIMEOUT;
     }
 
-    /// The next command is one that the page talks about, and does not tell to type: it has to be there.
+    /// Skips the next command, which the page only mentions, and checks that it exists.
     pub async fn is_named(&mut self, text: &str) {
         let command = self.ahead.pop_front().unwrap_or_else(|| panic!("{} names {text:?}", self.name));
         assert!(command.text.starts_with(text), "{}:{}: {}", self.name, command.line, command.text);
@@ -275,7 +275,7 @@ impl Page {
         printed
     }
 
-    /// What is not as the page says.
+    /// Describes how a command's result differs from the page, if it does.
     fn fault(&self, command: &Command, output: &Output, printed: &str) -> Option<String> {
         if output.status.success() { self.missing(command, printed) } else { Some(output.status.to_string()) }
     }
@@ -288,12 +288,12 @@ impl Page {
 
     fn start(&mut self, command: &Command, text: &str) {
         let log = self.dir().join(format!("running-{}", self.running.len()));
-        // The process itself, and not a shell around it, is what ends with the test.
+        // Use `exec` so that cleanup kills the process itself rather than a wrapping shell.
         let process = Process::start(&mut self.shell(&["env"], &format!("exec {text}")), &log);
         self.running.push(Running { command: command.clone(), place: self.place.clone(), process });
     }
 
-    /// Ctrl-C in the terminal of this directory's server.
+    /// Sends Ctrl-C to the server in the current directory and waits for it to exit.
     pub async fn stop_server(&mut self) {
         let is_it = |running: &Running| is_server(&running.command) && running.place == self.place;
         let mut server = self.running.remove(self.running.iter().position(is_it).expect("a server runs"));
@@ -302,7 +302,7 @@ impl Page {
         self.patient_until = Instant::now() + TIMEOUT;
     }
 
-    /// On a machine of its own, if it joins; until it is done or waits for somebody.
+    /// Runs `tailscale up` until it finishes or waits for a login. A command that joins the tailnet gets a new client.
     async fn tailscale_up(&mut self, command: &Command, text: &str) -> String {
         if text.contains("--login-server") || self.machines.is_empty() {
             let machine = match &self.network {
@@ -331,7 +331,7 @@ impl Page {
         said
     }
 
-    /// KEY is the key that was shown last.
+    /// Sets the KEY placeholder to the most recently printed key.
     fn learn_key(&mut self, printed: &str) {
         let mut words = printed.split(|c: char| c.is_whitespace() || c == '/' || c == '"');
         if let Some(key) = words.rfind(|word| word.starts_with("hskey-") && !word.contains('*')) {
@@ -339,14 +339,15 @@ impl Page {
         }
     }
 
-    /// A program that the reader has.
+    /// Installs a shell script on the reader's `PATH`.
     fn program(&self, name: &str, script: &str) {
         let path = self.dir().join("bin").join(name);
         std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).expect("a script");
         std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).expect("a program");
     }
 
-    /// The reader says yes to every question. `runner` is a program that runs the shell.
+    /// Builds a shell command that answers yes to a confirmation prompt. `runner` is the program that launches the
+    /// shell.
     fn shell(&self, runner: &[&str], text: &str) -> Program {
         let yes = self.dir().join("yes");
         std::fs::write(&yes, "y\n").expect("an answer");
@@ -359,7 +360,7 @@ impl Page {
         shell.env("QUORUMSCALE_SNAPSHOT_PASSPHRASE", "correct horse battery");
         let is_written = words(text).any(|word| WRITERS.contains(&word));
         if !is_written && !std::fs::read_to_string(&self.config).unwrap_or_default().contains("unix_socket") {
-            // Where it is for whoever is not root. Root's is one for the whole machine, which is several here.
+            // Use the non-root socket path. Root's default is host-wide, and the simulated machines share one host.
             shell.env("QUORUMSCALE_UNIX_SOCKET", "data/quorumscale.sock");
         }
         shell
@@ -383,7 +384,8 @@ fn printed(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
 
-/// Whether a line is the one that a page shows: words are the same, numbers, times and what ends in dots may differ.
+/// Returns true if an output line matches the documented one. Numbers, times and words ending in an ellipsis may
+/// differ.
 fn is_like(shown: &str, line: &str) -> bool {
     let plain = |word: &'_ str| word.trim_matches(|c: char| !c.is_alphanumeric()).to_owned();
     let is_word = |word: &&str| {
@@ -393,8 +395,8 @@ fn is_like(shown: &str, line: &str) -> bool {
     shown.split_whitespace().filter(is_word).map(plain).all(|word| there.any(|other| other == word))
 }
 
-/// What a page writes for something that its reader knows (KEY, ADDRESS), and that has no meaning yet. Meanings are not
-/// searched: a random token may have capitals between two hyphens.
+/// Returns the first placeholder, such as KEY or ADDRESS, that has no value yet. Substituted values are not searched,
+/// because a random token may contain uppercase letters between two hyphens.
 fn placeholder(text: &str, meanings: &[(String, String)]) -> Option<String> {
     let without: Vec<_> = meanings.iter().map(|(word, _)| (word.clone(), "known".to_owned())).collect();
     let text = replace_words(text, &without);
@@ -403,7 +405,7 @@ fn placeholder(text: &str, meanings: &[(String, String)]) -> Option<String> {
     parts.find(|part| part.len() > 1 && part.chars().all(|c| c.is_ascii_uppercase() || c == '_')).map(str::to_owned)
 }
 
-/// Replaces whole words in one pass, so that nothing is replaced inside a meaning.
+/// Replaces whole words in a single pass, so that substituted values are never rewritten.
 fn replace_words(text: &str, meanings: &[(String, String)]) -> String {
     let joins = |c: Option<char>| c.is_some_and(char::is_alphanumeric);
     let (mut result, mut rest) = (String::new(), text);
