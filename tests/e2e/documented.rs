@@ -18,7 +18,7 @@ use quorumscale::policy::Policy;
 use quorumscale::state::State;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_readme() {
+async fn readme_commands() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("README.md").with(&cluster);
     // The quick start uses separate servers from the local cluster.
@@ -121,7 +121,7 @@ async fn dns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_pages_about_nodes() {
+async fn node_guides() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     for path in [
@@ -147,7 +147,7 @@ async fn wireguard_peers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn moving_in() {
+async fn migration_from_headscale() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("docs/guides/migrating.md").with(&cluster);
     headscale(&page, &cluster);
@@ -251,7 +251,7 @@ async fn backups() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_policy() {
+async fn policy_guide() {
     let cluster = Cluster::start(3).await;
     let mut page = Page::open("docs/guides/policy.md").with(&cluster);
     cluster.create_user(1, "alice");
@@ -306,7 +306,7 @@ async fn ssh_session(cluster: &Cluster, from: u64, server: &Machine) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn logins_through_a_provider() {
+async fn oidc_login_guide() {
     let provider = Provider::start().await;
     let example = Page::open("docs/guides/groups-and-roles.md").block("roles:");
     let roles = &example[example.find("  scope:").expect("a scope")..];
@@ -348,7 +348,7 @@ async fn clients() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_things_cost() {
+async fn performance_page() {
     let cluster = Cluster::start(3).await;
     cluster.create_user(1, "alice");
     let mut page = Page::open("docs/concepts/performance.md").with(&cluster);
@@ -359,19 +359,19 @@ async fn what_things_cost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_console() {
+async fn console_guide() {
     let cluster = Cluster::start(3).await;
     Page::open("docs/guides/console.md").with(&cluster).finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_api() {
+async fn api_guide() {
     let cluster = Cluster::start(3).await;
     Page::open("docs/reference/api.md").with(&cluster).finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_reference_of_commands() {
+async fn command_reference() {
     let mut cluster = Cluster::start(3).await;
     let mut page = Page::open("docs/reference/commands.md").with(&cluster);
     for (word, meaning) in [("DIRECTORY", "pages"), ("COMMAND", "users")] {
@@ -425,7 +425,7 @@ async fn the_reference_of_commands() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_that_ask_nothing_of_their_reader() {
+async fn pages_without_manual_steps() {
     let names = [
         "CONTRIBUTING.md",
         "docs/contributing/testing.md",
@@ -443,7 +443,7 @@ async fn pages_that_ask_nothing_of_their_reader() {
 }
 
 #[test]
-fn every_example_of_a_policy_can_be_put_in_force() {
+fn example_policies_are_valid() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/policy-examples.md"))
         .expect("a page");
     let blocks = markdown::code(&page).into_iter().filter_map(|code| match code {

@@ -156,7 +156,7 @@ pub fn words(text: &str) -> impl Iterator<Item = &str> {
 }
 
 #[test]
-fn commands_are_found_where_a_reader_sees_them() {
+fn extracts_commands_from_markdown() {
     let page = "Type `qs users\nlist` on `qs`, or:\n\n    make up   # all\n    server_url: x\n\n```console\n$ qs health\n\
                 fine\n$ cat > x <<'END'\na\nEND\n```\n\n```\ntailscale clients\n```\n";
     let command = |line, text: &str, shown: &[&str]| Command {

@@ -53,7 +53,7 @@ fn spans() -> Vec<(String, String)> {
 }
 
 #[test]
-fn every_link_leads_somewhere() {
+fn links_resolve() {
     let pages = pages();
     let mut dead = Vec::new();
     for (name, text) in &pages {
@@ -79,7 +79,7 @@ fn every_link_leads_somewhere() {
 }
 
 #[test]
-fn every_file_test_metric_and_key_that_is_named_is_there() {
+fn referenced_names_exist() {
     let directories = ["src", "tests", "benches", "tools", "packaging", "proto", "cluster"];
     let words = |text: &str| -> Vec<String> {
         text.split(|c: char| !(c.is_ascii_alphanumeric() || c == '_')).map(str::to_owned).collect()
@@ -113,7 +113,7 @@ fn every_file_test_metric_and_key_that_is_named_is_there() {
 
 /// Comments cite sections by their titles: `docs/contributing/protocol.md, "Framing"`.
 #[test]
-fn every_section_that_a_comment_cites_is_there() {
+fn cited_sections_exist() {
     let mut titles: Vec<(String, Vec<String>)> = Vec::new();
     for (name, text) in pages() {
         // Strip the heading's leading number.
@@ -148,7 +148,7 @@ fn every_section_that_a_comment_cites_is_there() {
 
 /// Covers commands that are mentioned without the program name, such as `cluster status`.
 #[test]
-fn every_command_that_is_named_is_there() {
+fn referenced_commands_exist() {
     let groups = [
         "users",
         "nodes",

@@ -451,7 +451,7 @@ fn check_make(text: &str) -> Result<(), String> {
 }
 
 #[test]
-fn capitals_in_a_random_token_are_no_placeholders() {
+fn random_tokens_are_not_placeholders() {
     let meanings = [("TOKEN".to_owned(), "qs-EH-ID-x".to_owned()), ("ID".to_owned(), "2".to_owned())];
     assert_eq!(replace_words("join TOKEN ID IDLE", &meanings), "join qs-EH-ID-x 2 IDLE");
     assert_eq!(placeholder("join TOKEN ID", &meanings), None);
