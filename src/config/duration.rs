@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn prometheus_units_add_up() {
+    fn parses_prometheus_durations() {
         let all = prometheus("1y2w3d4h5m6s7ms").unwrap();
         let days = 365 + 14 + 3;
         assert_eq!(all, Duration::from_millis(((days * 24 + 4) * 3600 + 5 * 60 + 6) * 1000 + 7));
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_prometheus_duration_is_refused_in_headscales_words() {
+    fn rejects_invalid_prometheus_durations() {
         let refused = |text: &str| prometheus(text).unwrap_err().to_string();
         assert_eq!(refused("bogus"), "not a valid duration string: \"bogus\"");
         assert_eq!(refused(""), "empty duration string");
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn go_durations_have_fractions_and_small_units() {
+    fn parses_go_durations() {
         assert_eq!(go("1h30m"), Ok(Duration::from_secs(5400)));
         assert_eq!(go("1.5s"), Ok(Duration::from_millis(1500)));
         assert_eq!(go(".5s"), Ok(Duration::from_millis(500)));
@@ -182,14 +182,14 @@ mod tests {
     }
 
     #[test]
-    fn durations_print_as_go_prints_them() {
+    fn formats_go_durations() {
         for text in ["0s", "5s", "1m5s", "3h0m0s", "250ms", "1.5s", "168h0m0s"] {
             assert_eq!(display(go(text).unwrap()), text);
         }
     }
 
     #[test]
-    fn durations_print_as_prometheus_prints_them() {
+    fn formats_prometheus_durations() {
         for text in ["0s", "180d", "1d12h", "5m6s7ms"] {
             assert_eq!(display_prometheus(prometheus(text).unwrap()), text);
         }

@@ -361,7 +361,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_text_is_read_as_it_was_written() {
+    fn rendered_text_round_trips() {
         let texts = [
             "",
             " a",

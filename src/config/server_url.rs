@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn urls_are_taken_apart() {
+    fn parses_url_components() {
         let url: ServerUrl = "https://Head.Example.com/".parse().unwrap();
         assert_eq!((url.as_str(), url.host(), url.port()), ("https://Head.Example.com", "head.example.com", 443));
         let url: ServerUrl = "http://[::1]:8080".parse().unwrap();
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_url_of_a_server_is_refused() {
+    fn rejects_invalid_server_urls() {
         let refused = |text: &str| text.parse::<ServerUrl>().unwrap_err();
         assert_eq!(refused("head.example.com"), ServerUrlError::Scheme);
         assert_eq!(refused(""), ServerUrlError::Scheme);

@@ -31,14 +31,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn distances_are_counted_in_letters() {
+    fn edit_distance_counts_characters() {
         assert_eq!(edit_distance("", "abc"), 3);
         assert_eq!(edit_distance("kitten", "sitting"), 3);
         assert_eq!(edit_distance("server_url", "server_url"), 0);
     }
 
     #[test]
-    fn the_nearest_is_named_and_the_far_is_not() {
+    fn suggests_only_close_matches() {
         let known = ["server_url", "listen_addr", "dns.magic_dns"];
         assert_eq!(nearest("sever_url", known.into_iter()), Some("server_url"));
         assert_eq!(nearest("listen_address", known.into_iter()), Some("listen_addr"));

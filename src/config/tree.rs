@@ -223,14 +223,14 @@ mod tests {
     }
 
     #[test]
-    fn json_is_read_too() {
+    fn parses_json_documents() {
         let parsed = Value::parse(r#"{"dns": {"magic_dns": false}}"#).unwrap();
         let dns = Value::Map(vec![("magic_dns".into(), text("false"))]);
         assert_eq!(parsed, Value::Map(vec![("dns".into(), dns)]));
     }
 
     #[test]
-    fn json_may_have_comments_and_last_commas() {
+    fn json_allows_comments_and_trailing_commas() {
         let json = "// what for\n{\"a\": [1, \"x\", null,], /* and */ \"b\": true,}";
         let list = Value::List(vec![text("1"), text("x"), Value::Nothing]);
         assert_eq!(Value::parse_json(json), Ok(Value::Map(vec![("a".into(), list), ("b".into(), text("true"))])));
@@ -240,12 +240,12 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_comments_is_empty() {
+    fn comment_only_file_is_empty() {
         assert_eq!(Value::parse("# nothing\n\n"), Ok(Value::Map(Vec::new())));
     }
 
     #[test]
-    fn a_key_that_is_given_twice_is_an_error_with_its_place() {
+    fn duplicate_key_error_includes_position() {
         let error = Value::parse("a: 1\nb: 2\na: 3\n").unwrap_err().to_string();
         assert!(error.contains("line 3") && !error.contains("Options"), "{error}");
         let error = Value::parse("a: 1\n---\nb: 2\n").unwrap_err().to_string();

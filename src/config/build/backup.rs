@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn backups_to_s3_need_no_file() {
+    fn s3_backups_need_no_directory() {
         let key = "ab".repeat(32);
         let schedule = schedule(&format!("key: {key}, key_path: /ignored, s3: {{{S3}}}")).unwrap().unwrap();
         assert!(matches!(schedule.key, KeySource::Value(_)) && schedule.directory.is_none());
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_settings_are_rejected_without_showing_secrets() {
+    fn invalid_settings_do_not_leak_secrets() {
         let cases = [
             (format!("s3: {{{S3}}}"), "cluster.backup.key: must be set when cluster.backup.s3.url is"),
             ("key: hunter2".into(), "cluster.backup.key: must be 64 hexadecimal digits"),

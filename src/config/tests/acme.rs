@@ -18,7 +18,7 @@ fn acme(text: &str) -> Acme {
 }
 
 #[test]
-fn headscales_keys_are_used_as_they_are() {
+fn reads_headscale_acme_keys() {
     assert_eq!(warnings(USUAL), Vec::<String>::new());
     let expected = Acme {
         host_name: "vpn.example.com".into(),
@@ -39,7 +39,7 @@ fn headscales_keys_are_used_as_they_are() {
 }
 
 #[test]
-fn an_account_is_bound_to_a_customers_whatever_base64_the_key_has() {
+fn eab_key_accepts_any_base64_variant() {
     let bound =
         |key: &str| acme(&format!("{USUAL}acme_eab_kid: kid-1\nacme_eab_hmac_key: \"{key}\"\n")).external_account;
     let expected = ExternalAccount { key_id: "kid-1".into(), hmac_key: Sensitive::new(vec![0xfb, 0xff, 0xfe, 7]) };
@@ -61,7 +61,7 @@ fn an_account_is_bound_to_a_customers_whatever_base64_the_key_has() {
 }
 
 #[test]
-fn what_no_ca_or_client_would_take_is_told() {
+fn reports_invalid_acme_settings() {
     let refusals = [
         ("tls_cert_path: \"\"", "tls_cert_path: c", "remove one or the other"),
         ("VPN.example.com", "\"*.example.com:443\"", "must be one DNS name"),

@@ -6,7 +6,7 @@ use crate::Console;
 const PROVIDER: &str = "oidc: {issuer: https://id.example.com, client_id: qs, client_secret: hunter2}\n";
 
 #[test]
-fn everybody_gets_the_console_and_its_roles_are_those_listed() {
+fn console_defaults_and_role_lists() {
     assert_eq!(loaded("{}").console, Console { enabled: true });
     let listed = "console: {enabled: yes, admins: [alice@example.com, /ops], viewers: [auditors]}\n";
     let provider = &loaded(&format!("{listed}{PROVIDER}")).oidc[0];

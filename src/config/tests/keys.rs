@@ -4,7 +4,7 @@ use super::*;
 use crate::keys::{KEYS, Status};
 
 #[test]
-fn the_files_of_the_project_are_fine() {
+fn shipped_config_files_load() {
     for name in ["config-example.yaml", "cluster/node1.yaml", "cluster/node2.yaml", "cluster/node3.yaml"] {
         let loaded = load(Some(&project().join(name)), &nowhere()).unwrap_or_else(|error| panic!("{error}"));
         let notes: Vec<_> = loaded.notes.iter().filter(|note| matches!(note, Notice::Warning(_))).collect();
@@ -13,7 +13,7 @@ fn the_files_of_the_project_are_fine() {
 }
 
 #[test]
-fn the_example_shows_the_defaults() {
+fn example_matches_defaults() {
     let example = load(Some(&project().join("config-example.yaml")), &nowhere()).unwrap().config;
     let text = "data_dir: quorumscale-data\nmetrics_listen_addr: 127.0.0.1:9090\n";
     let beside = project().join("config-example.yaml");
@@ -29,7 +29,7 @@ fn the_example_shows_the_defaults() {
 }
 
 #[test]
-fn the_three_replicas_are_three_machines() {
+fn example_replicas_are_distinct() {
     let replicas: Vec<Config> = (1..=3)
         .map(|n| load(Some(&project().join(format!("cluster/node{n}.yaml"))), &nowhere()).unwrap().config)
         .collect();
@@ -52,7 +52,7 @@ fn the_three_replicas_are_three_machines() {
 }
 
 #[test]
-fn the_values_of_headscales_example_start() {
+fn accepts_headscale_example_values() {
     let text = r#"
 server_url: http://127.0.0.1:8080
 listen_addr: 127.0.0.1:8080
@@ -119,7 +119,7 @@ tuning: {node_store_batch_size: 100, node_store_batch_timeout: 500ms, register_c
 }
 
 #[test]
-fn harmless_keys_get_a_line_for_each_reason() {
+fn ignored_keys_are_grouped_by_reason() {
     let text = "database: {type: postgres, postgres: {host: db, pass: hunter2}}\ntuning: {batch_change_delay: 1s}\n";
     let notes: Vec<String> = notes(text).iter().map(Notice::to_string).collect();
     assert_eq!(notes.len(), 2, "{notes:?}");
@@ -136,7 +136,7 @@ fn document(path: &str, value: &str) -> String {
 }
 
 #[test]
-fn a_file_that_wants_what_is_missing_starts_and_is_warned() {
+fn warns_about_unsupported_features() {
     let mut count = 0;
     for key in KEYS.iter() {
         let Status::Missing { defaults, why } = key.status else { continue };
@@ -151,7 +151,7 @@ fn a_file_that_wants_what_is_missing_starts_and_is_warned() {
 }
 
 #[test]
-fn each_removed_key_stops_the_start_and_says_where_to_go() {
+fn rejects_removed_keys_with_advice() {
     for key in KEYS.iter() {
         let hint = match key.status {
             Status::Renamed(new) => new,
@@ -164,20 +164,20 @@ fn each_removed_key_stops_the_start_and_says_where_to_go() {
 }
 
 #[test]
-fn a_removed_key_that_is_off_is_a_warning() {
+fn warns_about_disabled_removed_key() {
     let warnings = warnings("randomize_client_port: false\n");
     assert_eq!(warnings, ["randomize_client_port is gone, and is off: remove it"]);
 }
 
 #[test]
-fn a_renamed_key_beside_its_new_name_is_a_warning() {
+fn warns_if_old_and_new_key_are_set() {
     let warnings = warnings("dns_config: {base_domain: old.example}\ndns: {base_domain: new.example}\n");
     assert_eq!(warnings.len(), 1, "{warnings:?}");
     assert!(warnings[0].contains("dns_config.base_domain has no effect: dns.base_domain is set too"), "{warnings:?}");
 }
 
 #[test]
-fn the_old_name_of_the_ephemeral_timeout_still_works() {
+fn accepts_legacy_ephemeral_timeout_key() {
     let text = "ephemeral_node_inactivity_timeout: 10m\n";
     assert_eq!(loaded(text).node.ephemeral_inactivity_timeout.as_secs(), 600);
     assert!(warnings(text)[0].contains("is now node.ephemeral.inactivity_timeout"));
@@ -186,7 +186,7 @@ fn the_old_name_of_the_ephemeral_timeout_still_works() {
 }
 
 #[test]
-fn an_unknown_key_is_a_warning_that_names_the_nearest() {
+fn unknown_key_warns_with_suggestion() {
     let cases = [
         ("sever_url: x", "unknown key sever_url has no effect: did you mean server_url?"),
         ("derp: {sever: {enabled: true}}", "unknown key derp.sever has no effect: did you mean derp.server?"),
@@ -199,11 +199,11 @@ fn an_unknown_key_is_a_warning_that_names_the_nearest() {
 }
 
 #[test]
-fn keys_are_found_in_any_case() {
+fn keys_are_case_insensitive() {
     assert_eq!(loaded("DNS: {Base_Domain: a.example}").dns.base_domain, "a.example");
 }
 
 #[test]
-fn a_section_with_a_value_is_refused() {
+fn rejects_scalar_in_place_of_section() {
     assert!(refused("dns: yes please").contains("dns \"yes please\": is a section"));
 }

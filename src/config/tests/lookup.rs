@@ -5,7 +5,7 @@ use crate::{LoadedConfig, PolicySource, RelayListener, load_client};
 use std::time::Duration;
 
 #[test]
-fn without_a_file_everything_has_a_default_and_is_told() {
+fn reports_defaults_without_a_file() {
     let loaded = load(None, &nowhere()).unwrap();
     let config = &loaded.config;
     assert_eq!(config.server_url.as_str(), "http://127.0.0.1:8080");
@@ -23,20 +23,20 @@ fn without_a_file_everything_has_a_default_and_is_told() {
 }
 
 #[test]
-fn root_uses_headscales_places() {
+fn root_defaults_to_headscale_paths() {
     let config = load(None, &Environment { root: true, ..nowhere() }).unwrap().config;
     assert_eq!(config.data_dir, Path::new("/var/lib/headscale"));
     assert_eq!(config.unix_socket, Path::new("/var/run/headscale/headscale.sock"));
 }
 
 #[test]
-fn a_file_made_for_headscale_keeps_its_data_where_it_did() {
+fn headscale_config_keeps_its_data_dir() {
     let config = loaded("noise: {private_key_path: /var/lib/headscale/noise_private.key}");
     assert_eq!(config.data_dir, Path::new("/var/lib/headscale"));
 }
 
 #[test]
-fn the_packages_service_leaves_headscales_places_alone() {
+fn packaged_service_remaps_headscale_paths() {
     let text = "noise: {private_key_path: /var/lib/headscale/noise_private.key}\n\
                 unix_socket: /var/run/headscale/headscale.sock\n\
                 derp: {server: {private_key_path: /var/lib/headscale/derp_server_private.key}}\n\
@@ -64,7 +64,7 @@ fn the_packages_service_leaves_headscales_places_alone() {
 }
 
 #[test]
-fn the_first_directory_with_a_file_wins_and_a_named_file_before_it() {
+fn config_file_search_order() {
     let (first, second) = (file("cluster: {id: 11}"), file("cluster: {id: 12}"));
     let empty = tempfile::tempdir().unwrap();
     let directories = [empty.path(), first.dir.path(), second.dir.path()].map(PathBuf::from).to_vec();
@@ -78,26 +78,26 @@ fn the_first_directory_with_a_file_wins_and_a_named_file_before_it() {
 }
 
 #[test]
-fn a_named_file_that_is_not_there_is_an_error() {
+fn rejects_missing_explicit_file() {
     let error = load(Some(Path::new("no/such.yaml")), &nowhere()).unwrap_err().to_string();
     assert!(error.starts_with("reading no/such.yaml: No such file"), "{error}");
 }
 
 #[test]
-fn toml_is_refused_by_name() {
+fn rejects_toml_by_extension() {
     let error = load(Some(Path::new("config.toml")), &nowhere()).unwrap_err().to_string();
     assert!(error.contains("not TOML"), "{error}");
 }
 
 #[test]
-fn malformed_yaml_is_refused_with_its_place() {
+fn yaml_error_includes_position() {
     let error = refused("server_url: http://127.0.0.1\n  x: [\n");
     assert!(error.contains("parsing ") && error.contains("line 2"), "{error}");
     assert!(refused("- a list").contains("not a map"));
 }
 
 #[test]
-fn the_environment_beats_the_file_and_our_name_beats_headscales() {
+fn environment_variable_precedence() {
     let text = "listen_addr: 127.0.0.1:1\nmetrics_listen_addr: 127.0.0.1:2\n";
     let env = [
         ("HEADSCALE_LISTEN_ADDR", "127.0.0.1:3"),
@@ -110,7 +110,7 @@ fn the_environment_beats_the_file_and_our_name_beats_headscales() {
 }
 
 #[test]
-fn lists_and_maps_come_from_the_environment_too() {
+fn reads_lists_and_maps_from_environment() {
     let env = with_env([
         ("HEADSCALE_DNS_NAMESERVERS_GLOBAL", "127.0.0.11 1.1.1.1"),
         ("HEADSCALE_DNS_NAMESERVERS_SPLIT", r#"{"corp.example": ["10.0.0.1"]}"#),
@@ -128,7 +128,7 @@ fn lists_and_maps_come_from_the_environment_too() {
 }
 
 #[test]
-fn every_key_can_come_from_the_environment_alone() {
+fn all_keys_can_be_set_in_environment() {
     for key in crate::keys::KEYS.iter() {
         let variable = format!("HEADSCALE_{}", key.path.to_uppercase().replace('.', "_"));
         let surroundings = with_env([(&variable, "bogus")]);
@@ -142,13 +142,13 @@ fn every_key_can_come_from_the_environment_alone() {
 }
 
 #[test]
-fn a_problem_names_the_variable_that_it_came_from() {
+fn error_names_the_source_variable() {
     let error = load(None, &with_env([("HEADSCALE_LISTEN_ADDR", "bogus")])).unwrap_err().to_string();
     assert!(error.contains("listen_addr (from HEADSCALE_LISTEN_ADDR) \"bogus\": must be IP:PORT"), "{error}");
 }
 
 #[test]
-fn a_slip_in_a_variable_is_a_warning_and_a_stranger_is_not() {
+fn warns_only_about_misspelled_variables() {
     let env =
         with_env([("HEADSCALE_LISTEN_ADR", "x"), ("HEADSCALE_SERVICE_HOST", "10.0.0.1"), ("HEADSCALE_CONFIG", "")]);
     let notes = load(None, &env).unwrap().notes;
@@ -158,7 +158,7 @@ fn a_slip_in_a_variable_is_a_warning_and_a_stranger_is_not() {
 }
 
 #[test]
-fn a_command_reads_its_own_keys_and_checks_no_other() {
+fn load_client_ignores_server_keys() {
     let text = "oidc: {issuer: https://x}\nlisten_addr: bogus\nunix_socket: here.sock\ncli: {address: a, api_key: k, timeout: 7s, insecure: true}\n";
     let file = file(text);
     let client = load_client(Some(&file.path), &nowhere()).unwrap();

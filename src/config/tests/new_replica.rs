@@ -18,7 +18,7 @@ fn replica(id: u64, address: &str) -> NewReplica {
 }
 
 #[test]
-fn a_first_replica_listens_to_peers_from_the_start() {
+fn first_replica_listens_for_peers() {
     let config = loaded(&replica(1, "192.168.1.10").first_file("setup"));
     assert_eq!(config.cluster.initial_state, quorumscale_cluster::InitialState::Existing);
     assert_eq!(config.server_url.as_str(), "http://192.168.1.10:8080");
@@ -32,7 +32,7 @@ fn a_first_replica_listens_to_peers_from_the_start() {
 }
 
 #[test]
-fn replicas_on_one_machine_keep_to_their_addresses() {
+fn loopback_replicas_bind_own_address() {
     let config = loaded(&replica(1, "127.0.0.2").first_file("setup"));
     let own = |port: u16| SocketAddr::from(([127, 0, 0, 2], port));
     assert_eq!((config.listen_addr, config.metrics_listen_addr), (own(8080), Some(own(9090))));
@@ -41,7 +41,7 @@ fn replicas_on_one_machine_keep_to_their_addresses() {
 }
 
 #[test]
-fn a_name_gets_a_certificate() {
+fn host_name_url_enables_acme() {
     let url = Some("https://vpn.example.org".parse().unwrap());
     let config = loaded(&NewReplica { server_url: url, ..replica(1, "192.0.2.1") }.first_file("setup"));
     assert_eq!(config.listen_addr.port(), 443);
@@ -49,7 +49,7 @@ fn a_name_gets_a_certificate() {
 }
 
 #[test]
-fn a_replica_that_joins_has_what_is_for_all_and_its_own_addresses() {
+fn joiner_inherits_shared_keys_only() {
     let there = file(
         "server_url: http://192.0.2.1:8080\nLISTEN_ADDR: 192.0.2.1:8080\nmetrics_listen_addr: 127.0.0.1:9090\n\
          data_dir: /elsewhere\nnoise: {private_key_path: old.key}\n\
@@ -85,7 +85,7 @@ fn joined(shared: &str) -> Config {
 }
 
 #[test]
-fn a_joiner_keeps_a_shared_url_and_listens_on_the_virtual_ip() {
+fn joiner_keeps_shared_url_and_virtual_ip() {
     for (ip, url, listener) in [
         ("10.0.0.100", "http://10.0.0.100:8080", "0.0.0.0:8080"),
         ("10.0.0.1", "http://10.0.0.1:8080", "0.0.0.0:8080"),

@@ -8,7 +8,7 @@ fn oidc(more: &str) -> String {
 }
 
 #[test]
-fn what_a_provider_needs_is_enough_and_the_rest_has_headscales_defaults() {
+fn minimal_provider_uses_defaults() {
     let oidc = loaded(&oidc("")).oidc[0].clone();
     assert_eq!((&*oidc.issuer, &*oidc.client_id), ("https://id.example.com", "qs"));
     assert_eq!(oidc.client_secret, ClientSecret::Text("hunter2".parse().unwrap()));
@@ -21,7 +21,7 @@ fn what_a_provider_needs_is_enough_and_the_rest_has_headscales_defaults() {
 }
 
 #[test]
-fn each_key_of_headscales_is_read() {
+fn reads_all_headscale_oidc_keys() {
     let all = "  only_start_if_oidc_is_available: true\n  scope: [openid, custom]\n  \
                extra_params: {domain_hint: example.com, Prompt: login}\n  allowed_domains: [example.com]\n  \
                allowed_users: [alice@example.com]\n  allowed_groups: [/admins]\n  email_verified_required: false\n  \
@@ -40,7 +40,7 @@ fn each_key_of_headscales_is_read() {
 }
 
 #[test]
-fn the_secret_may_be_in_a_file_whose_path_names_a_variable() {
+fn secret_path_expands_variables() {
     let text = "oidc: {issuer: 'https://id.example.com', client_id: qs, client_secret_path: '${CREDS}/secret'}";
     let config = loaded_with(text, &with_env([("CREDS", "/run/creds")]));
     assert_eq!(config.oidc[0].clone().client_secret, ClientSecret::File("/run/creds/secret".into()));
@@ -56,7 +56,7 @@ fn the_secret_may_be_in_a_file_whose_path_names_a_variable() {
 }
 
 #[test]
-fn a_scope_and_a_domain_whose_meaning_is_clear_are_taken() {
+fn normalizes_scopes_and_domains() {
     let text = oidc("  scope: [profile]\n  allowed_domains: ['@example.com']\n");
     let rules = loaded(&text).oidc[0].clone();
     assert_eq!(
@@ -70,7 +70,7 @@ fn a_scope_and_a_domain_whose_meaning_is_clear_are_taken() {
 }
 
 #[test]
-fn what_is_wrong_is_told_by_name() {
+fn oidc_errors_name_the_key() {
     for (text, expected) in [
         ("issuer: id.example.com", "oidc.issuer \"id.example.com\": must be a URL"),
         ("issuer: ftp://id.example.com", "must be a URL that starts with https://"),
@@ -99,7 +99,7 @@ fn what_is_wrong_is_told_by_name() {
 }
 
 #[test]
-fn users_are_refreshed_only_if_tokens_for_that_were_asked_for() {
+fn refresh_defaults_to_offline_access_only() {
     let interval = |more| loaded(&oidc(more)).oidc[0].refresh_interval.map(|interval| interval.as_secs());
     assert_eq!(interval(""), None);
     assert_eq!(interval("  scope: [openid, offline_access]\n"), Some(3600));
@@ -108,7 +108,7 @@ fn users_are_refreshed_only_if_tokens_for_that_were_asked_for() {
 }
 
 #[test]
-fn a_fault_of_a_further_provider_names_it() {
+fn errors_name_the_additional_provider() {
     for (provider, expected) in [
         ("b: {issuer: https://b.example, client_secret: s}", "oidc.providers.b.client_id: is missing"),
         ("b: {issuer: https://id.example.com, client_id: i, client_secret: s}", "that of another provider"),

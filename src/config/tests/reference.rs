@@ -9,7 +9,7 @@ use crate::reference::kinds;
 const UNTOLD: [&str; 1] = ["derp.server.insecure_for_tests"];
 
 #[test]
-fn every_key_that_is_read_is_explained_and_every_key_that_is_explained_is_read() {
+fn documented_keys_match_parsed_keys() {
     let (entries, kinds) = (example::entries(), kinds());
     let mut wrong = Vec::new();
     for key in KEYS.iter() {
@@ -33,7 +33,7 @@ fn every_key_that_is_read_is_explained_and_every_key_that_is_explained_is_read()
 }
 
 #[test]
-fn example_has_the_descriptions_of_the_catalog() {
+fn example_matches_catalog_descriptions() {
     for entry in example::entries() {
         let Some(setting) = crate::settings::Setting::find(&entry.path) else { continue };
         assert_eq!(entry.meaning, setting.description, "the comment on {} in config-example.yaml", entry.path);
@@ -41,7 +41,7 @@ fn example_has_the_descriptions_of_the_catalog() {
 }
 
 #[test]
-fn a_value_that_the_example_shows_is_the_default_unless_its_comment_says_another() {
+fn example_values_are_the_defaults() {
     let file = file("oidc: { issuer: \"https://id.example.com\", client_id: id, client_secret: secret }\n");
     let with = |key: &str, value: &str| {
         let surroundings = with_env([(format!("QUORUMSCALE_{key}").as_str(), value)]);

@@ -7,7 +7,7 @@ use quorumscale_state::Allocation;
 use std::time::Duration;
 
 #[test]
-fn all_problems_are_told_at_once() {
+fn reports_all_problems_together() {
     let error = refused("server_url: example.com\nlisten_addr: nowhere\nnode: {expiry: soon}\n");
     assert!(error.contains(": 3 problems:"), "{error}");
     for line in [
@@ -20,7 +20,7 @@ fn all_problems_are_told_at_once() {
 }
 
 #[test]
-fn each_bad_value_is_refused_with_key_value_and_remedy() {
+fn errors_include_key_value_and_fix() {
     let cases = [
         ("listen_addr: 0.0.0.0:8080", "server_url: must be set"),
         ("listen_addr: 127.0.0.1:0", "server_url: must be set"),
@@ -104,7 +104,7 @@ fn each_bad_value_is_refused_with_key_value_and_remedy() {
 }
 
 #[test]
-fn backups_are_saved_daily_where_a_directory_and_a_key_are_named() {
+fn backups_default_to_daily() {
     let backup = |text: &str| loaded(&format!("cluster: {{backup: {{{text}}}}}")).cluster.backup;
     let usual = backup("directory: b, key_path: /k").unwrap();
     assert_eq!((usual.interval, usual.keep), (Duration::from_secs(86_400), 7));
@@ -120,7 +120,7 @@ fn backups_are_saved_daily_where_a_directory_and_a_key_are_named() {
 }
 
 #[test]
-fn a_server_within_the_tailnets_domain_is_refused() {
+fn rejects_server_url_inside_base_domain() {
     let within = |host: &str| format!("server_url: https://{host}\ndns: {{base_domain: ts.example.com}}\n");
     for host in ["ts.example.com", "head.ts.example.com"] {
         assert!(refused(&within(host)).contains("lies within it"), "{host}");
@@ -134,14 +134,14 @@ fn a_server_within_the_tailnets_domain_is_refused() {
 }
 
 #[test]
-fn a_record_that_clients_would_not_answer_is_left_out() {
+fn skips_unsupported_extra_records() {
     let text = "dns: {extra_records: [{name: a, type: TXT, value: x}, {name: b, type: A, value: '::1'}]}";
     assert!(warnings(text).iter().any(|warning| warning.contains("a record is left out")));
     assert_eq!(loaded(text).dns.extra_records.iter().map(|record| &*record.name).collect::<Vec<_>>(), ["b"]);
 }
 
 #[test]
-fn plain_http_with_a_name_or_a_public_address_is_a_warning() {
+fn warns_about_public_plain_http() {
     for host in ["head.example.com", "203.0.113.1:8080"] {
         let warnings = warnings(&format!("server_url: http://{host}"));
         assert!(warnings[0].contains("tls_cert_path"), "{warnings:?}");
@@ -150,7 +150,7 @@ fn plain_http_with_a_name_or_a_public_address_is_a_warning() {
 }
 
 #[test]
-fn every_path_is_relative_to_the_file() {
+fn paths_are_relative_to_the_file() {
     let text = "data_dir: d\nunix_socket: ./s/x.sock\nnoise: {private_key_path: n}\ntls_cert_path: c\ntls_key_path: k\n\
                 policy: {path: p}\ndns: {extra_records_path: ../e}\nderp: {paths: [m]}\ncluster: {secret_path: z}\n";
     let file = file(text);
@@ -167,7 +167,7 @@ fn every_path_is_relative_to_the_file() {
 }
 
 #[test]
-fn the_policy_is_in_the_database_unless_a_path_is_set() {
+fn policy_defaults_to_database() {
     assert_eq!(loaded("").policy, PolicySource::Database);
     assert!(matches!(loaded("policy: {path: p}").policy, PolicySource::File(Some(_))));
     assert_eq!(loaded("policy: {mode: database, path: p}").policy, PolicySource::Database);
@@ -175,14 +175,14 @@ fn the_policy_is_in_the_database_unless_a_path_is_set() {
 }
 
 #[test]
-fn a_mode_may_be_written_with_and_without_quotes() {
+fn socket_mode_may_be_unquoted() {
     for text in ["\"0700\"", "0700", "700", "\"0o700\"", "0o700"] {
         assert_eq!(loaded(&format!("unix_socket_permission: {text}")).unix_socket_permission, 0o700, "{text}");
     }
 }
 
 #[test]
-fn log_levels_are_headscales() {
+fn accepts_headscale_log_levels() {
     assert_eq!(loaded("log: {level: trace, format: json}").log.level, LogLevel::Trace);
     assert_eq!(loaded("log: {level: disabled}").log.level, LogLevel::Off);
     assert_eq!(loaded("log: {level: loud}").log.level, LogLevel::Debug);
@@ -190,7 +190,7 @@ fn log_levels_are_headscales() {
 }
 
 #[test]
-fn one_prefix_is_enough_and_a_strange_one_is_a_warning() {
+fn accepts_single_or_unusual_prefix() {
     let config = loaded("prefixes: {v4: 100.64.1.7/16, allocation: random}");
     assert_eq!(config.prefixes.v4.unwrap().to_string(), "100.64.0.0/16");
     assert_eq!((config.prefixes.v6, config.prefixes.allocation), (None, Allocation::Random));
@@ -198,7 +198,7 @@ fn one_prefix_is_enough_and_a_strange_one_is_a_warning() {
 }
 
 #[test]
-fn name_servers_that_are_none_are_left_out_with_a_warning() {
+fn skips_invalid_name_servers() {
     let text = "dns: {nameservers: {global: [1.1.1.1, one, 'https://dns.nextdns.io/abc123'], split: {a.example.: [x, 10.0.0.1]}}}";
     let dns = loaded(text).dns;
     assert_eq!(dns.nameservers, ["1.1.1.1", "https://dns.nextdns.io/abc123"]);
@@ -208,7 +208,7 @@ fn name_servers_that_are_none_are_left_out_with_a_warning() {
 
 /// The file still loads, because clients can use the other servers.
 #[test]
-fn servers_that_clients_cannot_ask_over_https_are_warned_of_with_what_they_can() {
+fn warns_about_unsupported_doh_servers() {
     let text = "dns: {nameservers: {global: [9.9.9.9, 'https://doh.example.com/dns-query', 'https://dns.google/dns-query'], \
                 split: {corp.example: ['https://dns.nextdns.io/office']}}}";
     assert_eq!(loaded(text).dns.nameservers.len(), 3);
@@ -221,7 +221,7 @@ fn servers_that_clients_cannot_ask_over_https_are_warned_of_with_what_they_can()
 
 /// An invalid domain makes Linux clients panic on every start.
 #[test]
-fn search_and_split_domains_that_are_none_are_left_out_with_a_warning() {
+fn skips_invalid_search_and_split_domains() {
     let text = "dns: {search_domains: [corp..example, Corp.example., 'a b', .lab.example, '*.web.example'], \
                 nameservers: {split: {b..example: [10.0.0.1], .c.example: [10.0.0.2], _tcp.d.example: [10.0.0.3]}}}";
     let dns = loaded(text).dns;
@@ -242,7 +242,7 @@ fn extra_records_are_read() {
 }
 
 #[test]
-fn the_relay_is_where_there_is_tls() {
+fn relay_listener_depends_on_tls() {
     let listener = |text: &str| loaded(text).derp.server.map(|relay| (relay.listener, relay.host_name));
     let own = |addr: &str| RelayListener::Own(addr.parse().unwrap());
     let main = |host: &str| Some((RelayListener::Main, host.to_string()));
@@ -254,7 +254,7 @@ fn the_relay_is_where_there_is_tls() {
 }
 
 #[test]
-fn there_is_a_relay_unless_the_file_names_others() {
+fn relay_is_on_unless_others_are_set() {
     assert!(loaded("derp: {urls: [https://a.example/derpmap]}").derp.server.is_none());
     assert!(loaded("derp: {urls: [https://a.example/derpmap], server: {enabled: true}}").derp.server.is_some());
     assert!(warnings("derp: {server: {enabled: false}}")[0].contains("clients do not come up without one"));
@@ -262,7 +262,7 @@ fn there_is_a_relay_unless_the_file_names_others() {
 }
 
 #[test]
-fn a_relay_among_several_is_where_clients_reach_its_replica() {
+fn relay_uses_replica_client_addresses() {
     let several = |server_url: &str, more: &str| {
         format!(
             "server_url: {server_url}\nlisten_addr: 0.0.0.0:8080\ntrusted_proxies: [10.0.0.1/32]\n\
@@ -290,7 +290,7 @@ fn a_relay_among_several_is_where_clients_reach_its_replica() {
 }
 
 #[test]
-fn a_proxy_that_is_not_trusted_is_a_warning() {
+fn warns_about_missing_trusted_proxies() {
     let proxied = "server_url: https://a.example\nlisten_addr: 127.0.0.1:8080\n";
     let warned = |text: &str| warnings(text).iter().any(|warning| warning.starts_with("trusted_proxies is empty"));
     assert!(warned(proxied), "{:?}", warnings(proxied));
@@ -301,7 +301,7 @@ fn a_proxy_that_is_not_trusted_is_a_warning() {
 }
 
 #[test]
-fn an_initial_state_is_new_or_existing() {
+fn initial_state_is_new_or_existing() {
     let state = |text: &str| loaded(&format!("data_dir: d\ncluster: {{initial_state: {text}}}")).cluster.initial_state;
     assert_eq!(
         [state(""), state("new"), state("Existing")].map(|state| state == InitialState::New),
@@ -312,7 +312,7 @@ fn an_initial_state_is_new_or_existing() {
 }
 
 #[test]
-fn a_cluster_of_one_is_the_default() {
+fn defaults_to_single_replica() {
     let cluster = loaded("data_dir: d").cluster;
     assert_eq!((cluster.id, cluster.listen_addr, cluster.peers.len()), (1, None, 0));
     assert!(cluster.secret_path.ends_with("d/secret"));
@@ -321,7 +321,7 @@ fn a_cluster_of_one_is_the_default() {
 }
 
 #[test]
-fn a_replica_that_joins_later_is_not_among_the_peers() {
+fn late_joiner_need_not_be_in_peers() {
     let text = "cluster: {id: 4, listen_addr: 192.0.2.4:7946, peers: {1: a:1, 2: b:1, 3: c:1}}";
     let cluster = loaded(text).cluster;
     assert_eq!(cluster.advertise_addr, "192.0.2.4:7946");
@@ -329,19 +329,19 @@ fn a_replica_that_joins_later_is_not_among_the_peers() {
 }
 
 #[test]
-fn an_even_number_of_peers_is_a_warning() {
+fn warns_about_even_peer_count() {
     let warnings = warnings("cluster: {peers: ['1=127.0.0.1:1', '2=127.0.0.1:2']}");
     assert!(warnings[0].contains("has 2 replicas: that many tolerate no more failures than 1"), "{warnings:?}");
 }
 
 #[test]
-fn a_socket_path_that_is_too_long_is_refused() {
+fn rejects_overlong_socket_path() {
     assert!(refused(&format!("unix_socket: /{}", "x".repeat(120))).contains("choose a shorter one"));
 }
 
 /// Each case lists the expected warning, if any.
 #[test]
-fn values_that_headscale_accepts_do_not_stop_the_start() {
+fn tolerates_values_headscale_accepts() {
     for (text, warning) in [
         ("derp: {update_frequency: 10s}", ""),
         ("derp: {update_frequency: 0, auto_update_enabled: true}", ""),
@@ -375,7 +375,7 @@ fn values_that_headscale_accepts_do_not_stop_the_start() {
 }
 
 #[test]
-fn headscale_0_30_names_of_keys_work() {
+fn accepts_headscale_0_30_key_names() {
     let text = "server_url: https://a.example\ntls: {cert_path: c, key_path: k, acme: {email: a@a.example}}\n";
     let (old, new) = (file("tls_cert_path: c\ntls_key_path: k\n"), file(text));
     let tls = |file: &File| load(Some(&file.path), &nowhere()).unwrap().config.tls;
@@ -395,13 +395,13 @@ fn headscale_0_30_names_of_keys_work() {
 }
 
 #[test]
-fn a_file_from_windows_is_read() {
+fn reads_files_saved_on_windows() {
     let config = loaded("\u{feff}server_url: http://192.168.1.2:8080\r\nlog:\r\n  level: debug\r\n");
     assert_eq!((config.server_url.as_str(), config.log.level), ("http://192.168.1.2:8080", LogLevel::Debug));
 }
 
 #[test]
-fn dead_replicas_are_removed_only_where_a_file_says_so_and_never_rashly() {
+fn dead_replica_removal_is_opt_in() {
     let autopilot = loaded("data_dir: d").cluster.autopilot;
     assert!(!autopilot.cleanup_dead_servers);
     let text =
@@ -414,7 +414,7 @@ fn dead_replicas_are_removed_only_where_a_file_says_so_and_never_rashly() {
 }
 
 #[test]
-fn the_limits_can_be_raised_as_far_as_memory_allows() {
+fn limits_can_be_raised_within_bounds() {
     let config = loaded("limits: {pending_logins: 100000, pending_logins_per_address: 1000, relay_handshakes: 4096}");
     let limits = config.limits;
     assert_eq!(
@@ -433,7 +433,7 @@ fn the_limits_can_be_raised_as_far_as_memory_allows() {
 }
 
 #[test]
-fn the_domain_is_served_under_the_name_of_the_replicas_unless_there_are_others() {
+fn authoritative_name_server_defaults() {
     let of = |more: &str| {
         let text = format!(
             "server_url: https://VPN.example.com\ndns: {{base_domain: net.example.com, authoritative: {{listen_addr: ':53'{more}}}}}\n"
@@ -451,7 +451,7 @@ fn the_domain_is_served_under_the_name_of_the_replicas_unless_there_are_others()
 }
 
 #[test]
-fn name_servers_that_stay_in_use_with_an_exit_node_are_some_of_the_tailnets() {
+fn exit_node_resolvers_must_be_configured() {
     let text = "dns: {nameservers: {split: {corp.example: [10.0.0.53]}, use_with_exit_node: [10.0.0.53, 10.0.0.54]}}";
     assert_eq!(loaded(text).dns.settings().used_with_exit_node, ["10.0.0.53"]);
     let warnings = warnings(text);
