@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn magic_dns_answers_names_and_the_reverse_zones() {
+    fn magic_dns_routes_reverse_zones() {
         let search_domains = texts(&["corp.example", "example.net."]);
         let config = of(&DnsSettings { magic_dns: true, search_domains, ..Default::default() });
         assert_eq!(config.domains, ["example.net", "corp.example"]);
@@ -166,14 +166,14 @@ mod tests {
     }
 
     #[test]
-    fn without_magic_dns_nothing_is_answered_by_the_client() {
+    fn no_local_routes_without_magic_dns() {
         let config = of(&DnsSettings::default());
         let json = serde_json::to_string(&config).expect("JSON");
         assert_eq!(json, r#"{"Domains":["example.net"],"Proxied":false}"#);
     }
 
     #[test]
-    fn name_servers_replace_the_nodes_own_or_stand_in_for_them() {
+    fn resolvers_override_or_act_as_fallback() {
         let settings = DnsSettings { nameservers: texts(&["1.1.1.1"]), ..Default::default() };
         let server = vec![Resolver { addr: "1.1.1.1".into(), use_with_exit_node: false }];
         let fallback = of(&settings);
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn split_domains_and_extra_records_are_passed_on() {
+    fn includes_split_dns_and_extra_records() {
         let record = ExtraRecord { name: "grafana.example.net".into(), kind: "A".into(), value: "100.64.0.3".into() };
         let settings = DnsSettings {
             split: vec![("corp.example".into(), texts(&["10.0.0.53"]))],
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_server_may_be_asked_while_an_exit_node_is_used() {
+    fn marks_resolvers_for_use_with_exit_node() {
         let settings = DnsSettings {
             split: vec![("corp.example".into(), texts(&["10.0.0.53", "10.0.0.54"]))],
             used_with_exit_node: texts(&["10.0.0.53"]),
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn next_dns_is_told_which_node_asks() {
+    fn next_dns_url_includes_node_metadata() {
         let settings = DnsSettings {
             override_local_dns: true,
             nameservers: texts(&["https://dns.nextdns.io/abc123", "9.9.9.9"]),
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_has_the_profile_that_its_attributes_choose() {
+    fn node_attributes_select_profile() {
         let state = state();
         let node = state.nodes().next().expect("a node");
         let settings = DnsSettings {

@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn servers_that_clients_know_have_no_fault() {
+    fn accepts_known_doh_servers() {
         let own =
             ["https://dns.nextdns.io/abc123", "https://dns.nextdns.io/ABC123/desk?x=1", "https://dns.controld.com/x1"];
         for server in KNOWN.iter().chain(&own).chain(&["1.1.1.1", "http://100.64.0.1:8080"]) {
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn for_others_there_is_something_else_to_write() {
+    fn suggests_alternative_to_unknown_servers() {
         for (server, remedy) in [
             ("https://doh.example.com/dns-query", "give its IP address"),
             ("https://1.1.1.1/dns-query", "give its IP address"),

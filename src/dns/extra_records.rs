@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_are_read_whatever_the_case_of_their_names_and_members() {
+    fn record_parsing_is_case_insensitive() {
         let text = r#"[{"name": "A.Example.net", "type": "a", "value": "100.64.0.1", "comment": 1},
                        {"Name": "b.example.net.", "VALUE": "fd7a::1"}]"#;
         let records = parse_extra_records(text).expect("good records");
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_records_are_refused_with_the_reason() {
+    fn rejects_invalid_records_with_reason() {
         for (text, reason) in [
             ("{", "not JSON"),
             ("{}", "must be a list"),
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn what_clients_would_not_answer_is_left_out_and_the_rest_stays() {
+    fn skips_only_unsupported_records() {
         for (name, kind, value, reason) in [
             ("a b", "", "1.2.3.4", "not a DNS name"),
             ("a\"b", "", "1.2.3.4", "not a DNS name"),
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_content_keeps_the_last_good_records() {
+    fn invalid_file_keeps_last_valid_records() {
         let (sender, settings) = watch::channel(Arc::new(DnsSettings { magic_dns: true, ..Default::default() }));
         take_over(Path::new("f"), &file("10.0.0.1"), &sender);
         let good = settings.borrow().clone();
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_file_is_followed_through_replacement_until_nobody_listens() {
+    async fn watcher_follows_replaced_file() {
         let directory = tempfile::tempdir().expect("a directory");
         let (path, new) = (directory.path().join("records.json"), directory.path().join("new"));
         let (sender, mut settings) = watch::channel(Arc::new(DnsSettings::default()));

@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_server_is_an_address_or_an_https_url() {
+    fn accepts_addresses_and_https_urls() {
         for good in ["1.1.1.1", "2606:4700:4700::1111", "10.0.0.1:5353", "[fd00::1]:53", "https://dns.nextdns.io/abc"] {
             assert!(is_nameserver(good), "{good}");
         }
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn only_services_with_profiles_are_told_who_asks() {
+    fn only_profile_services_vary_by_node() {
         for server in ["https://dns.nextdns.io", "https://dns.nextdns.io/abc", "https://dns.controld.com/abc"] {
             assert!(differs_by_node(server), "{server}");
         }
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn the_profile_with_the_highest_priority_holds() {
+    fn highest_priority_profile_wins() {
         let chosen = |attributes: &[&str]| {
             let profiles = ResolverProfiles::of(attributes.iter().copied());
             let name =
@@ -142,14 +142,14 @@ mod tests {
     }
 
     #[test]
-    fn a_profile_cannot_change_the_rest_of_an_address() {
+    fn profile_cannot_alter_rest_of_url() {
         for bad in ["", "a/b", "a?b=c", "a?priority=", "a?priority=+1", "a?priority=1&x=2", "?priority=1", "ü"] {
             assert_eq!(DnsProfile::parse(bad), None, "{bad}");
         }
     }
 
     #[test]
-    fn what_goes_into_a_url_is_escaped() {
+    fn escapes_query_values() {
         assert_eq!(escape("Bob's PC ü&x=1"), "Bob%27s+PC+%C3%BC%26x%3D1");
     }
 }

@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn zones_cover_a_prefix_and_nothing_else() {
+    fn zones_cover_prefix_exactly() {
         let cgnat = v4("100.64.0.0/10");
         assert_eq!((cgnat.len(), &*cgnat[0], &*cgnat[63]), (64, "64.100.in-addr.arpa", "127.100.in-addr.arpa"));
         assert_eq!(v4("10.0.0.0/8"), ["10.in-addr.arpa"]);

@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn records_outside_of_the_clients_domains_are_warned_of() {
+    fn warns_about_records_outside_routes() {
         let outside =
             settings(&["grafana.example.org", "grafana.tailnet.internal", "tailnet.internal", "xtailnet.internal"]);
         let warning = outside.unasked_records("dns.extra_records").expect("a warning");
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_sends_a_name_to_the_tailnets_resolver_ends_the_warning() {
+    fn no_warning_for_routed_names() {
         let outside = settings(&["grafana.example.org"]);
         let servers = || vec!["10.0.0.53".to_owned()];
         for good in [

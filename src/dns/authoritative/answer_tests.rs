@@ -45,7 +45,7 @@ fn told(name: &str, kind: RecordType) -> (ResponseCode, bool, Vec<String>) {
 }
 
 #[test]
-fn the_domain_has_its_own_records_and_the_challenges_of_nodes() {
+fn serves_apex_and_challenge_records() {
     use RecordType::{A, CAA, MX, NS, SOA, TXT};
     use ResponseCode::{NXDomain, NoError, Refused};
     let digest = format!("{}0", &super::super::testing::DIGEST[1..]);
@@ -77,7 +77,7 @@ fn the_domain_has_its_own_records_and_the_challenges_of_nodes() {
 }
 
 #[test]
-fn a_question_comes_back_with_the_letters_that_it_had() {
+fn response_preserves_query_case() {
     let asked = question("_aCMe-chAllENge.WeB.nEt.exAMPle.CoM.", RecordType::TXT);
     let answer = ask(1, &asked);
     assert_eq!(answer.answers.len(), 1);
@@ -86,7 +86,7 @@ fn a_question_comes_back_with_the_letters_that_it_had() {
 }
 
 #[test]
-fn what_is_too_long_is_cut_and_comes_whole_by_tcp_or_edns() {
+fn large_response_needs_tcp_or_edns() {
     let asked = question(&format!("_acme-challenge.{LONG}.net.example.com."), RecordType::TXT);
     let short = ask(8, &asked);
     assert!(short.metadata.truncation && short.answers.is_empty() && short.edns.is_none());
@@ -98,7 +98,7 @@ fn what_is_too_long_is_cut_and_comes_whole_by_tcp_or_edns() {
 }
 
 #[test]
-fn what_is_not_understood_is_refused_in_its_own_way() {
+fn invalid_queries_get_matching_error_codes() {
     let asked = || question("net.example.com.", RecordType::NS);
     let code = |message: Message| ask(0, &message).metadata.response_code;
     // BADVERS and BADSIG share code 16, which the library decodes as BADSIG.
@@ -121,7 +121,7 @@ fn what_is_not_understood_is_refused_in_its_own_way() {
 }
 
 #[test]
-fn a_replica_that_may_be_behind_does_not_say_that_there_is_nothing() {
+fn stale_replica_gives_no_negative_answers() {
     let (state, settings) = (state(1), settings());
     let code = |name: &str, kind| {
         let zone_data = ZoneData { state: &state, settings: &settings, may_be_behind: true };
@@ -135,7 +135,7 @@ fn a_replica_that_may_be_behind_does_not_say_that_there_is_nothing() {
 }
 
 #[test]
-fn being_sent_to_tcp_is_no_longer_than_the_question() {
+fn truncated_response_does_not_amplify() {
     let asked = with_edns(question("net.example.com.", RecordType::ANY), 4096, 0).to_vec().unwrap();
     let sent = ask_by_tcp(&asked).unwrap();
     assert!(sent.len() <= asked.len());
@@ -148,7 +148,7 @@ proptest! {
 
     /// Arbitrary input never causes a panic. Any response fits the size limit and has the query's ID.
     #[test]
-    fn any_bytes_are_answered_or_passed_over(
+    fn handles_arbitrary_input(
         name in prop::sample::select(vec!["net.example.com.", "_acme-challenge.web.net.example.com.", "."]),
         kind in any::<u16>(),
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..6),

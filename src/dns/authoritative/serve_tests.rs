@@ -20,7 +20,7 @@ fn server() -> (Arc<NameServer>, watch::Sender<bool>) {
 }
 
 #[tokio::test]
-async fn questions_are_answered_by_udp_and_one_after_the_other_by_tcp() {
+async fn serves_queries_over_udp_and_tcp() {
     let (server, quorum) = server();
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -53,7 +53,7 @@ async fn questions_are_answered_by_udp_and_one_after_the_other_by_tcp() {
 }
 
 #[test]
-fn an_address_gets_so_many_answers_and_then_is_sent_to_tcp_or_not_answered() {
+fn rate_limits_udp_responses_per_source() {
     let (server, _quorum) = server();
     let question = question();
     let ask = |from: &str| server.answer_datagram(&question, from.parse().unwrap());
