@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn who_brings_many_pushes_out_his_own_and_nobody_else() {
+    fn connection_limit_evicts_busiest_source() {
         let limiter = ConnectionLimiter::new(10);
         let client = limiter.enter(source(1));
         let flood: Vec<ConnectionPermit> = (0..100).map(|_| limiter.enter(source(2))).collect();
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_makes_room() {
+    fn dropping_permit_frees_capacity() {
         let limiter = ConnectionLimiter::new(2);
         let first = limiter.enter(source(1));
         drop(limiter.enter(source(1)));

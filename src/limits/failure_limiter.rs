@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_that_failed_too_often_waits_and_no_other_does() {
+    fn throttles_only_the_failing_source() {
         let budget = FailureLimiter::new(60);
         let now = Instant::now();
         for _ in 0..60 {
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn failing_while_one_has_to_wait_makes_no_wait_longer() {
+    fn failures_do_not_extend_the_wait() {
         let (budget, now) = (FailureLimiter::new(10), Instant::now());
         for _ in 0..1000 {
             budget.spend_at(source(1), now);
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn an_attempt_that_was_none_gives_back_what_it_took_and_no_more() {
+    fn refund_never_exceeds_the_charge() {
         let second = Duration::from_secs(1);
         let free_after = |took: Duration, failures: u32| {
             let (budget, now) = (FailureLimiter::new(60), Instant::now());
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_from_everywhere_is_not_remembered_without_bound() {
+    fn tracked_sources_are_bounded() {
         let budget = FailureLimiter::new(10);
         for number in 0..(MAX_SOURCES as u32 + 1000) {
             budget.spend(SourceNetwork::of(std::net::IpAddr::V4(number.into())));

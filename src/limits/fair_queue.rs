@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn one_address_holds_its_part_and_leaves_the_rest_to_others() {
+    fn enforces_per_source_slot_limit() {
         let queue = FairQueue::new(10, 4);
         let mine: Vec<QueueSlot<SourceNetwork>> = (0..4).map(|_| enter(&queue, 1).now_or_never().unwrap()).collect();
         let mut fifth = enter(&queue, 1);
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_that_are_cancelled_bring_their_source_no_second_turn() {
+    fn cancellation_grants_no_extra_turn() {
         let queue = FairQueue::new(3, 1);
         let slots: Vec<_> = (1..=3).map(|last| enter(&queue, last).now_or_never().unwrap()).collect();
         for _ in 0..5 {
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newcomer_waits_for_one_turn_and_not_for_a_flood() {
+    fn new_source_waits_only_one_turn() {
         let queue = FairQueue::new(1, 1);
         let slot = enter(&queue, 1).now_or_never().unwrap();
         let mut flood = waiters(&queue, 1, 1000);
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_the_queue_is_not_waited_for() {
+    fn canceled_waiter_is_skipped() {
         let queue = FairQueue::new(1, 1);
         let slot = enter(&queue, 1).now_or_never().unwrap();
         drop(waiters(&queue, 2, 100));
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_that_was_given_to_who_left_goes_to_the_next() {
+    fn unclaimed_slot_passes_to_next_waiter() {
         let queue = FairQueue::new(1, 1);
         let slot = enter(&queue, 1).now_or_never().unwrap();
         let first = waiters(&queue, 2, 1);

@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_of_ipv6_addresses_is_one_source() {
+    fn ipv6_subnet_counts_as_one_source() {
         let source = |text: &str| SourceNetwork::of(text.parse().unwrap());
         assert_eq!(source("2001:db8::1"), source("2001:db8::ffff:0:0:2"));
         assert_ne!(source("2001:db8::1"), source("2001:db8:0:1::1"));
