@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn items_that_arrive_together_go_together_in_order_and_each_has_its_answer() {
+    async fn batches_concurrent_items_in_order() {
         let (batcher, batches) = (Batcher::new(LIMITS), Batches::default());
         let handle = Handle::current();
         let all = (0..1000).map(|n| batcher.add(&handle, n, 1, slowly(&batches)));
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_arrives_while_as_many_batches_as_allowed_are_in_flight_goes_with_the_next() {
+    async fn items_queue_while_at_in_flight_limit() {
         let (batcher, batches) = (Batcher::new(BatchLimits { in_flight: 2, ..LIMITS }), Batches::default());
         let handle = Handle::current();
         let mut adding = Vec::new();
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_batch_is_bounded_in_bytes_and_an_item_that_is_larger_goes_alone() {
+    async fn batches_respect_byte_limit() {
         let (batcher, batches) = (Batcher::new(LIMITS), Batches::default());
         let handle = Handle::current();
         let bytes = [2 * MAX_BYTES, 1, MAX_BYTES - 1, 1];
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_item_that_comes_alone_some_time_after_a_large_batch_is_not_delayed() {
+    async fn isolated_item_is_not_delayed() {
         let (batcher, handle) = (Batcher::new(LIMITS), Handle::current());
         let at_once = |items: Vec<u32>| std::future::ready(items);
         for _ in 0..100 {
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_item_whose_caller_is_gone_is_in_no_later_batch() {
+    async fn canceled_item_is_not_sent() {
         let (batcher, batches) = (Batcher::new(LIMITS), Batches::default());
         let handle = Handle::current();
         let time_limit = Duration::from_millis(10);
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_item_without_an_answer_ends_and_so_does_one_whose_batch_panics() {
+    async fn missing_result_or_panic_returns_none() {
         let (batcher, handle) = (Batcher::<u32, u32>::new(LIMITS), Handle::current());
         assert_eq!(batcher.add(&handle, 1, 1, |_| async { Vec::new() }).await, None);
         let panics = |items: Vec<u32>| async move {

@@ -248,7 +248,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_version_is_an_ordered_map(steps in prop::collection::vec((id(), prop::option::of(0..3u8)), 0..60)) {
+        fn every_version_matches_btree_map(steps in prop::collection::vec((id(), prop::option::of(0..3u8)), 0..60)) {
             let (mut map, mut model) = (IdMap::default(), BTreeMap::new());
             let mut versions = vec![(map.clone(), model.clone())];
             for &(id, value) in &steps {
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comparison_reads_only_the_leaves_that_were_changed() {
+    fn diff_skips_shared_leaves() {
         let comparisons = Cell::new(0);
         let mut old = IdMap::default();
         (0..4096usize).for_each(|id| old.insert(id, Counted(&comparisons)));

@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_prints_as_redacted_wherever_it_is() {
+    fn secrets_print_as_redacted() {
         #[derive(Debug)]
         #[allow(dead_code)]
         struct Around {
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_equal_when_all_of_them_is() {
+    fn equality_compares_whole_secret() {
         let of = |text: &str| Sensitive::new(text.to_owned());
         assert_eq!(of("abc"), of("abc"));
         for other in ["abd", "bbc", "ab", "abcd", ""] {

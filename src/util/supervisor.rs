@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_task_that_ends_unexpectedly_ends_the_process_with_the_reason() {
+    fn unexpected_task_exit_stops_process() {
         let run = |case: &str| {
             let program = std::env::current_exe().unwrap();
             let test = ["supervisor::tests::in_another_process", "--exact", "--ignored", "--nocapture"];

@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn other_encodings_are_refused_by_name() {
+    fn error_names_unsupported_encoding() {
         let utf_16 = |mark: &str, bytes: fn(u16) -> [u8; 2]| {
             format!("{mark}acls: ü").encode_utf16().flat_map(bytes).collect::<Vec<u8>>()
         };

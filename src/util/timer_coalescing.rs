@@ -22,7 +22,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn many_timers_fire_at_few_times_soon_after_their_deadlines() {
+    fn coalesces_timers_with_bounded_delay() {
         let (now, period) = (Instant::now(), Duration::from_secs(50));
         let deadlines = (0..10_000).map(|n| now + Duration::from_millis(n));
         let fired: Vec<(Instant, Instant)> = deadlines.map(|deadline| (deadline, coalesce(deadline, period))).collect();
