@@ -436,7 +436,7 @@ impl Reader {
         for part in joined.components() {
             match part {
                 std::path::Component::CurDir => {}
-                // Resolving `..` lexically is wrong after a symlink, so only the configured path is normalized.
+                // `..` is resolved lexically, without following symlinks.
                 std::path::Component::ParentDir if tidy.file_name().is_some() => {
                     tidy.pop();
                 }

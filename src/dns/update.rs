@@ -1,4 +1,4 @@
-//! Sets TXT records on another name server by dynamic updates (RFC 2136), signed with TSIG (RFC 8945).
+//! Sets TXT records on an external name server using dynamic updates (RFC 2136), signed with TSIG (RFC 8945).
 
 use hickory_proto::op::{Message, ResponseCode, UpdateMessage, update_message};
 use hickory_proto::rr::rdata::TXT;

@@ -15,7 +15,7 @@ pub struct FailureLimiter<Source = SourceNetwork> {
     most: u32,
     /// The time after which one failure is forgiven.
     each: Duration,
-    /// When all failures of a source will be forgiven.
+    /// The time at which each source's budget will be full again.
     free_at: Mutex<HashMap<Source, Instant>>,
 }
 
@@ -45,7 +45,7 @@ impl<Source: Copy + Eq + Hash> FailureLimiter<Source> {
         self.spend_at(source, Instant::now());
     }
 
-    /// Counts a use of the budget if any is left. Otherwise returns how long the source has to wait.
+    /// Spends one unit of the budget, or returns how long the source must wait if none is left.
     pub fn try_spend(&self, source: Source) -> Result<(), Duration> {
         self.wait(source).map_or(Ok(()), Err).inspect(|()| self.spend(source))
     }

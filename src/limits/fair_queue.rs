@@ -109,8 +109,7 @@ impl<S: Requester> FairQueue<S> {
 }
 
 impl<S: Requester> Inner<S> {
-    /// Adds a source to the turns, if it has waiting requests, may use another slot, and does not
-    /// have a turn yet.
+    /// Schedules a source if it has waiting requests, is below its slot limit, and is not already scheduled.
     fn give_turn(&mut self, source: S, per_source: usize) {
         let Some(line) = self.lines.get_mut(&source) else { return };
         if !line.has_turn && !line.waiting.is_empty() && line.held < per_source {

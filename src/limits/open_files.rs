@@ -23,7 +23,7 @@ pub async fn accept_client(listener: &TcpListener) -> io::Result<(TcpStream, Soc
         let (stream, peer) = listener.accept().await?;
         // Read each time, because `prlimit` can raise it while the replica runs.
         let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        // The kernel assigns the lowest free number, so the reserve is the highest numbers, and nothing has to be counted.
+        // The kernel assigns the lowest free descriptor, so checking the number avoids counting open files.
         if u64::from(stream.as_raw_fd().unsigned_abs()) < files - RESERVE.min(files / RESERVE_SHARE) {
             return Ok((stream, peer));
         }

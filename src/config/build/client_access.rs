@@ -4,7 +4,7 @@ use crate::ClientAccessConfig;
 use crate::reader::Reader;
 use std::net::IpAddr;
 
-/// The kernel's limit for the name of a network interface.
+/// The kernel's length limit for network interface names.
 const MAX_INTERFACE_NAME: usize = 15;
 
 pub(super) fn client_access(reader: &mut Reader) -> ClientAccessConfig {

@@ -1,4 +1,4 @@
-//! Runs the commands in the outages page.
+//! Runs the commands on the outages page.
 
 use super::page::Page;
 use crate::support::Cluster;
