@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_byte_order_mark_is_no_part_of_the_text() {
+    fn strips_byte_order_mark() {
         for bytes in ["{}\n", "\u{feff}{}\n", "\u{feff}\u{feff}{}\n"] {
             assert_eq!(decode(bytes.into()).expect("text"), "{}\n");
         }
