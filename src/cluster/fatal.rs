@@ -20,7 +20,7 @@ impl FatalExit {
     /// Exits the process. Only returns if a test has asked for that.
     pub fn exit(&self, what: &str, reason: &str, remedy: &str) {
         #[cfg(any(test, feature = "testing"))]
-        if crate::testing::hooks::survives_fatal_errors() {
+        if crate::testing::hooks::survives_fatal_errors() && !crate::testing::hooks::is_simulated() {
             if self.reason.set(format!("{what}: {reason}")).is_ok() {
                 tracing::error!("{what}: {reason}; {remedy}");
             }

@@ -106,7 +106,7 @@ impl DeadReplicaCleanup {
             return None;
         }
         let contact = self.node.peer_contact();
-        let members = self.node.members();
+        let members = RaftNode::members_of(&metrics);
         heard.retain(|id, _| members.contains_key(id));
         let servers = members.into_iter().map(|(id, (_, voter))| {
             let last = contact.iter().find(|peer| peer.id == id).and_then(|peer| peer.last);

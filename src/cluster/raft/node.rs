@@ -104,7 +104,12 @@ impl RaftNode {
 
     /// Returns the members with their addresses, and whether each is a voter.
     pub fn members(&self) -> BTreeMap<ReplicaId, (String, bool)> {
-        let stored = self.raft.metrics().borrow_watched().membership_config.clone();
+        Self::members_of(&self.raft.metrics().borrow_watched())
+    }
+
+    /// Returns the members in a copy of the metrics, for callers that need a consistent picture.
+    pub fn members_of(metrics: &Metrics) -> BTreeMap<ReplicaId, (String, bool)> {
+        let stored = &metrics.membership_config;
         let voters: BTreeSet<u64> = stored.membership().voter_ids().collect();
         let nodes = stored.membership().nodes();
         nodes.map(|(id, node)| (ReplicaId(*id), (node.addr.clone(), voters.contains(id)))).collect()

@@ -83,7 +83,7 @@ impl StatusReporter {
         let metrics = self.node.metrics();
         let has_quorum = self.quorum.is_there();
         let leader = metrics.current_leader.filter(|_| has_quorum);
-        let members = self.node.members();
+        let members = RaftNode::members_of(&metrics);
         let committed = answers.values().flatten().filter_map(|answer| answer.committed).max();
         let mut list = Vec::new();
         let (mut voters, mut healthy_voters) = (0, 0);
