@@ -7,26 +7,26 @@
 //!
 //! # Crates
 //!
-//! Each crate is in `src/NAME`, and its `lib.rs` describes its modules. From the bottom up:
+//! Each crate is in `src/NAME`. From the bottom up:
 //!
 //! | Crate | Purpose | Builds on |
 //! |---|---|---|
 //! | `util` | Batching, supervised tasks, secrets in memory, an HTTP client | |
-//! | [`tailcfg`] | The types of Tailscale's client protocol | |
-//! | `http2` | The HTTP/2 server inside Noise connections | |
+//! | [`tailcfg`] | The types of Tailscale's client protocol | `util` |
+//! | `http2` | The HTTP/2 server inside Noise connections | `util` |
 //! | [`state`] | The replicated state and the commands that change it; no I/O | `tailcfg` |
 //! | [`policy`] | The access policy: which nodes can reach which; no I/O | `state` |
 //! | [`limits`] | Rate and connection limits for unauthenticated clients | `state` |
 //! | [`client_messages`] | The warnings that clients show to their users | `policy` |
 //! | [`dns`] | The clients' DNS configuration, and the tailnet's name server | `limits` |
 //! | [`cluster`] | Raft, storage, peers and backups; the only user of openraft and RocksDB | `limits` |
-//! | [`netmap`] | Renders network maps and streams them to clients | `cluster`, `policy`, `dns` |
+//! | [`netmap`] | Renders network maps and streams them to clients | `cluster`, `client_messages`, `dns` |
 //! | [`web`] | Client addresses, host checks, request IDs and HTML for every listener | `cluster` |
 //! | [`control`] | The client protocol: Noise, registration and map requests | `netmap`, `web`, `http2` |
 //! | [`derp`] | The relay, STUN and relay maps | `web` |
 //! | [`console`] | The web console's files, which call the API from the browser | `web` |
 //! | [`swarm`] | A load generator that simulates many clients | `control` |
-//! | [`config`] | Loads and validates the configuration | `derp`, `dns`, `policy` |
+//! | [`config`] | Loads and validates the configuration | `derp`, `dns`, `client_messages` |
 //! | [`import`] | Imports Headscale's data | `config` |
 //! | `client_access` | The virtual IP address | `config` |
 //! | [`settings`] | Tailnet-wide settings that the cluster stores | `client_access` |
@@ -35,7 +35,8 @@
 //! | `pages` | Login, client setup and health pages | `oidc` |
 //!
 //! This crate adds [`server`], which starts and stops the parts, and [`cli`]. Two more crates are only for tests:
-//! `testing` has shared helpers, and `simulation` runs whole clusters deterministically.
+//! `testing` has shared helpers, and `simulation` runs whole clusters deterministically. The two crates in `crates/`
+//! only support the build.
 //!
 //! # Where to look
 //!

@@ -21,7 +21,7 @@
 //! | `v2` | Tailscale's API |
 //!
 //! Each topic lists its endpoints in an `operations` function. The router, the permission checks and the OpenAPI
-//! document are all built from those lists.
+//! document are built from those lists. Only the event stream and the sign-in and token endpoints are routed separately.
 //!
 //! - **Reads** are linearizable. With `?stale=true` or the header `X-Quorumscale-Stale: true`, they return this
 //!   replica's local state, which also works without a quorum.

@@ -12,7 +12,7 @@
 //! | `provider`, `grant_error` | discovery, the token endpoint, signing keys and user information |
 //! | `jws`, `claims` | validation of a token's signature and claims |
 //! | `access_rules` | the `allowed_*` lists |
-//! | `identity`, `addresses` | the user that a subject or an email address belongs to |
+//! | `identity`, `addresses` | a user's ID at the provider; the user that an email address belongs to |
 //! | `user_access` | a user's groups and role |
 //! | `refresh`, `refusals`, `refresh_health` | periodic checks with refresh tokens, their failures, and their metrics |
 //! | `role_review` | revokes roles that the settings no longer grant |

@@ -12,6 +12,8 @@
 //! | Answer queries about a node ([`PolicyView`]) | `view`, `peer_visibility`, `peer_access`, `auto_approvers` |
 //! | Follow the state, and find the nodes that a change affects | `compiled_policies`, `diff` |
 //!
+//! `users`, `ipset`, `posture`, `ssh` and `app_connectors` hold the types of individual language features.
+//!
 //! Three tools use the same steps: `policy_tests` runs a policy's own tests, [`comparison`] reports who gains and loses
 //! access under a new policy, and [`explain`] finds the rule behind a decision. The test-only `reference/` evaluates a
 //! policy node by node, and `corpus` compares our results with captures of Tailscale's service.
