@@ -63,6 +63,10 @@ impl<K: Id, V> IdMap<K, V> {
         self.len
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
     pub fn get(&self, id: &K) -> Option<&V> {
         let number = id.number();
         let (mut node, mut shift) = (self.root.as_deref().filter(|_| self.has_room_for(number))?, self.shift);
