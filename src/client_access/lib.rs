@@ -1,10 +1,10 @@
 //! How clients reach the cluster: the virtual IP, and the check for a single point of failure.
 //!
-//! The leader assigns the virtual IP to one replica ([`assigner`]), as a lease in the replicated state. That replica
-//! ([`holder`]) confirms the lease with a linearizable read four times per second, and after each confirmation extends
-//! the address's lifetime in the kernel ([`host`]) to at most [`LEASE`] after the read began. A process that dies,
+//! The leader assigns the virtual IP to one replica (`assigner`), as a lease in the replicated state. That replica
+//! (`holder`) confirms the lease with a linearizable read four times per second, and after each confirmation extends
+//! the address's lifetime in the kernel (`host`) to at most `LEASE` after the read began. A process that dies,
 //! hangs or loses its quorum therefore loses the address without doing anything. No read that begins after a
-//! reassignment can confirm the old lease, so the successor only has to wait for [`TAKEOVER_DELAY`].
+//! reassignment can confirm the old lease, so the successor only has to wait for `TAKEOVER_DELAY`.
 
 mod assigner;
 mod holder;

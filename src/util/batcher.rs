@@ -25,7 +25,7 @@ pub struct BatchLimits {
     /// The largest number of items in one batch.
     pub items: usize,
     /// How long a batch waits per item of the previous batch, if that was recent and had at least
-    /// [`MANY`] items. Each batch has a fixed cost, so a few larger batches are cheaper than many
+    /// `MANY` items. Each batch has a fixed cost, so a few larger batches are cheaper than many
     /// small ones.
     pub delay_per_item: Duration,
     /// The longest time that a batch waits.
