@@ -1,4 +1,4 @@
-//! Applies changes of the backup settings.
+//! Applies changes to the backup settings.
 
 use quorumscale_cluster::Cluster;
 use quorumscale_config::LiveConfig;

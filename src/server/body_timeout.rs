@@ -1,4 +1,4 @@
-//! Limits the time in which the body of a request has to arrive.
+//! Limits how long a request body may take to arrive.
 
 use bytes::Bytes;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
@@ -7,16 +7,14 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// The time from a request's head to the end of its body. The largest body, a policy of a megabyte,
-/// needs 35 KB/s.
+/// The time allowed for the body after the request head. The largest body, a 1 MB policy, needs 35 KB/s.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A body that fails when the time is over.
+/// A body that returns an error once the deadline passes.
 pub struct TimeoutBody {
     body: Incoming,
     until: Instant,
-    /// The timer. It is created when the body is not complete at once, because most requests have
-    /// no body.
+    /// Created lazily, the first time the body has to wait, because most requests have no body.
     sleep: Option<Pin<Box<Sleep>>>,
 }
 

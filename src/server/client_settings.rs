@@ -1,4 +1,4 @@
-//! Passes changed settings on to the parts that serve clients.
+//! Propagates settings changes to the components that serve clients.
 
 use super::router_prober;
 use quorumscale_cluster::Cluster;
@@ -21,7 +21,7 @@ pub(super) fn of(config: &Config) -> ClientSettings {
     }
 }
 
-/// Keeps the hub's settings and the probing of subnet routers current until `stop`.
+/// Keeps the hub's settings and subnet router probing up to date until `stop` is canceled.
 pub(super) fn follow(config: &LiveConfig, cluster: &Cluster, hub: &Hub, stop: &CancellationToken) {
     let configured = hub.clone();
     let configure = move |settings| {
@@ -38,14 +38,15 @@ pub(super) fn follow(config: &LiveConfig, cluster: &Cluster, hub: &Hub, stop: &C
     spawn_cancellable(stop, restart_on_change(config.clone(), |config| config.probing, probe));
 }
 
-/// Returns the DNS settings, with the records from `dns.extra_records_path`. They are kept current until `stop`.
+/// Returns the DNS settings, including the records from `dns.extra_records_path`, and keeps them up to date until
+/// `stop` is canceled.
 pub(super) fn dns(config: &LiveConfig, stop: &CancellationToken) -> watch::Receiver<Arc<DnsSettings>> {
     let (sender, receiver) = watch::channel(Arc::new(config.borrow().dns.settings()));
     let mut watched = None;
     let publish = move |section: Dns| {
         let mut settings = section.settings();
         let path = section.extra_records_path;
-        // The records of a file must not disappear until it has been read again.
+        // Keep the file's records until it has been reloaded.
         if path.is_some() && watched == path {
             settings.extra_records.clone_from(&sender.borrow().extra_records);
         }

@@ -1,4 +1,4 @@
-//! Checks the delegation of the tailnet's domain in the background, so that `cluster status` does not wait for the DNS.
+//! Checks the delegation of the tailnet's domain in the background, so that `cluster status` does not wait for DNS.
 
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Authoritative, LiveConfig};
@@ -9,11 +9,11 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The first check comes soon after the start, and the intervals double up to a minute.
+/// The first check runs soon after startup. The interval then doubles, up to a minute.
 const FIRST_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Starts the checks if this replica is a name server. The receiver has the current problem.
+/// Starts the checks if this replica is a name server. The receiver holds the current problem, if any.
 pub fn start(config: &LiveConfig, cluster: &Cluster, stop: &CancellationToken) -> watch::Receiver<Option<String>> {
     let (sender, receiver) = watch::channel(None);
     let cluster = cluster.clone();

@@ -1,5 +1,4 @@
-//! Sets the permissions of the server's directories, so that other users of this machine have no
-//! access to its data.
+//! Sets the permissions of the server's directories, so that other local users can't access its data.
 
 use super::StartError;
 use quorumscale_config::Config;
@@ -8,9 +7,9 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-/// Creates the data directory for its owner only (0700). Creates the socket's directory, if it is
-/// missing, with the access that `unix_socket_permission` needs. The permissions of files in the
-/// directories follow from the process's umask: see [`crate::cli::run`].
+/// Creates the data directory with mode 0700 and, if it is missing, the socket's directory with the access that
+/// `unix_socket_permission` requires. Permissions of the files inside come from the process umask: see
+/// [`crate::cli::run`].
 pub fn settle(config: &Config) -> Result<(), StartError> {
     let way = way_to_socket(config.unix_socket_permission);
     let (data, socket) = (&config.data_dir, directory_of(&config.unix_socket));
@@ -21,8 +20,8 @@ pub fn settle(config: &Config) -> Result<(), StartError> {
     create(&socket, 0o700 | way).map_err(|e| refused("unix_socket", &config.unix_socket, e))
 }
 
-/// Returns the error for a configuration key whose path cannot be created. Configurations of other
-/// servers often have paths that only those servers may use.
+/// Returns the error for a configured path that can't be created. A configuration copied from another server often has
+/// paths that only that server's user can write to.
 pub fn refused(key: &str, path: &Path, error: io::Error) -> StartError {
     let hint = match error.kind() {
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
@@ -33,8 +32,7 @@ pub fn refused(key: &str, path: &Path, error: io::Error) -> StartError {
     StartError::new(format!("{key} {}", path.display()), format!("{error}{hint}"))
 }
 
-/// Returns the permissions of the socket's directory. Users of the socket need to pass through its
-/// directory, and nothing more.
+/// Returns the mode of the socket's directory. Users of the socket only need to traverse it.
 fn way_to_socket(permission: u32) -> u32 {
     let group = if permission & 0o070 == 0 { 0 } else { 0o010 };
     let others = if permission & 0o007 == 0 { 0 } else { 0o001 };
@@ -45,7 +43,7 @@ fn directory_of(socket: &Path) -> PathBuf {
     socket.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new(".")).to_owned()
 }
 
-/// Creates a directory with this mode, independently of the umask. An existing one is not changed.
+/// Creates a directory with this mode, regardless of the umask. An existing directory is left unchanged.
 fn create(directory: &Path, mode: u32) -> io::Result<()> {
     if directory.is_dir() {
         return Ok(());
@@ -54,8 +52,7 @@ fn create(directory: &Path, mode: u32) -> io::Result<()> {
     std::fs::set_permissions(directory, Permissions::from_mode(mode))
 }
 
-/// Removes permissions from an existing directory that is accessible to other users. If that is not
-/// possible, logs a warning.
+/// Restricts an existing directory that other users can access. Logs a warning on failure.
 fn tighten(directory: &Path, mode: u32) {
     let Ok(metadata) = std::fs::metadata(directory) else { return };
     let now = metadata.permissions().mode() & 0o777;

@@ -21,7 +21,7 @@ const ROUND: Duration = Duration::from_secs(1);
 /// How often the journal is checked for records to replicate.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The pause after a failed write, such as one that a leader with a full disk refused.
+/// The retry delay after a failed write, for example when the leader's disk is full.
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(cluster: Cluster, journal: Journal) {

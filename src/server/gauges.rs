@@ -1,5 +1,4 @@
-//! Updates the gauges in `/metrics` about the cluster, the tailnet and the process every few
-//! seconds.
+//! Periodically updates the cluster, tailnet and process gauges in `/metrics`.
 
 use super::process::Process;
 use metrics::{describe_gauge, gauge};
@@ -11,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 /// How often the gauges are updated: more than twice in Prometheus' usual interval of 15 s.
 const EVERY: Duration = Duration::from_secs(5);
 
-/// Updates the gauges until `stop`. [`crate::metrics::install`] has to be called before.
+/// Updates the gauges until `stop` is canceled. [`crate::metrics::install`] must be called first.
 pub async fn keep(cluster: Cluster, stop: CancellationToken) {
     describe();
     gauge!("quorumscale_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
@@ -35,8 +34,8 @@ pub async fn keep(cluster: Cluster, stop: CancellationToken) {
     }
 }
 
-/// Returns whether this replica leads with a quorum. A leader that lost its followers still reports
-/// itself as the leader, while they have elected another one.
+/// Returns whether this replica is the leader and has a quorum. An isolated leader still reports itself as the leader,
+/// even after its followers have elected another.
 fn leads(cluster: &Cluster) -> bool {
     cluster.is_leader() && *cluster.quorum().borrow()
 }
@@ -107,8 +106,8 @@ fn client_access(status: &ClusterStatus) {
     gauge!("quorumscale_virtual_ip_held").set(flag(access.virtual_ip_holder == Some(status.answered_by)));
 }
 
-/// Updates the metrics of the process. The names are those of Prometheus' own client libraries.
-/// Without `/proc`, they are missing.
+/// Updates the process metrics, using the same names as the Prometheus client libraries. They are omitted if `/proc` is
+/// unavailable.
 fn process() {
     let now = Process::now();
     if let Some(bytes) = now.resident_bytes {

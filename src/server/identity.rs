@@ -11,10 +11,10 @@ use quorumscale_state::{COMMAND_FORMAT, Command, Replica, Standing, Time};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// The pause between attempts while there is no quorum.
+/// The retry delay while there is no quorum.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Returns this replica's record according to its file.
+/// Builds this replica's record from its configuration file.
 pub fn of(config: &Config, cluster: &Cluster, relay: Option<&relay::RelayParts>) -> Replica {
     Replica {
         id: cluster.id(),
@@ -30,7 +30,7 @@ pub fn of(config: &Config, cluster: &Cluster, relay: Option<&relay::RelayParts>)
     }
 }
 
-/// Keeps the record and the names up to date in the state until `stop`.
+/// Keeps the record and the names up to date in the state until `stop` is canceled.
 pub async fn announce(
     cluster: Cluster,
     replica: Replica,
@@ -45,8 +45,8 @@ pub async fn announce(
     tokio::join!(announce_record(cluster.clone(), replica, settings, stop.clone()), names);
 }
 
-/// Writes the record as soon as there is a quorum, and again when this replica's configuration starts or ceases to differ
-/// from the cluster's settings. Runs until `stop`.
+/// Writes the record as soon as there is a quorum, and again whenever this replica's configuration starts or stops
+/// differing from the cluster's settings. Runs until `stop` is canceled.
 async fn announce_record(cluster: Cluster, mut replica: Replica, settings: TailnetSettings, stop: CancellationToken) {
     let mut written = None;
     loop {

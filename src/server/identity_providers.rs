@@ -35,7 +35,7 @@ pub(super) async fn start(
             rules = changes.borrow().oidc.clone();
             std::mem::replace(&mut running, parent.child_token()).cancel();
             cluster.set_note("oidc refresh", None);
-            // Only a start waits for a provider.
+            // Only startup waits for an unavailable provider.
             let lenient = |rules| quorumscale_config::Oidc { when_unavailable: WhenUnavailable::Serve, ..rules };
             let lenient: Vec<_> = rules.iter().cloned().map(lenient).collect();
             let next = launch(&lenient, &environment, &running).await;

@@ -1,11 +1,9 @@
-//! Tasks that are due at a certain time and that the leader performs for the whole cluster.
+//! Scheduled tasks that the leader performs for the whole cluster.
 //!
-//! Expiry, ephemeral nodes and login deadlines are in the state ([`State::next_due`]), and the
-//! leader proposes a [`Command::Tick`] when something is due. The leader also monitors the
-//! replicas. It marks a replica as away that has not answered for the offline grace period, and
-//! closes the sessions of a lost replica after its clients had time to reconnect. A leader does not
-//! know the observations of the previous one, so a new leader gives every replica the full time
-//! again.
+//! Deadlines for key expiry, ephemeral nodes and logins are stored in the state ([`State::next_due`]), and the leader
+//! proposes a [`Command::Tick`] when one is due. The leader also monitors the replicas. It marks a replica as away once
+//! it has been unresponsive for the offline grace period, and closes a lost replica's sessions after its clients have
+//! had time to reconnect. These observations aren't replicated, so a new leader restarts all timers.
 
 #[cfg(test)]
 mod tests;
@@ -16,23 +14,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// How often the leader checks: several times within the second in which a node has to be offline
-/// everywhere after its grace period.
+/// The polling interval. A node must appear offline everywhere within a second of its grace period ending, so this is a
+/// fraction of a second.
 const ROUND: Duration = Duration::from_millis(250);
 
-/// Clients of a replica that is silent, but not dead, notice this by their watchdog after 120 s.
-/// The replica's sessions are kept slightly longer.
+/// When a replica is silent but not dead, its clients only notice when their watchdog fires after 120 s. Its sessions
+/// are kept slightly longer than that.
 const SILENT_REPLICA_GRACE: Duration = Duration::from_secs(130);
 
-/// A replica that has not answered for this long counts as silent.
+/// A replica that hasn't responded for this long is considered silent.
 const QUIET: Duration = Duration::from_secs(2);
 
-/// Tens of thousands of clients need longer than the grace period to reconnect, and to show them offline would be more work
-/// for the replicas that take them. So a dead replica's sessions are kept while at least this many of its clients come back
-/// in each half of a grace period, up to [`SILENT_REPLICA_GRACE`].
+/// Tens of thousands of clients take longer than the grace period to reconnect, and marking them offline would add load
+/// to the replicas that absorb them. A dead replica's sessions are therefore kept, for up to [`SILENT_REPLICA_GRACE`],
+/// as long as at least this many of its clients reconnect every half grace period.
 const RETURNING_CLIENTS: usize = 16;
 
-/// Performs the leader's tasks while this replica leads, until `stop`.
+/// Performs the tasks whenever this replica is the leader, until `stop` is canceled.
 pub async fn run(cluster: Cluster, offline_grace: Duration, stop: CancellationToken) {
     let mut watch = ReplicaWatch::new(cluster.id(), offline_grace);
     let mut round = tokio::time::interval(ROUND);
@@ -60,12 +58,12 @@ async fn propose(cluster: &Cluster, command: Command) {
         Ok(_) => {}
         // The command has to wait until all replicas are upgraded, which `cluster status` reports.
         Err(WriteError::Unavailable(error @ Unavailable::Mixed { .. })) => tracing::debug!(command = name, %error),
-        // The next leader finds the same task due.
+        // The task is still due, so the next leader will retry it.
         Err(error) => tracing::warn!(command = name, %error, "a task of the leader was not done"),
     }
 }
 
-/// One run of a replica's process: the replica's number, and its incarnation.
+/// One run of a replica's process: its ID and incarnation.
 type ReplicaRun = (ReplicaId, u64);
 
 /// What a leader has observed about the other replicas since it became the leader.
@@ -75,21 +73,22 @@ struct ReplicaWatch {
     lost: BTreeMap<ReplicaRun, LostReplica>,
 }
 
-/// A run of a replica that does not answer.
+/// A replica run that is not responding.
 #[derive(Clone, Copy)]
 struct LostReplica {
-    /// Since when the replica is lost, for whatever reason.
+    /// When the replica was first lost, for any reason.
     since: Instant,
-    /// `None`: it is only silent.
+    /// `None` if the replica is only silent.
     dead: Option<DeadReplica>,
 }
 
-/// A run of a replica whose clients reconnect elsewhere.
+/// A replica run whose clients are reconnecting elsewhere.
 #[derive(Clone, Copy)]
 struct DeadReplica {
-    /// Since when it is known to be dead.
+    /// When the replica was found to be dead.
     since: Instant,
-    /// When [`RETURNING_CLIENTS`] more had come back the last time, and how many were still missing then.
+    /// The last time another [`RETURNING_CLIENTS`] clients had reconnected. `missing` is how many remained at that
+    /// point.
     progress: Instant,
     missing: usize,
 }
@@ -97,9 +96,9 @@ struct DeadReplica {
 /// How a replica was lost.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum LossKind {
-    /// The process ended. Its clients have noticed, and reconnect elsewhere.
+    /// The process exited. Its clients have noticed and are reconnecting elsewhere.
     Dead,
-    /// The replica does not answer, and its clients may not have noticed yet.
+    /// The replica is not responding, and its clients may not have noticed yet.
     Silent,
 }
 
@@ -108,8 +107,7 @@ impl ReplicaWatch {
         Self { own, offline_grace, lost: BTreeMap::new() }
     }
 
-    /// Returns the commands that are due. `now` is this machine's monotonic clock, and `time` the
-    /// calendar time.
+    /// Returns the commands that are due. `now` is monotonic time, and `time` is wall-clock time.
     fn due(&mut self, view: &State, contact: &[PeerContact], now: Instant, time: Time) -> Vec<Command> {
         self.look(view, contact, now);
         let mut due = Vec::new();
@@ -136,8 +134,7 @@ impl ReplicaWatch {
                 continue;
             };
             let lost = self.lost.entry(run).or_insert(LostReplica { since: now, dead: None });
-            // A replica whose port refused a connection once counts as dead, even if the port later
-            // does not answer.
+            // Once its port has refused a connection, a replica stays dead even if later attempts time out.
             if how == LossKind::Dead || lost.dead.is_some() {
                 let missing = view.online_only_at(run.0, run.1);
                 let dead = lost.dead.get_or_insert(DeadReplica { since: now, progress: now, missing });
@@ -173,7 +170,7 @@ impl ReplicaWatch {
     }
 }
 
-/// Returns how a run of a replica is lost, if it is, as far as the leader knows.
+/// Returns how a replica run was lost from the leader's point of view, or `None` if it isn't lost.
 fn loss(
     (replica, incarnation): ReplicaRun,
     own: ReplicaId,

@@ -1,9 +1,9 @@
 //! Listeners for HTTP/1.1 with upgrades, over TCP, TLS or a Unix socket.
 //!
-//! Only HTTP/1.1 is supported, because `/ts2021` and `/derp` upgrade their connections, and HTTP/2
-//! is used inside Noise. Each connection has timeouts for its TLS handshake, for the head and the
-//! body of a request, and for data that the client does not read. Each listener has a limit for its
-//! connections, and a [`ListenerLimiter`] that divides them fairly.
+//! Only HTTP/1.1 is supported, because `/ts2021` and `/derp` upgrade their connections, and HTTP/2 is used inside
+//! Noise. Each connection has timeouts for its TLS handshake, for the head and the body of a request, and for data that
+//! the client does not read. Each listener has a connection limit, and a [`ListenerLimiter`] that shares it fairly
+//! among clients.
 
 use super::body_timeout::TimeoutBody;
 use super::listener_limiter::ListenerLimiter;
@@ -25,39 +25,38 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tower::Service;
 
-/// How many connections one listener has at a time. A client has one or two, so this is enough for
-/// ten thousand clients on one replica, and a flood of connections cannot use all memory.
+/// The maximum number of concurrent connections per listener. Each client uses one or two, so this allows for ten
+/// thousand clients per replica while keeping a connection flood from exhausting memory.
 const MAX_CONNECTIONS: usize = 40_000;
 
 /// The timeout for a request's head, and for a TLS handshake. Clients that take longer are faulty
 /// or malicious.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long a client may leave data unacknowledged, or its receive window closed, before the kernel
-/// ends the connection.
+/// How long a client may leave data unacknowledged, or its receive window closed, before the kernel drops the
+/// connection.
 const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a connection is idle before the kernel sends keep-alive probes, and the interval
-/// between them. Without an answer, the kernel ends the connection after [`UNREAD_TIMEOUT`].
+/// The idle time before the kernel sends keep-alive probes, and the interval between them. If they go unanswered, the
+/// kernel drops the connection after [`UNREAD_TIMEOUT`].
 const SILENCE: Duration = Duration::from_secs(30);
 const ASK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How many bytes the kernel buffers for a connection without having sent them. Further data waits
-/// in this process, where streams share rendered messages, and where outdated messages can still be
-/// dropped.
+/// The maximum number of unsent bytes that the kernel buffers per connection. Anything more waits in this process,
+/// where streams share rendered messages and stale ones can still be dropped.
 const UNSENT: u32 = 128 * 1024;
 
-/// The size limit of a request's head. Those of Tailscale clients have some hundred bytes, requests
-/// with an API key slightly more, and browsers stay below 8 KiB.
+/// The maximum size of a request head. Tailscale clients send a few hundred bytes, API clients slightly more, and
+/// browsers less than 8 KiB.
 const MAX_HEAD: usize = 16 * 1024;
 
-/// The pause after a failed `accept`, which usually means that there are no free file descriptors.
-/// It avoids a busy loop until connections end.
+/// The delay after a failed `accept`, which usually means that file descriptors have run out. Avoids a busy loop until
+/// some connections close.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Serves `router` on TCP until `stop`, with TLS if there is an acceptor. Handlers find the
-/// client's address as `ConnectInfo<SocketAddr>`: the peer's address, or the one that a trusted
-/// load balancer sends by the PROXY protocol.
+/// Serves `router` over TCP until `stop` is canceled, with TLS if an acceptor is given. Handlers receive the client's
+/// address as `ConnectInfo<SocketAddr>`. It is the peer address, unless a trusted load balancer supplies one through
+/// the PROXY protocol.
 pub async fn tcp(
     listener: TcpListener,
     tls: Option<TlsAcceptor>,
@@ -76,7 +75,7 @@ pub async fn tcp(
     }
 }
 
-/// Serves `router` on a Unix socket until `stop`, for administrators on this machine, who need no
+/// Serves `router` on a Unix socket until `stop` is canceled. The socket is for local administrators, who need no API
 /// key.
 pub async fn unix(listener: UnixListener, router: Router, stop: CancellationToken) {
     let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
@@ -93,7 +92,7 @@ pub async fn unix(listener: UnixListener, router: Router, stop: CancellationToke
     }
 }
 
-/// Waits for a free slot, and then for a connection. Returns `None` once `stop` is cancelled.
+/// Waits for a free slot, and then for a connection. Returns `None` once `stop` is canceled.
 async fn next_connection<C, A: Future<Output = io::Result<C>>>(
     slots: &Arc<Semaphore>,
     stop: &CancellationToken,
@@ -117,8 +116,8 @@ async fn next_connection<C, A: Future<Output = io::Result<C>>>(
     }
 }
 
-/// Serves a connection until it ends or is evicted because its address has too many. With `None` as
-/// the permit, the connection belongs to a proxy and is never evicted.
+/// Serves a connection until it closes or is evicted because its address has too many connections. Proxy connections
+/// have no permit and are never evicted.
 async fn while_admitted(
     permit: Option<ConnectionPermit>,
     client: SocketAddr,
@@ -146,8 +145,7 @@ async fn tcp_connection(
     let _ = socket.set_tcp_notsent_lowat(UNSENT);
     let _ = socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(SILENCE).with_interval(ASK_INTERVAL));
     let Some(ends) = limiter.ends(&mut stream, peer, HEAD_TIMEOUT).await else { return };
-    // A connection from a load balancer counts for the client's address, not for the load
-    // balancer's.
+    // Count a load balancer's connection against the client's address rather than its own.
     let permit = if ends.client == peer { None } else { limiter.admit(ends.client) };
     while_admitted(permit, ends.client, tls_connection(stream, ends, tls, router, limiter, stop)).await;
 }
@@ -166,7 +164,7 @@ async fn tls_connection(
     };
     let Some(acceptor) = tls else { return serve(stream, ends, router, stop).await };
     let turn = limiter.handshake_slot(client).await;
-    // With TLS, this listener may be that of the relay, too.
+    // With TLS, this listener may also serve the relay.
     let accepted =
         tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(quorumscale_derp::BatchReader::new(stream))).await;
     drop(turn);

@@ -1,5 +1,4 @@
-//! Limits the connections of a listener according to the available file descriptors, and divides
-//! them fairly when there are too many.
+//! Limits a listener's connections based on the available file descriptors, and shares them fairly under overload.
 
 use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, FairQueue, Limits, QueueSlot, SourceNetwork};
 use quorumscale_web::{ConnectionEnds, TrustedProxies};
@@ -9,9 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// The fractions of all file descriptors that unauthenticated connections and connections of
-/// machines without a node can use: a quarter, and a half. The rest is for the streams of clients,
-/// which are never evicted, for the database and for peers.
+/// Unauthenticated connections may use a quarter of all file descriptors, and connections from unregistered machines
+/// may use half. The rest is reserved for map streams (which are never evicted), the database and peers.
 const FOR_CONNECTIONS: u64 = 4;
 const FOR_STRANGERS: u64 = 2;
 
@@ -32,8 +30,8 @@ impl ListenerLimiter {
         Self { connections: ConnectionLimiter::new(limits.connections), handshakes, proxies, takes_headers: true }
     }
 
-    /// Disables the PROXY protocol, for a listener where an address gives access (to the debug
-    /// pages): a load balancer must not be able to send another address there.
+    /// Disables the PROXY protocol. Use this on a listener that grants access by address, such as the one for the debug
+    /// pages, so that a load balancer can't spoof an address.
     pub fn without_proxy_protocol(self) -> Self {
         Self { takes_headers: false, ..self }
     }
@@ -66,9 +64,8 @@ impl ListenerLimiter {
     }
 }
 
-/// Raises the limit for file descriptors as far as the system allows, and reduces the limits for
-/// unauthenticated clients accordingly, so that a flood of connections cannot use the database's
-/// file descriptors.
+/// Raises the file descriptor limit as far as the system allows, and scales the limits for unauthenticated clients to
+/// fit, so that a connection flood can't starve the database of file descriptors.
 pub fn within_open_files(limits: Limits) -> Limits {
     let before = getrlimit(Resource::Nofile);
     let _ = setrlimit(Resource::Nofile, Rlimit { current: before.maximum, maximum: before.maximum });

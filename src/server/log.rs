@@ -9,10 +9,11 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-/// Starts the log according to `log.level` and `log.format`. The variable `RUST_LOG` (such as
-/// `info,quorumscale::netmap=debug`) has priority over the level. openraft logs every step at
-/// `info`, which is too much for administrators, and reports an error when it is stopped while a
-/// peer's stream is open, which is always the case.
+/// Initializes logging from `log.level` and `log.format`. `RUST_LOG` (for example `info,quorumscale::netmap=debug`)
+/// overrides the level.
+///
+/// By default, openraft's output is reduced. It logs every step at `info`, and it logs an error when it is stopped with
+/// a peer stream open, which happens on every shutdown.
 pub fn start(log: &LogConfig) {
     let level = log.level.as_str();
     let openraft = if level == "info" { "error" } else { level };
@@ -22,11 +23,11 @@ pub fn start(log: &LogConfig) {
         .and_then(|wanted| wanted.parse().ok())
         .map(with_crate_names)
         .unwrap_or_else(|| usual.parse().expect("each level has a name that is read as it"));
-    // Setting the highest level makes the macros for disabled levels return at once.
+    // Setting the maximum level lets the macros for disabled levels return immediately.
     let levels = targets.iter().map(|(_, level)| level).chain(targets.default_level());
     let highest = levels.max().unwrap_or(LevelFilter::OFF);
     let builder = tracing_subscriber::fmt().with_max_level(highest).with_writer(std::io::stderr);
-    // If the log was already started in this process (in tests), the first configuration remains.
+    // If logging is already initialized, as in tests, the first configuration stays in effect.
     let _ = if log.json {
         builder.json().map_event_format(BoundedJson).finish().with(targets).try_init()
     } else {
@@ -52,7 +53,7 @@ fn with_crate_names(targets: Targets) -> Targets {
 
 /// Returns the targets that log for a module of the root crate.
 fn crate_paths(path: &str) -> impl Iterator<Item = String> {
-    /// Modules whose code is partly in a crate with another name.
+    /// Modules whose code lives partly in a differently named crate.
     const MOVED: [(&str, &str); 3] = [("web", "pages"), ("control", "http2"), ("import", "cluster::first_use")];
     let moved = MOVED.into_iter().filter_map(move |(module, now)| match path.strip_prefix(module)? {
         "" => Some(now.to_owned()),

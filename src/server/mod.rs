@@ -1,4 +1,4 @@
-//! Starts the parts in order, and stops them in reverse.
+//! Starts the server's components in order, and stops them in reverse.
 
 mod acme;
 mod backup_settings;
@@ -50,19 +50,19 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-/// Over how long a stopping replica spreads the end of its streams at most, so that their
-/// clients do not all come to the other replicas in one moment.
+/// The maximum time over which a stopping replica closes its streams, so that their clients don't all reconnect to the
+/// other replicas at once.
 const DRAIN: Duration = Duration::from_millis(1500);
-/// A few streams need not wait for each other as long as many.
+/// Scales the drain time, so that a replica with few streams stops quickly.
 const DRAIN_PER_STREAM: Duration = Duration::from_millis(10);
-/// A stop takes five seconds at most. What is not done by then is not needed: all that was
-/// acknowledged is on disk.
+/// Keeps shutdown under five seconds. Unfinished work is safe to abandon, because every acknowledged write is already
+/// on disk.
 const STOP_TIMEOUT: Duration = Duration::from_millis(4800);
 
-/// How long a start waits for the initial settings to be stored.
+/// How long startup waits for the initial settings to be stored.
 const INITIAL_SETTINGS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A part could not be started. Says which, why, and what to do.
+/// A component failed to start. The message names the component, the cause and the fix.
 #[derive(Debug, thiserror::Error)]
 #[error("{what}: {reason}")]
 pub struct StartError {
@@ -76,8 +76,9 @@ impl StartError {
     }
 }
 
-/// Runs a replica until SIGTERM, SIGINT or SIGQUIT. SIGHUP reads the policy file and the certificate again.
-/// Boxed, so that all of it is compiled here, and not again for each program.
+/// Runs a replica until SIGTERM, SIGINT or SIGQUIT. SIGHUP reloads the policy file and the certificate.
+///
+/// The future is boxed so that it is compiled once, in this crate, rather than in every binary.
 pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), StartError>> {
     Box::pin(serve(config))
 }
@@ -89,14 +90,14 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let mut signals = Signals::new().map_err(|e| StartError::new("signals", e))?;
     directory_permissions::settle(&config)?;
     startup_files::check(&config).await.into_result()?;
-    // Sockets first: a port that is taken is told before anything is written.
+    // Bind the sockets first, so that a port conflict is reported before anything is written.
     let sockets = sockets::Sockets::open(&config)?;
     let name_server = name_server::NameServerSockets::open(&config)?;
 
     let cluster =
         Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?;
     if config.device_approval {
-        // The setting takes effect with the record, and no device may join before that.
+        // The setting takes effect with this replica's record, so no node may register until that is written.
         cluster.require_record();
     }
     if let PolicySource::File(Some(path)) = &config.policy {
@@ -125,7 +126,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     });
     client_settings::follow(&live, &cluster, &hub, &stop);
 
-    // One for each that is told: a notification is for one waiter.
+    // Each task needs its own `Notify`, because a notification wakes only one waiter.
     let (reload, reload_certificate) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
     let environment = quorumscale_oidc::Environment {
         cluster: cluster.clone(),
@@ -220,13 +221,13 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Starts the tasks that deal with the cluster's settings, and returns the configuration that includes them.
+/// Starts the tasks that manage the cluster's settings, and returns a live configuration that includes those settings.
 async fn start_settings(
     settings: &TailnetSettings,
     cluster: &Cluster,
     stop: &CancellationToken,
 ) -> quorumscale_config::LiveConfig {
-    // The first clients should already get the settings from `setup`, but a start does not depend on a quorum.
+    // Wait briefly so that the first clients get the settings from `setup`, but don't make startup depend on a quorum.
     let initial = tokio::spawn(supervised(settings.clone().store_initial()));
     let _ = tokio::time::timeout(INITIAL_SETTINGS_TIMEOUT, initial).await;
     let (live, follow) = settings.follow();
@@ -250,7 +251,7 @@ impl Signals {
         })
     }
 
-    /// Returns when the process is told to stop.
+    /// Waits for a shutdown signal, and notifies `reload` on each SIGHUP.
     async fn wait(&mut self, reload: &[&Notify]) {
         let [terminate, interrupt, quit] = &mut self.stop;
         loop {

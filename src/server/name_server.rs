@@ -26,7 +26,7 @@ impl NameServerSockets {
         Ok(Some(Self { udp, tcp, zone }))
     }
 
-    /// Serves until `stop`.
+    /// Serves DNS until `stop` is canceled.
     pub fn serve(self, cluster: &Cluster, config: &LiveConfig, stop: &CancellationToken) {
         let Self { udp, tcp, zone } = self;
         let zone = Live::derived(config, move |config| {

@@ -1,10 +1,9 @@
-//! Supports `policy.mode: file`: writes the policy from a file to the cluster.
+//! Implements `policy.mode: file` by writing the policy file to the cluster.
 //!
-//! A replica proposes the text of its file at its start, on SIGHUP and when the file changes,
-//! unless this replica has proposed the same text last. The text that was committed last is in
-//! force on all replicas. An invalid file changes nothing. It only prevents a replica from starting
-//! if no policy is in force yet, because all nodes could then reach each other. `cluster status`
-//! reports if the file differs from the policy in force.
+//! A replica proposes its file at startup, on SIGHUP and when the file changes, unless the text matches its previous
+//! proposal. The most recently committed text is active on all replicas. An invalid file changes nothing. It prevents
+//! startup only if there is no active policy yet, because all nodes could then reach each other. `cluster status`
+//! reports when the file differs from the active policy.
 
 use super::StartError;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
@@ -23,11 +22,10 @@ const LOOK: Duration = Duration::from_secs(2);
 /// The topic of the notes in `cluster status`.
 const NOTE: &str = "policy file";
 
-/// The size limit of a policy. The largest ones in use have about 100 KiB.
+/// The maximum size of a policy. The largest ones in use are about 100 KiB.
 pub const MAX_POLICY_BYTES: u64 = 4 << 20;
 
-/// Checks the file before a replica starts. It has to be a valid policy if `state` has no policy
-/// yet.
+/// Checks the file at startup. It must be a valid policy if `state` has none yet.
 pub async fn check_first(path: &Path, state: &State) -> Result<(), StartError> {
     if state.policy().is_some() {
         return Ok(());
@@ -40,8 +38,8 @@ pub async fn check_first(path: &Path, state: &State) -> Result<(), StartError> {
     Policy::check_first(&text, state).map(drop).map_err(|error| wrong(&error))
 }
 
-/// Watches the file until `stop`. `reload` is notified on SIGHUP. `memory` is a file in the data
-/// directory with the hash of the text that was proposed last.
+/// Watches the file until `stop` is canceled. `reload` is notified on SIGHUP. `memory` is a file in the data directory
+/// that stores the hash of the last proposed text.
 pub async fn follow(cluster: Cluster, path: PathBuf, memory: PathBuf, reload: Arc<Notify>, stop: CancellationToken) {
     let follower = PolicyFileWatcher { cluster, path, memory };
     let mut told = None;
@@ -106,7 +104,7 @@ impl ProposeError {
 }
 
 impl PolicyFileWatcher {
-    /// Proposes the file's text if necessary. Returns what is wrong with the file.
+    /// Proposes the file's text if necessary. Returns the problem with the file, if any.
     async fn look(&self) -> Option<String> {
         let text = match read(&self.path).await {
             Ok(text) => text,
@@ -136,8 +134,8 @@ impl PolicyFileWatcher {
         fault
     }
 
-    /// Reports a difference to the policy in force. The latter may come from another replica's
-    /// file, or from a replica with another `policy.mode`.
+    /// Reports when the file differs from the active policy, which may come from another replica's file or from a
+    /// replica with a different `policy.mode`.
     fn note_difference(&self, text: &str) -> Option<String> {
         let view = self.cluster.view();
         let other = view.policy().filter(|policy| policy.text != text)?;
@@ -242,7 +240,7 @@ mod tests {
         assert_eq!(in_force(&follower), (1, "{}".into()));
         assert_eq!(status(&follower).await, "");
 
-        // Another replica's file is committed later, and remains in force.
+        // Another replica's file is committed later and stays active.
         let put = |text: &str| Command::PutPolicy {
             text: text.into(),
             author: "file p on replica 2".into(),
@@ -272,7 +270,7 @@ mod tests {
         let wrong = check().await.expect_err("it is no policy");
         assert!(wrong.contains("unknown field: \"acl\"") && wrong.contains("mend the file first"), "{wrong}");
 
-        // A policy may refer to users that do not exist yet, and is put in force.
+        // A policy that refers to users that don't exist yet is still applied.
         let text = r#"{
             "grants": [{"src": ["user:*@example.com"], "dst": ["alice@"], "ip": ["tcp:22"]}],
             "tests": [{"src": "alice@", "accept": ["bob@:22"]}],

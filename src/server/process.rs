@@ -12,7 +12,7 @@ const TICKS_PER_SECOND: u64 = 100;
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Process {
     pub resident_bytes: Option<u64>,
-    /// The part of the resident memory that does not belong to files: allocated memory and stacks.
+    /// The resident memory that isn't file-backed: the heap and stacks.
     pub anonymous_bytes: Option<u64>,
     pub processor_seconds: f64,
     pub threads: Option<u64>,
@@ -40,8 +40,8 @@ impl Process {
     }
 }
 
-/// Returns the number of open files. Since Linux 6.2, it is the size of the directory. Before, the
-/// entries have to be counted, which takes milliseconds for thousands of files.
+/// Returns the number of open files. Since Linux 6.2, this is the directory's size. Older kernels require counting the
+/// entries, which takes milliseconds for thousands of files.
 fn open_files() -> Option<usize> {
     let said = std::fs::metadata("/proc/self/fd").ok()?.len();
     if said > 0 {
@@ -55,7 +55,7 @@ fn seconds(clock: ClockId) -> f64 {
     Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or(0)).as_secs_f64()
 }
 
-/// Returns when this process started, in seconds since the start of the machine.
+/// Returns when this process started, in seconds since boot.
 fn begun() -> Option<f64> {
     let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
     // The second field is the process's name, which may contain spaces. The start time is the 22nd
@@ -73,7 +73,7 @@ mod tests {
     #[test]
     fn processor_time_and_uptime_pass_as_work_does() {
         let (before, begun) = (Process::now(), Instant::now());
-        // This takes longer if other processes use the processor.
+        // This takes longer on a busy machine.
         let worked = || Process::now().processor_seconds > before.processor_seconds + 0.01;
         while begun.elapsed() < Duration::from_millis(50) || (!worked() && begun.elapsed() < Duration::from_secs(60)) {
             std::hint::spin_loop();

@@ -1,16 +1,15 @@
-//! Gives each replica's relay its own region, even if all replicas have the same configuration file
-//! with the same region: clients in one region expect to use the same relay.
+//! Gives each replica's relay a distinct region, even if all replicas are configured with the same one, because clients
+//! in a region expect to share a relay.
 
 use quorumscale_config::own_region;
 use quorumscale_state::{Relay, ReplicaId};
 
-/// Assigns a region that only this replica uses if another replica's relay has the same one as
-/// `relay`. Returns whether the region changed. The replica's record then has to be written again.
+/// Moves `relay` to a region unique to this replica if it conflicts with another replica's. Returns whether the region
+/// changed, in which case the replica's record must be rewritten.
 pub fn settle(id: ReplicaId, relay: &mut Relay, others: &[&Relay]) -> bool {
     let taken = |region: u32| others.iter().any(|other| other.region_id == region);
     let own = own_region(id.0);
-    // If that region is used, too, it was configured explicitly, and no other number would be
-    // better.
+    // If the fallback region is also taken, it was configured explicitly, and no other ID would be better.
     if !taken(relay.region_id) || taken(own) {
         return false;
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// The name of the relay's own certificate in the data directory.
 pub const CERTIFICATE: &str = "relay-certificate.pem";
-/// How many nodes one relay serves at a time.
+/// The maximum number of nodes connected to one relay.
 const MAX_CLIENTS: usize = 20_000;
 
 /// The replica's relay, ready to be served.
@@ -87,8 +87,8 @@ impl RelayParts {
     }
 }
 
-/// Returns the answers for a client whose DNS fails, and which asks relays for the login server's
-/// addresses. These are the addresses of the replicas.
+/// Returns the bootstrap DNS resolver, which gives the replicas' addresses to clients that can't resolve the login
+/// server's name.
 fn bootstrap(config: &Config, cluster: &Cluster) -> Bootstrap {
     let cluster = cluster.clone();
     Bootstrap::new(config.server_url.host(), move || {

@@ -1,4 +1,4 @@
-//! Loads the maps of other relays, and loads them again when their settings change.
+//! Loads the DERP maps of external relays, and reloads them when their settings change.
 
 use super::StartError;
 use quorumscale_cluster::Cluster;
@@ -12,7 +12,8 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// Returns the merged map of `derp.urls`, `derp.paths` and `derp.map`, which is kept current until `stop`.
+/// Returns the merged map of `derp.urls`, `derp.paths` and `derp.map`, and keeps it up to date until `stop` is
+/// canceled.
 pub async fn start(
     config: &LiveConfig,
     cluster: &Cluster,
@@ -72,8 +73,7 @@ fn loader(section: &Derp, data_dir: &Path, cluster: Cluster) -> MapLoader {
         .observed_by(report)
 }
 
-/// Returns the error that there is no relay. `failed` has the configured maps that could not be
-/// read.
+/// Returns the error for a configuration without any relay. `failed` lists the maps that could not be read.
 pub fn no_relay(failed: &[MapError]) -> StartError {
     const REMEDY: &str = "leave derp.server.enabled on, or name";
     let reason = match failed {

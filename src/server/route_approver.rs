@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
-/// Approves routes while this replica leads, until `stop`.
+/// Approves routes whenever this replica is the leader, until `stop` is canceled.
 pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>, stop: CancellationToken) {
     let mut leadership = cluster.leadership();
     let mut batches = cluster.changes();
@@ -52,7 +52,7 @@ fn announcing(view: &State) -> Vec<NodeId> {
     view.nodes().filter(|node| !node.hostinfo.routable_ips.is_empty()).map(|node| node.id).collect()
 }
 
-/// Returns the nodes for which the policy may approve other routes now.
+/// Returns the nodes whose auto-approved routes may have changed.
 fn touched(before: &State, batch: &Batch) -> Vec<NodeId> {
     if batch.changes.contains(&Change::PolicyChanged) {
         return announcing(&batch.view);
@@ -67,7 +67,7 @@ fn touched(before: &State, batch: &Batch) -> Vec<NodeId> {
         Change::NodeChanged { node, what } if what.record => Some(*node),
         _ => None,
     });
-    // A user's groups and role decide, too.
+    // Approval also depends on the user's groups and role.
     let has_other_access =
         |id| before.user(id).map(|user| &user.access) != batch.view.user(id).map(|user| &user.access);
     let of_users = batch.changes.iter().filter_map(|change| match change {
@@ -85,7 +85,7 @@ async fn approve_routes_of(cluster: &Cluster, policies: &CompiledPolicies, nodes
         (!routes.is_empty()).then_some(Command::ApproveRoutes { id, owner, routes, policy_version })
     };
     for id in nodes {
-        // Most nodes announce no routes, so the leader's newest state is not requested for them.
+        // Most nodes announce no routes, so skip the linearizable read for them.
         if command(&cluster.view(), id).is_none() {
             continue;
         }
@@ -100,7 +100,7 @@ async fn approve_routes_of(cluster: &Cluster, policies: &CompiledPolicies, nodes
     }
 }
 
-/// Why nothing is written.
+/// Why no approval was written.
 enum NotApproved {
     NothingMissing,
     Unavailable(Unavailable),

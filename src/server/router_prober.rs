@@ -1,7 +1,7 @@
-//! Sends pings to subnet routers that can replace each other (`node.routes.ha`).
+//! Probes redundant subnet routers (`node.routes.ha`).
 //!
-//! Each replica checks the routers whose streams it has, and writes to the state when one stops
-//! answering or answers again. All replicas derive from the state which router serves a route.
+//! Each replica pings the routers whose streams it holds, and records in the state when one stops or resumes
+//! responding. All replicas derive each route's primary router from the state.
 
 use futures::future::join_all;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-/// Sends pings until `stop`.
+/// Sends pings until `stop` is canceled.
 pub async fn run(cluster: Cluster, hub: Hub, probing: RouterProbing, stop: CancellationToken) {
     let mut round = tokio::time::interval(probing.interval);
     round.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -34,9 +34,9 @@ pub async fn run(cluster: Cluster, hub: Hub, probing: RouterProbing, stop: Cance
     }
 }
 
-/// Returns the results that differ from the state. A router only counts as silent if it has
-/// answered on the same stream before: a client that has just connected may still be processing its
-/// map, and Tailscale's Rust client never answers.
+/// Returns the results that differ from the state. A router counts as unresponsive only if it has replied on the same
+/// stream before, because a client that has just connected may still be processing its map, and Tailscale's Rust client
+/// never replies.
 fn probes(
     asked: &[PingOutcome],
     answering: &mut BTreeSet<SessionId>,
@@ -59,7 +59,7 @@ async fn report(cluster: &Cluster, probes: Vec<Probe>) {
         Ok(_) => {}
         // The command has to wait until all replicas are upgraded, which `cluster status` reports.
         Err(WriteError::Unavailable(error @ Unavailable::Mixed { .. })) => tracing::debug!(%error, "not told"),
-        // The next round repeats this.
+        // The next round retries.
         Err(error) => tracing::warn!(%error, "the cluster was not told which subnet routers answer"),
     }
 }

@@ -16,19 +16,19 @@ use quorumscale_web::request_id;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
-/// What each listener serves.
+/// The router for each listener.
 pub(super) struct Routers {
     pub public: axum::Router,
     pub socket: axum::Router,
     pub metrics: axum::Router,
-    /// `None`: no CA asks over HTTP.
+    /// `None` unless HTTP-01 challenges are enabled.
     pub acme: Option<axum::Router>,
 }
 
-/// What the edges are made of.
+/// The components that the routers are built from.
 pub(super) struct Edges<'a> {
     pub journal: Journal,
-    /// This replica's file, for what only changes with a restart.
+    /// This replica's configuration file, for settings that require a restart.
     pub config: &'a Config,
     pub cluster: &'a Cluster,
     pub hub: &'a Hub,
@@ -123,7 +123,7 @@ impl Edges<'_> {
     }
 }
 
-/// Under which names browsers find this replica. (Those of others are in the state.)
+/// Returns the hostnames at which browsers reach this replica. Other replicas' names come from the state.
 fn hosts(config: &Config, cluster: &Cluster) -> quorumscale_web::KnownHosts {
     let system = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let relay = config.derp.server.as_ref().map(|relay| relay.host_name.clone());

@@ -54,8 +54,7 @@ pub fn acceptor(certificates: Arc<dyn ResolvesServerCert>, protocols: &[&[u8]]) 
     TlsAcceptor::from(Arc::new(config))
 }
 
-/// Updates the metric with the expiry of the certificate, so that monitoring notices when a renewal
-/// has failed.
+/// Updates the certificate expiry metric, so that monitoring can detect a failed renewal.
 fn measure(key: &CertifiedKey) {
     let name = "quorumscale_certificate_not_after_timestamp_seconds";
     metrics::describe_gauge!(name, "When the main listener's certificate ends, in seconds since 1970.");

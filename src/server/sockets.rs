@@ -16,15 +16,14 @@ use tokio::net::{TcpListener, UdpSocket, UnixListener};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-/// How many connections wait to be accepted.
+/// The maximum number of connections waiting to be accepted.
 const BACKLOG: i32 = 1024;
 
-/// All sockets.
 pub struct Sockets {
     public: TcpListener,
     /// The certificate for `public`, if it is in files.
     pub certificate: Option<TlsReload>,
-    /// The listener for a CA's challenges over HTTP.
+    /// The listener for ACME HTTP-01 challenges.
     acme: Option<TcpListener>,
     admin: UnixListener,
     metrics: Option<TcpListener>,
@@ -33,8 +32,7 @@ pub struct Sockets {
 }
 
 impl Sockets {
-    /// Opens all sockets, so that a port that is in use is reported at once, with its configuration
-    /// key.
+    /// Binds all sockets up front, so that a port conflict is reported immediately, along with its configuration key.
     pub fn open(config: &Config) -> Result<Self, StartError> {
         let section = config.derp.server.as_ref();
         let relay = section.and_then(|s| match s.listener {
@@ -69,7 +67,7 @@ impl Sockets {
         })
     }
 
-    /// Serves all sockets until `stop`, the main one with `tls`. `limiter` creates the limits for each
+    /// Serves all sockets until `stop` is canceled, using `tls` for the main one. `limiter` creates the limits for each
     /// TCP listener.
     pub fn serve(
         self,
@@ -113,9 +111,8 @@ pub(super) fn udp(key: &str, addr: SocketAddr) -> Result<UdpSocket, StartError> 
     socket.map_err(|e| taken(key, addr, e))
 }
 
-/// Opens a socket. `[::]`, which is also the meaning of `:8080`, accepts connections to every
-/// address of the machine, as in Go programs. This includes IPv4, whatever the system's default is
-/// (`net.ipv6.bindv6only`). If the kernel has no IPv6, only IPv4 is used.
+/// Binds a socket. As in Go, `[::]` (and therefore `:8080`) listens on all addresses, including IPv4, regardless of
+/// `net.ipv6.bindv6only`. Falls back to IPv4 if the kernel has no IPv6 support.
 fn bound(addr: SocketAddr, kind: Type) -> io::Result<Socket> {
     let socket = match Socket::new(Domain::for_address(addr), kind, None) {
         Ok(socket) => socket,
@@ -128,7 +125,7 @@ fn bound(addr: SocketAddr, kind: Type) -> io::Result<Socket> {
         socket.set_only_v6(false)?;
     }
     if kind == Type::STREAM {
-        // Connections of a previous process may not have ended yet.
+        // Connections from a previous process may still be closing.
         socket.set_reuse_address(true)?;
     }
     socket.set_nonblocking(true)?;
@@ -152,8 +149,7 @@ fn taken(key: &str, addr: SocketAddr, error: io::Error) -> StartError {
     StartError::new(format!("{key} {addr}"), format!("{error}{hint}"))
 }
 
-/// Opens the Unix socket for administrators. Replaces a socket file that a previous process left,
-/// but returns an error if another process still serves it.
+/// Binds the admin socket. Replaces a stale socket file, but fails if another process is still listening on it.
 fn admin(path: &Path, permission: u32) -> Result<UnixListener, StartError> {
     let failed = |e: io::Error| directory_permissions::refused("unix_socket", path, e);
     if std::os::unix::net::UnixStream::connect(path).is_ok() {
@@ -218,7 +214,7 @@ mod tests {
         drop(older);
         assert!(UnixStream::connect(&path).is_ok());
         assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o660);
-        // The socket file of a server that has ended is replaced, and no other files remain.
+        // A stale socket file is replaced, and no other files are left behind.
         drop(newer);
         let _last = admin(&path, 0o600).unwrap();
         assert!(UnixStream::connect(&path).is_ok());

@@ -1,7 +1,7 @@
-//! Checks the files that a configuration names, for `serve` before its start and for `configtest`.
+//! Checks the files referenced by a configuration, for `serve` and `configtest`.
 //!
-//! Problems that do not prevent a start are warnings. URLs are not checked, because a machine may
-//! be configured before it has a network connection.
+//! Problems that do not prevent startup are warnings. URLs are not checked, because a machine may be configured before
+//! it has a network connection.
 
 use super::{StartError, directory_permissions, policy_file, relay, tls_files::TlsReload};
 use quorumscale_cluster::{check_secrets, has_data, import_noise_key};
@@ -59,7 +59,7 @@ impl FileReport {
         self.faults.extend(checked.err().map(|error| StartError::new(key, error)));
     }
 
-    /// Checks the places where the server writes.
+    /// Checks the paths that the server writes to.
     fn check_places(&mut self, config: &Config) {
         let places = [("data_dir", &*config.data_dir), ("unix_socket", parent(&config.unix_socket))];
         for (key, directory) in places {

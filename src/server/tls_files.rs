@@ -1,5 +1,5 @@
-//! Reads the main listener's certificate from files, and reads them again when they change, because
-//! programs that renew certificates do not notify this server.
+//! Loads the main listener's certificate from files, and polls them for changes, because certificate renewal tools
+//! don't notify this server.
 
 use super::StartError;
 use super::served_certificate::{ServedCertificate, acceptor};
@@ -43,7 +43,7 @@ impl TlsReload {
         acceptor(self.shown.clone(), &[])
     }
 
-    /// Checks the files every few seconds and when `reload` is notified, until `stop`.
+    /// Checks the files every few seconds and whenever `reload` is notified, until `stop` is canceled.
     pub async fn follow(self, reload: Arc<Notify>, stop: CancellationToken) {
         let mut told = None;
         loop {
@@ -62,8 +62,8 @@ impl TlsReload {
         }
     }
 
-    /// Uses the certificate in the files if it is new, and returns what is wrong with the files.
-    /// Errors may be temporary, because the two files are not written at the same time.
+    /// Loads the certificate if it has changed, and returns the problem with the files, if any. Errors may be
+    /// temporary, because the two files aren't written atomically.
     fn look(&self) -> Option<String> {
         let key = match read(&self.files) {
             Ok(key) => key,

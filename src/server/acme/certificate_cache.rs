@@ -1,4 +1,4 @@
-//! Reuses the certificate that Headscale had, so that an import from Headscale needs no new one.
+//! Reuses Headscale's cached certificate, so that an import doesn't have to order a new one.
 
 use super::CertificateId;
 use quorumscale_config::Acme;
@@ -13,9 +13,8 @@ pub struct CachedCertificate {
     pub not_after: Time,
 }
 
-/// Reads the certificate that Go's `autocert` stored for this name in `tls_letsencrypt_cache_dir`:
-/// a file with the same name, which has the key and then the chain. Returns `None` if there is no
-/// usable one.
+/// Reads the certificate that Go's `autocert` cached in `tls_letsencrypt_cache_dir`. The file is named after the host
+/// and contains the key followed by the chain. Returns `None` if there is no usable certificate.
 pub async fn find(rules: &Acme, id: &CertificateId, now: Time) -> Option<CachedCertificate> {
     let path = rules.cache_dir.join(&id.host_name);
     let text = Sensitive::new(tokio::fs::read_to_string(&path).await.ok()?);

@@ -1,5 +1,5 @@
-//! Answers the challenges with which a CA checks that the name belongs to this cluster. The
-//! challenges are in the state, so every replica can answer, whichever one the CA reaches.
+//! Responds to the challenges that a CA uses to verify control of the hostname. Challenges are stored in the replicated
+//! state, so it doesn't matter which replica the CA reaches.
 
 use super::super::served_certificate::ServedCertificate;
 use axum::Router;
@@ -16,11 +16,11 @@ use rustls::sign::CertifiedKey;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
 
-/// The protocol (ALPN) that a CA requests for a challenge instead of HTTP (RFC 8737, section 6.2).
+/// The ALPN protocol that a CA negotiates for a TLS-ALPN-01 challenge (RFC 8737, section 6.2).
 pub const ACME_TLS: &[u8] = b"acme-tls/1";
 
-/// Returns the routes for `tls_letsencrypt_listen`: answers for HTTP-01 (RFC 8555, section 8.3).
-/// All other requests are redirected to `server_url`, as in Headscale.
+/// Returns the routes for `tls_letsencrypt_listen`, which respond to HTTP-01 challenges (RFC 8555, section 8.3). All
+/// other requests are redirected to `server_url`, as in Headscale.
 pub fn router(cluster: Cluster, server_url: String) -> Router {
     Router::new()
         .route("/.well-known/acme-challenge/{token}", get(answer))
@@ -41,7 +41,7 @@ fn redirect(server_url: &str, uri: &Uri) -> Response {
     (StatusCode::FOUND, [(header::LOCATION, format!("{server_url}{}", path.unwrap_or("/")))]).into_response()
 }
 
-/// Returns the current certificate for clients, and the answer for a CA that uses TLS-ALPN-01.
+/// Selects the current certificate for clients, or the challenge certificate for a CA that uses TLS-ALPN-01.
 pub struct CertificateResolver {
     pub shown: Arc<ServedCertificate>,
     pub cluster: Cluster,
@@ -84,8 +84,7 @@ enum ProofError {
     LoadKey(#[from] rustls::Error),
 }
 
-/// Creates a certificate that contains the answer, and is only used for the CA (RFC 8737, section
-/// 3).
+/// Creates the challenge certificate, which is presented only to the CA (RFC 8737, section 3).
 fn proof(name: &str, answer: &str) -> Result<CertifiedKey, ProofError> {
     let mut params = CertificateParams::new([name.to_owned()])?;
     params.custom_extensions.push(CustomExtension::new_acme_identifier(&Sha256::digest(answer.as_bytes())));
@@ -93,8 +92,7 @@ fn proof(name: &str, answer: &str) -> Result<CertifiedKey, ProofError> {
     let certificate = params.self_signed(&key)?;
     let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
     let key = rustls::crypto::ring::sign::any_supported_type(&key)?;
-    // `from_der` cannot be used, because it refuses certificates with an unknown critical
-    // extension.
+    // `from_der` cannot be used, because it rejects certificates with an unknown critical extension.
     Ok(CertifiedKey::new(vec![certificate.der().clone()], key))
 }
 

@@ -1,9 +1,9 @@
-//! Gets the main listener's certificate from a CA with ACME, such as Let's Encrypt.
+//! Obtains the main listener's certificate from an ACME CA such as Let's Encrypt.
 //!
-//! The leader orders the certificate ([`order`]), any replica answers the CA's challenges
-//! ([`challenge`]), and all replicas use the same certificate. The order and the CA's refusals are
-//! in the state, so neither a new leader nor a restart sends another request too early
-//! ([`schedule`]). The certificate is renewed when the CA recommends it ([`renewal_info`]).
+//! The leader orders the certificate ([`order`]), any replica responds to the CA's challenges ([`challenge`]), and all
+//! replicas serve the same certificate. The order and its failures are stored in the replicated state, so the backoff
+//! ([`schedule`]) survives leader changes and restarts. The certificate is renewed when the CA recommends it
+//! ([`renewal_info`]).
 
 mod certificate_cache;
 mod challenge;
@@ -30,11 +30,10 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use transport::AcmeHttp;
 
-/// How often a replica checks for a new certificate, problems to report, and a due order.
+/// How often a replica checks for a new certificate, a problem to report, or an order that is due.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// The pause after an attempt that failed for a reason in this cluster, which is not stored in the
-/// state.
+/// The retry delay after a local failure. Unlike CA failures, these aren't recorded in the state.
 const PAUSE: Duration = Duration::from_secs(60);
 
 /// The topic of the note in `cluster status`.
@@ -71,8 +70,8 @@ impl Acme {
         challenge::router(self.cluster.clone(), server_url.into())
     }
 
-    /// Uses the current certificate, reports problems with it, and orders a new one while this
-    /// replica leads, until `stop`. When `reload` is notified, the next attempt is made at once.
+    /// Serves the current certificate, reports problems with it, and orders a new one while this replica is the leader.
+    /// Runs until `stop` is canceled. Notifying `reload` triggers the next attempt immediately.
     pub async fn follow(self, reload: Arc<Notify>, stop: CancellationToken) {
         tokio::join!(self.show(&reload, &stop), self.lead(&stop));
     }
@@ -123,7 +122,7 @@ impl Acme {
         }
     }
 
-    /// Allows a new attempt at once, because an administrator may have solved the problem.
+    /// Clears the backoff, because an administrator may have fixed the problem.
     async fn try_now(&self) {
         if self.known().trouble.is_some() {
             let command = Command::AdvanceCertificate { id: self.id.clone(), step: CertificateStep::TryNow };
@@ -190,12 +189,12 @@ impl Acme {
     }
 }
 
-/// Returns whether a certificate should be ordered now. `renewal` is the time from which it is due.
+/// Returns whether a certificate should be ordered now. `renewal` is the time at which renewal becomes due.
 fn is_due(known: &Certificate, renewal: Time, now: Time) -> bool {
     renewal <= now && known.trouble.as_ref().is_none_or(|trouble| trouble.next <= now)
 }
 
-/// Returns the problem for administrators, if there is one.
+/// Returns the problem to report to administrators, if any.
 fn trouble(id: &CertificateId, known: &Certificate) -> Option<String> {
     let trouble = known.trouble.as_ref()?;
     let name = &id.host_name;
@@ -216,7 +215,7 @@ enum UnusableCertificate {
     NoExpiry,
 }
 
-/// Returns the certificate for connections, and when it expires.
+/// Returns the certificate to serve and its expiry time.
 fn open(id: &CertificateId, chain: &str, key: &[u8]) -> Result<(CertifiedKey, Time), UnusableCertificate> {
     let origin = Path::new(&id.host_name);
     let certificate = quorumscale_derp::Certificate::from_pem(origin, chain.as_bytes(), key)?;

@@ -1,7 +1,7 @@
 //! Orders a certificate from the CA (RFC 8555, section 7).
 //!
-//! The result of each step is written to the state before the next request, so that another leader
-//! can continue. Accounts are found by their key, and orders by their URL.
+//! The result of each step is written to the state before the next request, so that another leader can resume the
+//! order. Accounts are looked up by key, and orders by URL.
 
 use super::certificate_cache;
 use super::renewal_info::certificate_identifier;
@@ -22,34 +22,33 @@ use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::time::Duration;
 
-/// The purposes for which keys are encrypted in the state.
+/// The purpose labels for keys that are stored encrypted in the state.
 const ACCOUNT_KEY: &str = "ACME account key";
 pub const CERTIFICATE_KEY: &str = "certificate key";
 
-/// The timeout for the CA to check the challenge, and then to issue the certificate.
+/// How long to poll for the CA to validate the challenge, and then to issue the certificate.
 const POLLING: RetryPolicy =
     RetryPolicy::new().initial_delay(Duration::from_millis(500)).backoff(1.5).timeout(Duration::from_secs(120));
 
-/// How often the key of a new account is written at most. Each attempt takes up to the timeout of a
-/// write.
+/// The maximum number of attempts to store a new account key. Each can take as long as the write timeout.
 const KEEP_ATTEMPTS: u32 = 5;
 
-/// How long to wait until the replicas know the challenge. The CA probably cannot reach a replica
-/// that does not answer.
+/// How long to wait for all replicas to apply the challenge. The CA probably can't reach an unresponsive replica
+/// anyway.
 const EVERYWHERE: Duration = Duration::from_secs(5);
 
-/// Why there is no certificate.
+/// Why a certificate could not be obtained.
 #[derive(Debug, thiserror::Error)]
 pub enum OrderError {
-    /// The CA received no request, or its answer could not be stored.
+    /// No request was sent to the CA, or its response could not be stored.
     #[error(transparent)]
     Here(#[from] LocalError),
     #[error("{reason}")]
     Ca {
         reason: String,
-        /// Whether the order has ended, too.
+        /// Whether the order has failed permanently.
         ends_order: bool,
-        /// How long the CA wants no further requests, if it sent that.
+        /// The delay that the CA requested before the next attempt, if any.
         retry_delay: Option<Duration>,
     },
 }
@@ -73,7 +72,7 @@ impl From<WriteError> for OrderError {
     }
 }
 
-/// One attempt of the leader to get a certificate.
+/// One attempt by the leader to obtain a certificate.
 pub struct OrderAttempt<'a> {
     pub cluster: &'a Cluster,
     pub rules: &'a Acme,
@@ -82,8 +81,7 @@ pub struct OrderAttempt<'a> {
 }
 
 impl OrderAttempt<'_> {
-    /// Continues from the known state until there is a certificate. The caller writes it to the
-    /// state.
+    /// Resumes from the stored progress until a certificate is issued. The caller writes it to the state.
     pub async fn run(&self, known: &Certificate) -> Result<IssuedCertificate, OrderError> {
         if *known == Certificate::default()
             && let Some(found) = certificate_cache::find(self.rules, self.id, self.cluster.now()).await
@@ -119,7 +117,7 @@ impl OrderAttempt<'_> {
         Ok(self.issued(chain, kept.key, not_after))
     }
 
-    /// Returns the known account key, or a new one, which is stored before the CA receives it.
+    /// Returns the stored account key, or generates one and stores it before it is used with the CA.
     async fn account_key(&self, known: &Certificate) -> Result<Sensitive<Vec<u8>>, OrderError> {
         if let Some(sealed) = &known.account_key {
             return self.open(ACCOUNT_KEY, sealed);
@@ -130,7 +128,7 @@ impl OrderAttempt<'_> {
         Ok(key)
     }
 
-    /// Returns the account for this key, and creates it if the CA does not know it.
+    /// Returns the account for this key, registering it with the CA if necessary.
     async fn account(&self, key: &[u8]) -> Result<Account, instant_acme::Error> {
         Ok(self.builder().create_from_key(both_forms(key)?, self.id.directory.clone()).await?.0)
     }
@@ -192,10 +190,9 @@ impl OrderAttempt<'_> {
         Ok((order, kept))
     }
 
-    /// Places an order. A renewal names the certificate that it replaces (RFC 9773, section 5),
-    /// because CAs exempt such orders from their rate limits. If the CA refuses that (because the
-    /// certificate was already replaced, or belongs to another account), places an order without
-    /// it.
+    /// Places an order. A renewal references the certificate that it replaces (RFC 9773, section 5), because CAs exempt
+    /// such orders from their rate limits. If the CA refuses that (because the certificate was already replaced, or
+    /// belongs to another account), places an order without the reference.
     async fn place(
         &self,
         account: &Account,
@@ -212,8 +209,8 @@ impl OrderAttempt<'_> {
         account.new_order(&NewOrder::new(names)).await
     }
 
-    /// Proves to the CA that the name belongs to this cluster: distributes the answer to every
-    /// replica, and then starts the check.
+    /// Proves control of the hostname by distributing the challenge response to every replica and then asking the CA to
+    /// validate it.
     async fn prove(&self, order: &mut Order, kept: &CertificateOrder) -> Result<(), OrderError> {
         let kind = match self.rules.challenge {
             AcmeChallenge::Http(_) => ChallengeType::Http01,
@@ -234,8 +231,8 @@ impl OrderAttempt<'_> {
             self.cluster.applied_everywhere(EVERYWHERE).await;
             if challenge.status == ChallengeStatus::Pending {
                 match challenge.set_ready().await {
-                    // The previous leader may have started the check already, and the CA may have
-                    // finished it. The order has the result.
+                    // The previous leader may have started validation, and the CA may have finished it. The order's
+                    // status has the result.
                     Ok(()) | Err(instant_acme::Error::Api(_)) => {}
                     Err(error) => return Err(self.explain(error)),
                 }
@@ -249,8 +246,7 @@ impl OrderAttempt<'_> {
         }
     }
 
-    /// Returns why the CA refused the proof. The reason is in the challenge, and may be missing in
-    /// the order.
+    /// Returns why validation failed. The reason is read from the challenge, because the order may omit it.
     async fn refusal(&self, order: &mut Order) -> OrderError {
         let problem = order.state().error.clone();
         let mut authorizations = order.authorizations();
@@ -270,7 +266,7 @@ impl OrderAttempt<'_> {
         Ok(params.serialize_request(&key).map_err(LocalError::SigningRequest)?.der().to_vec())
     }
 
-    /// Returns the certificate for the state. `key` is encrypted.
+    /// Builds the certificate record to store in the state. `key` is encrypted.
     fn issued(&self, chain: String, key: String, not_after: Time) -> IssuedCertificate {
         let renew_at = renewal(self.cluster.now(), not_after, rand::random());
         IssuedCertificate { chain, key, not_after, renew_at }
@@ -288,7 +284,7 @@ impl OrderAttempt<'_> {
         self.cluster.unseal(purpose, sealed).ok_or(OrderError::Here(LocalError::ClusterKeys))
     }
 
-    // ---- Errors and their remedies ----
+    // Error handling.
 
     fn explain(&self, error: instant_acme::Error) -> OrderError {
         let (reason, ends_order) = match &error {
@@ -344,7 +340,7 @@ fn both_forms(key: &[u8]) -> Result<(Key, PrivateKeyDer<'static>), instant_acme:
     Ok((Key::from_pkcs8_der(der.clone_key())?, PrivateKeyDer::Pkcs8(der)))
 }
 
-/// Returns whether the CA may answer differently later.
+/// Returns whether the problem is temporary.
 fn passes(problem: &Problem) -> bool {
     problem.status.is_some_and(|status| status == 429 || status >= 500)
 }
@@ -358,7 +354,7 @@ fn detail(problem: &Problem) -> &str {
     problem.detail.as_deref().unwrap_or("no details").trim_end_matches('.')
 }
 
-/// Returns an error that ends the order.
+/// Returns an error that abandons the order.
 fn over(reason: String) -> OrderError {
     OrderError::Ca { reason, ends_order: true, retry_delay: None }
 }

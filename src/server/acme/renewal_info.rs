@@ -19,19 +19,18 @@ use std::time::Duration;
 const HOUR: Duration = Duration::from_secs(3600);
 const DAY: Duration = HOUR.saturating_mul(24);
 
-/// The CA's last answer for the current certificate. Each leader asks the CA itself.
+/// The CA's latest renewal information for the current certificate. Each new leader fetches it again.
 #[derive(Default)]
 pub struct RenewalInfo {
-    /// The certificate chain that the answer is about, in PEM.
+    /// The PEM certificate chain that the information applies to.
     chain: String,
     renew_at: Option<Time>,
     ask_at: Time,
 }
 
 impl RenewalInfo {
-    /// Returns the time from which this certificate should be renewed: the time that its CA
-    /// recommends, or [`IssuedCertificate::renew_at`] if the CA has no recommendation. Asks the CA
-    /// when that is due.
+    /// Returns when this certificate is due for renewal: the time that its CA recommends, or
+    /// [`IssuedCertificate::renew_at`] if there is no recommendation. Refreshes the information from the CA as needed.
     pub async fn renewal(&mut self, directory: &str, issued: &IssuedCertificate, now: Time) -> Time {
         if self.chain != issued.chain {
             *self = Self { chain: issued.chain.clone(), ..Self::default() };
@@ -40,7 +39,7 @@ impl RenewalInfo {
             let (renew_at, pause) = match ask(directory, &issued.chain).await {
                 Ok(Some((window, pause))) => (Some(window.choose(self.renew_at, rand::random())), pause),
                 Ok(None) => (None, DAY),
-                // The previous answer remains valid.
+                // Keep the previous recommendation.
                 Err(error) => {
                     tracing::info!("the CA does not say when it wants the certificate renewed: {error}");
                     (self.renew_at, HOUR)
@@ -55,8 +54,8 @@ impl RenewalInfo {
     }
 }
 
-/// Returns the latest time for a renewal. A later recommendation must be a mistake: a third of the
-/// usual time has to remain for failed attempts.
+/// Returns the latest acceptable renewal time, which leaves a third of the usual margin for retries. A later
+/// recommendation is assumed to be a mistake.
 fn latest(issued: &IssuedCertificate) -> Time {
     issued.not_after - issued.not_after.since(issued.renew_at) / 3
 }
@@ -82,8 +81,8 @@ struct Window {
 }
 
 impl Window {
-    /// Returns the time that was chosen before, if it is still in the window. `chance` is a random
-    /// number from 0 to 1.
+    /// Picks a time in the window, keeping the previous choice if it still fits. `chance` is a random number from 0 to
+    /// 1.
     fn choose(self, before: Option<Time>, chance: f64) -> Time {
         let (start, end) = (Time::from_jiff(self.start), Time::from_jiff(self.end));
         let by_chance = || start + end.since(start).mul_f64(chance);
@@ -111,7 +110,7 @@ async fn ask(directory: &str, chain: &str) -> Result<Option<(Window, Duration)>,
     let (_, Directory { renewal_info }) = get(&http, directory).await?;
     let (Some(url), Some(id)) = (renewal_info, certificate_identifier(chain)) else { return Ok(None) };
     let (headers, info): (_, RenewalInfoResponse) = get(&http, &format!("{}/{id}", url.trim_end_matches('/'))).await?;
-    // The limits are those of section 4.3.2.
+    // The bounds come from section 4.3.2.
     let pause = retry_after(&headers).unwrap_or(HOUR * 6).clamp(Duration::from_secs(60), DAY);
     Ok(Some((info.suggested_window, pause)))
 }

@@ -1,4 +1,4 @@
-//! Decides when the CA receives the next request.
+//! Schedules renewals and retries.
 
 use quorumscale_state::Time;
 use std::time::Duration;
@@ -6,15 +6,15 @@ use std::time::Duration;
 const MINUTE: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// The pauses after the first failure, the second, and so on. The last one is used for all further
-/// failures. Let's Encrypt's integration guide recommends these.
+/// The delay after each consecutive failure, as recommended by the Let's Encrypt integration guide. The last one
+/// repeats.
 const PAUSES: [Duration; 4] = [MINUTE, MINUTE.saturating_mul(10), MINUTE.saturating_mul(100), DAY];
 
-/// The shortest pause before the certificate expires. Let's Encrypt allows five failures of a name
-/// per hour, and this results in four.
+/// The minimum retry delay for a certificate that is about to expire. This yields four attempts per hour, and Let's
+/// Encrypt allows five failures per hostname.
 const MIN_URGENT_PAUSE: Duration = MINUTE.saturating_mul(15);
 
-/// The longest pause that the CA can request. A longer one must be a mistake.
+/// The maximum delay that the CA can request. Anything longer is assumed to be a mistake.
 const MAX_PAUSE: Duration = DAY.saturating_mul(7);
 
 /// Returns when a certificate that is issued `now` should be renewed: when a third of its lifetime

@@ -47,7 +47,7 @@ impl Acme {
         self.cluster.write(Command::AdvanceCertificate { id: self.id.clone(), step }).await.unwrap();
     }
 
-    /// Stores a challenge of the CA.
+    /// Stores a challenge from the CA.
     async fn ask(&self) {
         let challenge = Some(CertificateChallenge { token: "token".into(), answer: "token.thumbprint".into() });
         let order = CertificateOrder { url: "https://ca.invalid/order".into(), key: String::new(), challenge };
@@ -141,8 +141,8 @@ async fn the_certificate_that_headscale_had_is_taken_over_with_its_key() {
     assert!(acme.shown.get().is_some());
 }
 
-/// Starts a CA where every order fails. Returns the URL of its directory, and the orders that it
-/// receives. `replaces` says whether an order may replace a certificate.
+/// Starts a CA that fails every order. Returns its directory URL and the orders that it receives. `replaces` controls
+/// whether an order may replace a certificate.
 async fn failing_ca(replaces: bool) -> (String, UnboundedReceiver<Value>) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());

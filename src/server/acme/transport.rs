@@ -10,11 +10,10 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// The limits for a request. The CA's answers have some hundred bytes, and a certificate chain some
-/// thousand.
+/// The request limits. CA responses are a few hundred bytes, and a certificate chain is a few thousand.
 pub const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(30), body: 256 * 1024 };
 
-/// The requests of one attempt.
+/// The HTTP client for one attempt.
 #[derive(Clone)]
 pub struct AcmeHttp {
     http: Arc<http_client::HttpClient>,
@@ -22,13 +21,13 @@ pub struct AcmeHttp {
 }
 
 impl AcmeHttp {
-    /// Creates a client that also trusts the CAs of this machine, because a private ACME server's
-    /// certificate usually comes from one of them.
+    /// Creates a client that also trusts the system's root certificates, because a private ACME server's certificate
+    /// usually chains to one of them.
     pub fn new() -> Self {
         Self { http: Arc::new(http_client::HttpClient::new(LIMITS)), retry_delay: Arc::default() }
     }
 
-    /// Returns how long the CA wants no further requests, if it sent that.
+    /// Returns the delay that the CA requested before the next attempt, if any.
     pub fn retry_delay(&self) -> Option<Duration> {
         *self.retry_delay.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -42,7 +41,7 @@ impl AcmeHttp {
         if matches!(parts.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
             *self.retry_delay.lock().unwrap_or_else(PoisonError::into_inner) = retry_after(&parts.headers);
         }
-        // A CA describes errors in JSON. Any other answer comes from another server.
+        // A CA reports errors as JSON, so any other error body came from a different server.
         if !parts.status.is_success() && serde_json::from_slice::<IgnoredAny>(&body).is_err() {
             return Err(Error::Other(format!("{host}: the server answers {}", parts.status).into()));
         }

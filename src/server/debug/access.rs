@@ -1,6 +1,6 @@
-//! Controls the access to the pages below `/debug/`. As in Headscale, they are available to clients
-//! on this machine or in a tailnet, and to clients with the key. The graphs contain no data of
-//! users, and are also available to private networks.
+//! Access control for the pages under `/debug/`. As in Headscale, they are available from loopback and tailnet
+//! addresses, and to clients that present the debug key. The graphs contain no user data, so they are also available
+//! from private networks.
 
 use axum::Router;
 use axum::extract::{ConnectInfo, Request, State};
@@ -16,7 +16,7 @@ use subtle::ConstantTimeEq;
 /// The networks that Tailscale uses by default.
 const TAILSCALE: [&str; 2] = ["100.64.0.0/10", "fd7a:115c:a1e0::/48"];
 
-/// Headers with which proxies mark the requests that they forward.
+/// Headers that proxies add to forwarded requests.
 const FORWARDED: [&str; 5] = ["x-forwarded-for", "x-forwarded-host", "x-real-ip", "forwarded", "via"];
 
 /// The path of the graphs.
@@ -27,7 +27,7 @@ const GRAPHS: &str = "/debug/statsviz";
 pub struct DebugAccess {
     /// The address in the environment variable `TS_ALLOW_DEBUG_IP`.
     pub address: Option<IpAddr>,
-    /// The file in `TS_DEBUG_KEY_PATH`, with the key for `?debugkey=`. It is read for each request.
+    /// The file named by `TS_DEBUG_KEY_PATH`, which holds the key for `?debugkey=`. It is read on every request.
     pub key_path: Option<PathBuf>,
     /// The tailnet's own prefixes, if they are not Tailscale's.
     pub networks: Vec<IpNet>,
@@ -40,7 +40,7 @@ impl DebugAccess {
         Self { address, key_path: std::env::var_os("TS_DEBUG_KEY_PATH").map(PathBuf::from), networks }
     }
 
-    /// Refuses requests without access to the pages.
+    /// Wraps `pages` so that unauthorized requests are rejected.
     pub fn guard(self, pages: Router) -> Router {
         pages.layer(from_fn_with_state(Arc::new(self), check))
     }

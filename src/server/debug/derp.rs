@@ -1,4 +1,4 @@
-//! The page with the relays that clients receive.
+//! The debug page that shows the DERP map sent to clients.
 
 use super::{DebugContext, DebugPage, NodeQuery};
 use quorumscale_derp::debug_text;
@@ -31,7 +31,7 @@ pub fn page(inside: &DebugContext, _: &NodeQuery) -> DebugPage {
     DebugPage::Both(text, json!({ "configured": !json.is_empty(), "total_regions": json.len(), "regions": json }))
 }
 
-/// Returns the regions that clients receive: those of the replicas and the configured ones.
+/// Returns the regions sent to clients: the replicas' regions and the configured ones.
 pub fn regions(inside: &DebugContext) -> BTreeMap<u32, DerpRegion> {
     let mut regions = inside.derp_map.borrow().regions.clone();
     for relay in inside.cluster.view().replicas().filter_map(|replica| replica.relay.as_ref()) {

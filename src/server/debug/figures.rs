@@ -5,7 +5,7 @@ use crate::server::process::Process;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// Returns the metrics. They must not contain more than `/metrics`, which is public.
+/// Returns the metrics. They must not reveal more than `/metrics`, which is public.
 pub fn figures(metrics: &Handle) -> Value {
     json!({
         "process": Process::now(),

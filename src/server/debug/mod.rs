@@ -1,9 +1,7 @@
-//! The pages below `/debug/` that exist in Headscale, too. They show what this replica has in
-//! memory.
+//! The Headscale-compatible pages under `/debug/`, which show this replica's in-memory state.
 //!
-//! The pages are text, or JSON in Headscale's format for requests that accept `application/json`.
-//! Pages about the process have the same paths as in Go programs: `vars`, `gc`, `pprof`,
-//! `statsviz`.
+//! Pages are plain text, or JSON in Headscale's format if the request accepts `application/json`. Process pages use the
+//! same paths as in Go programs: `vars`, `gc`, `pprof` and `statsviz`.
 
 mod access;
 mod derp;
@@ -34,14 +32,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How many nodes a page shows, unless `?node=` names one. Each may need some kilobytes.
+/// The maximum number of nodes on a page without `?node=`. Each can take a few kilobytes.
 const SHOWN_NODES: usize = 500;
 
-/// How many peers all maps on a page have together, unless `?node=` names a node. Each needs about
-/// a kilobyte.
+/// The maximum number of peers across all maps on a page without `?node=`. Each takes about a kilobyte.
 const SHOWN_PEERS: usize = 20_000;
 
-/// The timeout for a client's answer to a ping. A connected client only needs one round trip.
+/// How long to wait for a ping reply. A connected client needs only one round trip.
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The data that the pages show.
@@ -110,7 +107,7 @@ fn of_the_process(inside: &DebugContext) -> [Page; 4] {
     ]
 }
 
-/// The nodes that a page is about: a named one, or the first ones.
+/// Selects the nodes for a page: the named node, or else the first few.
 struct NodeQuery {
     nodes: Vec<Arc<Node>>,
     is_named: bool,
@@ -148,7 +145,7 @@ impl NodeQuery {
 enum DebugPage {
     /// JSON, which is also used as the text.
     Value(Value),
-    /// A text, and its JSON form.
+    /// Separate text and JSON representations.
     Both(String, Value),
     /// A JSON document that may have comments.
     Document(String),
@@ -211,7 +208,7 @@ fn overview(inside: &DebugContext, _: &NodeQuery) -> DebugPage {
     DebugPage::Both(text, json)
 }
 
-/// Returns the configuration. Secrets have a type that prints itself as redacted.
+/// Returns the configuration. Secrets are redacted by their type.
 fn config(inside: &DebugContext, _: &NodeQuery) -> DebugPage {
     DebugPage::content(format!("{:#?}\n", **inside.config.borrow()))
 }
@@ -305,7 +302,7 @@ fn batcher(inside: &DebugContext, _: &NodeQuery) -> DebugPage {
     DebugPage::Value(json!({ "total_nodes": connected.len(), "connected_nodes": connected }))
 }
 
-/// Sends a ping to a node's client through its stream, which is connected to one replica.
+/// Pings a node through its map stream, which only one replica holds.
 async fn ping(inside: &DebugContext, asked: &NodeQuery, headers: &HeaderMap) -> Response {
     let [node] = asked.nodes.as_slice() else {
         return (StatusCode::BAD_REQUEST, "name a node: /debug/ping?node=ID\n").into_response();
@@ -334,8 +331,7 @@ async fn ping(inside: &DebugContext, asked: &NodeQuery, headers: &HeaderMap) -> 
     (status, DebugPage::Both(format!("{text}\n"), json).answer(headers)).into_response()
 }
 
-/// Returns the maps of nodes. A map has all peers of its node, so for a large tailnet only some
-/// maps are shown.
+/// Returns the nodes' network maps. Each map lists all of the node's peers, so only some are shown for a large tailnet.
 fn maps(inside: &DebugContext, asked: &NodeQuery) -> DebugPage {
     let view = inside.cluster.view();
     let shown = (SHOWN_PEERS / view.node_count().max(1)).max(1);

@@ -60,7 +60,7 @@ fn user(user: &User) -> Value {
         "Name": user.name,
         "DisplayName": user.display_name,
         "Email": user.email,
-        // The form in which Go encodes an optional text.
+        // This is how Go encodes a nullable string.
         "ProviderIdentifier": { "String": user.provider_id, "Valid": !user.provider_id.is_empty() },
         "Provider": user.provider,
         "ProfilePicURL": user.profile_pic_url,

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// A replica is down after this many missed status requests in a row. One lost packet is not an event.
 const MISSES: u32 = 3;
 
-/// How long an outage is evaluated after its end, when the restarted replicas have announced themselves.
+/// How long to wait after an outage before evaluating it, so that restarted replicas can announce themselves.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
 
 /// How far the clocks of two replicas may be apart.
@@ -19,7 +19,7 @@ const CLOCK_SKEW: Duration = Duration::from_secs(2);
 /// The others notice within this time that a replica is isolated, even if they have to elect a leader first.
 const DETECTION_TIME: Duration = Duration::from_secs(10);
 
-/// The longest reason of a failed backup, in characters.
+/// The maximum length of a backup failure reason, in characters.
 const MAX_REASON: usize = 300;
 
 const INSTANT: Duration = Duration::from_millis(1);
@@ -32,7 +32,7 @@ pub(super) struct Observer {
     silent: BTreeMap<ReplicaId, Silence>,
 }
 
-/// The status requests that a replica has missed in a row.
+/// Tracks a replica's consecutive missed status requests.
 struct Silence {
     since: Time,
     misses: u32,
@@ -80,7 +80,8 @@ impl Observer {
             .update(|backlog| backlog.outage.iter_mut().for_each(|outage| outage.events.extend(events.clone())));
     }
 
-    /// Returns false if the lack of a quorum is not an outage, because this replica is joining or catching up.
+    /// Starts recording an outage. Returns false if the missing quorum isn't one, because this replica is joining or
+    /// catching up.
     fn begin_outage(&mut self, view: &State, status: &ClusterStatus) -> bool {
         let confirmed = self.journal.confirmed();
         let voters = status.members.iter().filter(|member| is_voter(member));
@@ -144,7 +145,7 @@ impl Observer {
         status.members.iter().filter_map(change).collect()
     }
 
-    /// Returns the changes that the history does not have yet.
+    /// Returns the changes that aren't in the history yet.
     fn new_events(&self, history: &ClusterHistory, changes: Vec<(Time, Kind)>) -> Vec<ClusterEvent> {
         let event = |(time, kind): (Time, Kind)| {
             // An observation is newer than the history, even if another replica's clock was ahead.
@@ -197,7 +198,7 @@ fn backups(history: &ClusterHistory, status: &ClusterStatus, now: Time) -> Vec<(
         if let Some(failure) = backup.failures.iter().find(|failure| failure.replica == member.id) {
             return Some(BackupFailed { replica, reason: failure.reason.chars().take(MAX_REASON).collect() });
         }
-        // A restart also clears the failure, so only a newer backup ends it.
+        // A restart also clears the failure, so wait for a newer backup before recording a recovery.
         let failed = history.latest(EventSubject::Backups(replica))?.time;
         let saved = Time::from_jiff(backup.last.as_ref()?.time.parse().ok()?);
         (saved > failed).then_some(BackupRecovered(replica))

@@ -21,7 +21,7 @@ struct Scene {
 }
 
 impl Scene {
-    /// Starts a healthy cluster that replica 1 leads. It is second 100 afterward.
+    /// Starts a healthy cluster led by replica 1, and advances the clock to second 100.
     fn new() -> Self {
         let journal = Journal::default();
         let status = ClusterStatus { leader: Some(1), members: (1..=3).map(member).collect(), ..Default::default() };
@@ -81,7 +81,7 @@ impl Scene {
         self.observer = Observer::new(ONE, self.journal.clone(), self.now());
     }
 
-    /// Returns the events since the start of the test, each with its second.
+    /// Returns the events since the start of the test, with their times in seconds.
     fn recorded(&self) -> Vec<(i64, Kind)> {
         let history = self.state.cluster_history();
         history.iter().skip(self.baseline).map(|event| (event.time.0 / 1000, event.kind.clone())).collect()

@@ -1,4 +1,4 @@
-//! Replicates the names of this replica's extra DNS records, so that no node can take them through any replica.
+//! Replicates the names of this replica's extra DNS records, so that every replica prevents nodes from claiming them.
 
 use quorumscale_cluster::Cluster;
 use quorumscale_dns::ExtraRecordNames;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// How often the file is compared with the state.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// The most names that one command adds, and the most that it removes.
+/// The maximum number of names that one command adds, and the maximum that it removes.
 const BATCH: usize = 1000;
 
 /// Keeps this replica's names up to date. The leader also releases the names of removed replicas. Never returns.

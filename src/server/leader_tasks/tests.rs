@@ -90,8 +90,7 @@ impl Leader {
         self.contact.iter_mut().find(|peer| peer.id.0 == id).unwrap()
     }
 
-    /// Advances the time. The replicas in `in_touch` answer the whole time, and tasks that are due
-    /// are performed.
+    /// Advances the clock and performs the tasks that come due. The replicas in `in_touch` respond throughout.
     async fn pass(&mut self, seconds: u64, in_touch: &[u64]) {
         for _ in 0..seconds {
             self.now += Duration::from_secs(1);
@@ -233,7 +232,7 @@ async fn the_sessions_of_a_dead_replica_are_kept_while_many_of_its_clients_come_
     }
     assert_eq!(leader.standing(2), Standing::Away, "routes do not wait");
     leader.pass(4, &[3]).await;
-    // A single one is no reason to wait longer.
+    // One returning client doesn't extend the wait.
     leader.open(gone[0], 3, 30).await;
     leader.pass(5, &[3]).await;
     assert!(returning.iter().chain(&gone[..1]).all(|node| leader.is_online(*node)));

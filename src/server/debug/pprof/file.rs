@@ -10,7 +10,7 @@ use std::hash::Hash;
 use std::io::{self, Write};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// The id of this program, the only one in the file.
+/// The mapping ID of this binary, the only one in the profile.
 const PROGRAM: u64 = 1;
 
 /// When a profile was taken, and for how long.
@@ -64,7 +64,7 @@ fn nanoseconds(time: Duration) -> i64 {
     i64::try_from(time.as_nanos()).unwrap_or(i64::MAX)
 }
 
-/// The strings, functions and locations that the file refers to by numbers.
+/// The strings, functions and locations that the profile refers to by index.
 struct Names {
     strings: Numbered<String>,
     /// The name, symbol and file of each function.
@@ -81,7 +81,7 @@ impl Default for Names {
 }
 
 impl Names {
-    /// Returns the number of a string. Strings are numbered from 0, all others from 1.
+    /// Interns a string and returns its index. Strings are numbered from 0, and everything else from 1.
     fn string(&mut self, string: &str) -> i64 {
         self.strings.number(string.to_owned()) as i64 - 1
     }
@@ -98,7 +98,7 @@ impl Names {
     }
 }
 
-/// Assigns numbers from 1 to values. Equal values have the same number.
+/// Interns values, numbering them from 1.
 struct Numbered<T>(HashMap<T, u64>);
 
 impl<T> Default for Numbered<T> {

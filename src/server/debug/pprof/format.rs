@@ -17,10 +17,10 @@ pub struct Profile {
     pub locations: Vec<Location>,
     #[prost(message, repeated, tag = "5")]
     pub functions: Vec<Function>,
-    /// All strings. The first one has to be empty.
+    /// The string table. The first entry must be empty.
     #[prost(string, repeated, tag = "6")]
     pub strings: Vec<String>,
-    /// The start of the profile, since 1970.
+    /// The start of the profile, relative to the Unix epoch.
     #[prost(int64, tag = "9")]
     pub begun_nanoseconds: i64,
     #[prost(int64, tag = "10")]

@@ -1,7 +1,6 @@
-//! `/debug/pprof/`: profiles of the processor time for `go tool pprof` and compatible programs.
+//! `/debug/pprof/`: CPU profiles for `go tool pprof` and compatible tools.
 //!
-//! The paths are those of Go's `net/http/pprof`. For profiles that only exist in Go, the answer
-//! names an alternative.
+//! The paths match Go's `net/http/pprof`. For profiles that exist only in Go, the response suggests an alternative.
 
 mod file;
 mod format;

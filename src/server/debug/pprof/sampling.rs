@@ -1,4 +1,4 @@
-//! Samples the running functions a hundred times per second of processor time.
+//! Samples the call stack 100 times per second of CPU time.
 
 use super::{ProfileError, file};
 use pprof::{ProfilerGuard, ProfilerGuardBuilder};
@@ -23,19 +23,18 @@ struct Sampling {
     _one: SemaphorePermit<'static>,
 }
 
-/// Returns a file for pprof after the given time. If the caller is cancelled, the profiler stops.
+/// Profiles for the given duration and returns a pprof file. Dropping the future stops the profiler.
 pub async fn profile(time: Duration) -> Result<Vec<u8>, ProfileError> {
     let one = ONE.try_acquire().map_err(|_| ProfileError::Busy)?;
     let sampling = spawn_blocking(|| Sampling::begin(one)).await.map_err(failed)??;
     tokio::time::sleep(time).await;
-    // This takes time, because names are looked up in the debug information of the whole program.
+    // Symbolization is slow, because it searches the debug information of the whole binary.
     spawn_blocking(move || sampling.file()).await.map_err(failed)?
 }
 
 impl Sampling {
     fn begin(one: SemaphorePermit<'static>) -> Result<Self, ProfileError> {
-        // The profiler stores rare stacks in a temporary file there, and does not report if that
-        // fails.
+        // The profiler spills rare stacks to a temporary file in this directory, and fails silently if it can't.
         let dir = std::env::temp_dir();
         access(&dir, Access::WRITE_OK).map_err(|error| ProfileError::Directory(dir, error))?;
         let builder = ProfilerGuardBuilder::default().frequency(PER_SECOND).blocklist(&LEFT_OUT);
