@@ -1,4 +1,4 @@
-//! The command group `addresses`.
+//! The `addresses` commands.
 
 use super::client::segment;
 use super::context::Context;

@@ -1,4 +1,4 @@
-//! The command group `apikeys`.
+//! The `apikeys` commands.
 
 use super::client::{Client, segment};
 use super::context::Context;
@@ -81,8 +81,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::List => list(context).await,
         Command::Create(args) => {
             let mut body = json!({ "expiration": from_now(&args.expiration)? });
-            // Default values are not sent, so that the command also works with an older server that
-            // does not know these fields.
+            // Omit default values, so that the command also works with older servers that don't support these fields.
             if args.role != "admin" {
                 body["role"] = wire_role(&args.role).into();
             }
@@ -147,12 +146,12 @@ fn owner(key: &ApiKey) -> String {
     }
 }
 
-/// Returns the name of a role that servers of every release accept for a key or a link.
+/// Returns the spelling of a role that servers of every release accept for keys and links.
 pub(super) fn wire_role(text: &str) -> &str {
     text.parse().map_or(text, |role: Role| role.wire_name())
 }
 
-/// Deletes a key. The API needs its prefix, so an id is looked up first.
+/// Deletes a key. The API needs its prefix, so an ID is looked up first.
 async fn delete(context: &mut Context<'_>, which: &Which) -> Result<(), Error> {
     let chosen = which.chosen()?;
     let client = context.client()?;

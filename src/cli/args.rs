@@ -1,5 +1,4 @@
-//! The command tree. Value names are the types in the help texts of cobra, the library that
-//! Headscale uses.
+//! The command tree. Value names follow the type names in the help output of cobra, the library that Headscale uses.
 
 use super::{
     addresses, apikeys, audit, auth, check, cluster, completion, console, debug, dns, generate, import, join, nodes,

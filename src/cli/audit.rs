@@ -1,4 +1,4 @@
-//! The command group `audit`: lists who changed what.
+//! The `audit` commands, which list the audit log.
 
 use super::context::Context;
 use super::error::Error;
@@ -80,7 +80,7 @@ impl Filter {
     }
 }
 
-/// Returns the time that is this long ago.
+/// Parses a duration and returns the time that long ago.
 fn ago(text: &str) -> Result<String, Error> {
     let back = duration::prometheus(text).map_err(|error| Error::said(format!("parsing duration: {error}")))?;
     let then = jiff::Timestamp::now().checked_sub(back);

@@ -1,4 +1,4 @@
-//! The command group `auth`: decides about pending logins.
+//! The `auth` commands, which approve or reject pending logins.
 
 use super::context::Context;
 use super::error::Error;

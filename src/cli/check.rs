@@ -1,5 +1,5 @@
-//! The command group `check`: checks files before they are used. Headscale 0.30 has the same
-//! commands. `configtest` is the older name of `check all`.
+//! The `check` commands, which validate files before they are used. Headscale 0.30 has the same commands. `configtest`
+//! is the older name of `check all`.
 
 use super::context::Context;
 use super::error::Error;

@@ -1,4 +1,4 @@
-//! The command group `cluster`: manages the replicas.
+//! The `cluster` commands, which manage the replicas.
 
 mod backup_status;
 mod client_access;
@@ -26,7 +26,7 @@ const CATCH_UP: Duration = Duration::from_secs(600);
 /// several times.
 const VERIFY: Duration = Duration::from_secs(120);
 
-/// The timeout for a change of the membership or the leader, which may need an election.
+/// The timeout for a membership or leadership change, which may require an election.
 const CHANGE: Duration = Duration::from_secs(30);
 
 /// Returns an error if the data directory belongs to another user: the server could not read files

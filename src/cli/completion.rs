@@ -1,4 +1,4 @@
-//! The command group `completion`: prints completion scripts for shells.
+//! The `completion` commands, which print shell completion scripts.
 
 use super::context::Context;
 use super::error::Error;

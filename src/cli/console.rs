@@ -1,4 +1,4 @@
-//! The command `console`: prints a link to the web console.
+//! The `console` command, which prints a link to the web console.
 
 use super::context::Context;
 use super::error::Error;

@@ -13,9 +13,9 @@ use serde::Serialize;
 use serde_json::json;
 use std::path::PathBuf;
 
-/// The data of one call of the program.
+/// The state of one invocation of the program.
 pub(super) struct Context<'a> {
-    /// The name by which the program was called.
+    /// The name that the program was invoked as.
     pub(super) program: String,
     pub(super) globals: Globals,
     pub(super) format: Format,
@@ -26,8 +26,7 @@ pub(super) struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Reads from the configuration which JSON format scripts expect. Only Headscale's commands
-    /// have two formats.
+    /// Reads the JSON output format from the configuration. Only Headscale's commands have two formats.
     pub(super) fn read_json_form(&mut self) {
         if matches!(self.format, Format::Json | Format::JsonLine) {
             // If the file cannot be read, the error is reported later, when the configuration is
@@ -37,7 +36,7 @@ impl Context<'_> {
         }
     }
 
-    /// Creates a client for the server in the flags, the environment or the configuration file.
+    /// Creates a client for the server given by the flags, the environment or the configuration file.
     pub(super) fn client(&self) -> Result<Client, Error> {
         let connecting =
             |error: &dyn std::fmt::Display| Error::said(format!("connecting to {}: {error}", self.program));
@@ -55,7 +54,7 @@ impl Context<'_> {
         client.map_err(|error| connecting(&error))
     }
 
-    /// Returns how a suggested command has to begin to reach the same server as this one.
+    /// Returns the prefix that a suggested command needs to reach the same server.
     pub(super) fn invocation(&self) -> String {
         let is_found = |file: &&PathBuf| {
             self.surroundings.package.as_ref().is_some_and(|package| **file == package.join("config.yaml"))
@@ -84,7 +83,7 @@ impl Context<'_> {
         self.terminal.say(line);
     }
 
-    /// Asks for a confirmation, unless `--force` is set.
+    /// Asks for confirmation, unless `--force` is set.
     pub(super) fn confirm(&mut self, question: &str) -> bool {
         self.globals.force || self.terminal.confirm(question)
     }

@@ -1,4 +1,4 @@
-//! The command group `debug`: tests a server from outside. It is hidden, as in Headscale.
+//! The `debug` commands, which test a server from the outside. They are hidden, as in Headscale.
 
 mod create_node;
 mod fleet;

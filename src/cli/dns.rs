@@ -1,4 +1,4 @@
-//! The command group `dns`.
+//! The `dns` commands.
 
 use super::client::segment;
 use super::context::Context;

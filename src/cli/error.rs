@@ -1,22 +1,22 @@
-//! The errors of commands.
+//! The CLI's error type.
 
 use super::client::{ErrorResponse, RequestError};
 use quorumscale_util::request_id::TraceId;
 
-/// The hint for users who might repeat a change.
+/// The hint shown when a failed write may still have been applied.
 const MAY_BE_DONE: &str = "it may still be done: look before you repeat it; \"cluster status\" says whether the \
                            cluster can write";
 
 /// Why a command failed. The text is printed after `Error: `.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
-    /// An error with a complete text.
+    /// A preformatted message.
     #[error("{0}")]
     Said(String),
     /// A server refused the request.
     #[error("unexpected response status: {0}")]
     Api(ErrorResponse),
-    /// Like [`Error::Api`], without the prefix that only Headscale's commands need.
+    /// Like [`Error::Api`], without the prefix that Headscale's commands print.
     #[error(transparent)]
     Rejected(ErrorResponse),
     /// A server refused a request to Tailscale's API.
@@ -28,13 +28,13 @@ pub(super) enum Error {
     /// None of several servers responded. `failures` has the URL and the error of each.
     #[error("{doing}: no server answered:{}{}", list(failures), retry_hint("\n", *may_be_done))]
     AllUnreachable { doing: &'static str, failures: Vec<(String, RequestError)>, may_be_done: bool },
-    /// The error has already been printed. Only the exit code is missing.
+    /// The error has already been printed, so only the exit code needs to be set.
     #[error("")]
     Shown,
 }
 
 impl Error {
-    /// Creates an error with a complete text.
+    /// Creates an error from a preformatted message.
     pub(super) fn said(text: impl Into<String>) -> Self {
         Self::Said(text.into())
     }

@@ -1,4 +1,4 @@
-//! Examples of commands, for their help, their manual pages and `docs/reference/commands.md`.
+//! Example commands for the help text, the man pages and `docs/reference/commands.md`.
 //!
 //! All examples succeed if they are run in this order, which `tests/e2e/documented.rs` checks.
 

@@ -1,5 +1,4 @@
-//! The command group `generate`: creates keys, secrets, manual pages and the reference without a
-//! server.
+//! The `generate` commands, which create keys, secrets, man pages and the reference docs without a server.
 
 use super::context::Context;
 use super::error::Error;

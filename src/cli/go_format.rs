@@ -1,10 +1,9 @@
-//! Formats and error messages of Go's standard library, which scripts and users know from
-//! Headscale.
+//! Formats and error messages that match Go's standard library, for compatibility with Headscale.
 
 use std::io;
 use std::num::{IntErrorKind, ParseIntError};
 
-/// Why a flag's value could not be parsed, in the words of Go's standard library.
+/// Why a flag value could not be parsed, worded as in Go's standard library.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ParseError {
     #[error("strconv.{function}: parsing {text:?}: invalid syntax")]
@@ -47,8 +46,8 @@ fn number_error(function: &'static str, text: &str, error: &ParseIntError) -> Pa
     }
 }
 
-/// Parses the values of a flag with several values. In Go, they are a line of CSV: `a,b`, or
-/// `"a","b,c"`, where two quotes within quotes stand for one.
+/// Parses a list flag. As in Go, the value is a CSV record such as `a,b` or `"a","b,c"`, where a doubled quote inside
+/// quotes is a literal quote.
 pub(super) fn strings(text: &str) -> Result<Vec<String>, ParseError> {
     let (mut values, mut rest) = (Vec::new(), Some(text).filter(|text| !text.is_empty()));
     while let Some(field) = rest {
@@ -105,7 +104,7 @@ pub(super) fn time(text: &str) -> Result<jiff::Timestamp, ParseError> {
     }
 }
 
-/// Formats a time of the API for tables. An invalid time is returned unchanged.
+/// Formats an API timestamp for tables. An invalid timestamp is returned unchanged.
 pub(super) fn table_time(text: &str) -> String {
     match text.parse::<jiff::Timestamp>() {
         Ok(time) => time.strftime("%Y-%m-%d %H:%M:%S").to_string(),

@@ -1,4 +1,4 @@
-//! Formats help texts in cobra's layout.
+//! Formats help text in cobra's layout.
 
 use super::error::Error;
 use super::examples;
@@ -21,7 +21,7 @@ fn attach_below(command: Command, path: &str, globals: &[Arg], is_root: bool) ->
     })
 }
 
-/// Returns the help of the command with this path below the root.
+/// Returns the help text for the command at `path`.
 pub(super) fn of(root: &Command, path: &[&str], program: &str) -> Result<String, Error> {
     let globals: Vec<Arg> = root.get_arguments().cloned().collect();
     let (mut command, mut full) = (root, program.to_owned());

@@ -1,4 +1,4 @@
-//! The command group `import`: imports the data of another server.
+//! The `import` commands, which import data from another server.
 
 use super::context::Context;
 use super::error::Error;
@@ -13,8 +13,8 @@ use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The timeout for the server's answer. It is longer than the server's own timeout for the import,
-/// so that the server can still report that the outcome is unknown.
+/// The timeout for the response. It is longer than the server's own timeout for the import, so that the server can
+/// still report that the outcome is unknown.
 const TIMEOUT: Duration = Duration::from_secs(60).saturating_add(import::TIMEOUT);
 
 #[derive(Debug, Args)]
@@ -55,7 +55,7 @@ struct Headscale {
     dry_run: bool,
 }
 
-/// The result in the formats of `-o`.
+/// The result, as printed with `-o`.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Outcome {

@@ -1,4 +1,4 @@
-//! The command `join`: makes this machine a replica, with the token that `cluster invite` printed.
+//! The `join` command, which makes this machine a replica using a token from `cluster invite`.
 
 use super::context::Context;
 use super::error::Error;
@@ -92,7 +92,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &Join) -> Result<(), Er
     machine::start(context, &place).await
 }
 
-/// Reports the tailnet-wide keys that were copied from the member's file, because copies can drift.
+/// Reports the tailnet-wide settings that were copied from the member's file, because copies can drift.
 fn suggest_import(context: &mut Context<'_>, shared: &str) {
     let keys = NewReplica::tailnet_wide_keys_in(shared);
     if !keys.is_empty() {
@@ -125,14 +125,14 @@ async fn resolve(token: &Token) -> Vec<SocketAddr> {
     found
 }
 
-/// Returns the members that this replica asks at its start whether its data belongs to their
-/// cluster. Their number is odd, as is usual for voters.
+/// Returns the members that this replica contacts at startup to verify that its data belongs to their cluster. The
+/// count is odd, as is usual for voters.
 fn peers(welcome: &Welcome, new: &NewReplica) -> Vec<Peer> {
     let own: IpAddr = new.address;
     let is_own = |address: &str| address.parse::<SocketAddr>().is_ok_and(|address| address.ip() == own);
     let others = welcome.members.iter().filter(|(id, address)| *id != welcome.replica && !is_own(address));
     let mut peers: Vec<Peer> = others.map(|(id, address)| Peer { id: *id, address: address.clone() }).collect();
-    // The member that answered is first.
+    // Put the member that responded first.
     peers.sort_by_key(|peer| peer.address != welcome.from);
     if peers.len().is_multiple_of(2) {
         peers.pop();

@@ -1,8 +1,8 @@
 //! Supports `cli.json_as_of`: JSON in the format of Headscale 0.29, for existing scripts.
 //!
-//! That release prints the Go structs of its protobuf messages (`gen/go/headscale/v1` at v0.29.2).
-//! They have other names, numbers for ids and register methods, times as seconds and nanoseconds,
-//! and no empty fields. Fields that 0.29 does not have are kept, with names in the same style.
+//! That release prints the Go structs of its protobuf messages (`gen/go/headscale/v1` at v0.29.2). They use different
+//! field names, encode IDs and register methods as numbers and times as seconds and nanoseconds, and omit empty fields.
+//! Fields that 0.29 does not have are kept, with names in the same style.
 
 use quorumscale_api::types::REGISTER_METHODS;
 use serde_json::{Value, json};

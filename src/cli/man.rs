@@ -1,4 +1,4 @@
-//! The command `generate man`: writes a manual page for each command.
+//! The `generate man` command, which writes a man page for each command.
 
 use super::args::Cli;
 use super::context::Context;
@@ -22,7 +22,7 @@ pub(super) fn run(context: &mut Context<'_>, man: &Man) -> Result<(), Error> {
     context.show(told, &serde_json::json!({ "directory": man.directory, "pages": count }))
 }
 
-/// Writes the pages of all visible commands as `PROGRAM-COMMAND.1`, and returns their number.
+/// Writes the pages of all visible commands as `PROGRAM-COMMAND.1`, and returns how many were written.
 fn write(directory: &Path, program: &str) -> std::io::Result<usize> {
     std::fs::create_dir_all(directory)?;
     let mut root = Cli::command().name(program.to_owned()).disable_help_subcommand(true);

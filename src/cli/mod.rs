@@ -1,18 +1,17 @@
-//! The command line: Headscale's commands, and additional ones such as `cluster`.
+//! The CLI: Headscale's commands, plus additional ones such as `cluster`.
 //!
-//! A command only communicates with a server through the REST API (`client`), by the
-//! administrators' socket or by URLs with an API key. Names, flags, columns, messages and exit
-//! codes are the same as Headscale's, because scripts depend on them, and the messages contain the
-//! name by which the program was called. Each group of commands has its own file. All of them use
+//! Commands communicate with a server only through the REST API (`client`), either over the admin socket or by URL with
+//! an API key. Names, flags, columns, messages and exit codes match Headscale's, because scripts depend on them.
+//! Messages use the name that the program was invoked as. Each command group has its own file, and all of them use
 //! `context::Context`.
 //!
-//! | file | what it has |
+//! | File | Contents |
 //! |---|---|
 //! | `args.rs`, `parse.rs`, `help.rs`, `examples.rs` | the command tree, and help and errors in cobra's format |
 //! | `context.rs`, `output.rs`, `legacy_json.rs`, `table.rs`, `yaml.rs`, `terminal.rs` | the output of commands |
-//! | `setup.rs`, `join.rs`, `machine/` | set up a replica on this machine |
+//! | `setup.rs`, `join.rs`, `machine/` | setting up a replica on this machine |
 //! | `client/` | the client for the REST API, and the choice of a server |
-//! | the others | one group of commands each |
+//! | other files | one group of commands each |
 
 mod addresses;
 mod apikeys;
@@ -65,25 +64,25 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 use terminal::Terminal;
 
-/// Why `serve` ended without a request to stop.
+/// Why `serve` exited without being asked to stop.
 pub type ServeError = Box<dyn std::error::Error + Send + Sync>;
 /// The function that runs the server. It is a function pointer, so that the commands are compiled
 /// only once and not for each caller.
 pub type Serve = fn(Config) -> LocalBoxFuture<'static, Result<(), ServeError>>;
 
-/// Runs one command with this process's arguments, environment and streams. `built` is for
-/// `version`. `serve` runs the server: it receives the configuration, and returns when the server
-/// has stopped. The exit code is 0, or 1 for every error.
+/// Runs one command with this process's arguments, environment and standard streams. `built` is reported by `version`.
+/// `serve` runs the server with the given configuration and returns when it stops. The exit code is 0 on success and 1
+/// on any error.
 pub fn run(args: impl IntoIterator<Item = OsString>, built: Built, serve: Serve) -> ExitCode {
-    // Files of the server and of the commands are only accessible to their owner (files 0600,
-    // directories 0700), including those that libraries create.
+    // Make every file that the server, the commands and their libraries create private to its owner (0600 for files,
+    // 0700 for directories).
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
     built.remember();
     let args: Vec<OsString> = args.into_iter().collect();
     ExitCode::from(execute(args, &mut Terminal::of_this_process(), Environment::of_this_process(), serve))
 }
 
-/// Does the same as [`run`], with the streams and the environment as parameters.
+/// Like [`run`], but takes the streams and the environment as parameters.
 fn execute(args: Vec<OsString>, terminal: &mut Terminal, surroundings: Environment, serve: Serve) -> u8 {
     let program = parse::program(&args);
     let format = output::Format::in_args(&args);

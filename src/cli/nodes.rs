@@ -1,4 +1,4 @@
-//! The command group `nodes`.
+//! The `nodes` commands.
 
 mod show;
 mod wireguard;

@@ -1,4 +1,4 @@
-//! The command group `oauth-clients`.
+//! The `oauth-clients` commands.
 
 use super::context::Context;
 use super::error::Error;
@@ -10,7 +10,7 @@ use quorumscale_state::Scope;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The path of OAuth clients, which also has the keys for machines.
+/// The API path for OAuth clients, which also serves auth keys.
 const KEYS: &str = "/api/v2/tailnet/-/keys";
 
 #[derive(Debug, Args)]

@@ -49,7 +49,7 @@ impl Format {
     }
 }
 
-/// Renders a payload in a format for programs. YAML ends with an empty line, as in Headscale.
+/// Renders a payload in a machine-readable format. YAML ends with an empty line, as in Headscale.
 pub(super) fn payload<T: Serialize>(format: Format, payload: &T) -> Result<String, Error> {
     let failed = |error| Error::said(format!("rendering the output: {error}"));
     match format {
@@ -59,7 +59,7 @@ pub(super) fn payload<T: Serialize>(format: Format, payload: &T) -> Result<Strin
     }
 }
 
-/// Renders an error without a newline at its end.
+/// Renders an error without a trailing newline.
 pub(super) fn error(format: Format, error: &Error) -> String {
     let mut object = serde_json::json!({ "error": error.to_string() });
     let mut text = format!("Error: {error}");

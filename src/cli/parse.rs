@@ -1,5 +1,5 @@
-//! Parses arguments in the same way as cobra: a flag's value may start with a dash, the last of
-//! several occurrences counts, `--force=false` is allowed, and errors have cobra's wording.
+//! Parses arguments in the same way as cobra: a flag's value may start with a dash, the last occurrence of a flag wins,
+//! `--force=false` is allowed, and errors have cobra's wording.
 
 use super::args::Cli;
 use super::error::Error;
@@ -12,7 +12,7 @@ use std::path::Path;
 
 /// The result of parsing the arguments.
 pub(super) enum Parsed {
-    /// The arguments request a help text.
+    /// The help text to print.
     Help(String),
     Command {
         cli: Box<Cli>,
@@ -21,10 +21,10 @@ pub(super) enum Parsed {
     },
 }
 
-/// The id of the unused arguments.
+/// The clap ID of the argument that collects unused arguments.
 const IGNORED: &str = "ignored";
 
-/// Returns the name by which the program was called.
+/// Returns the name that the program was invoked as.
 pub(super) fn program(args: &[OsString]) -> String {
     let name = args.first().and_then(|arg| Path::new(arg).file_name()).map(|name| name.to_string_lossy().into_owned());
     name.filter(|name| !name.is_empty()).unwrap_or_else(|| "quorumscale".into())
@@ -50,8 +50,8 @@ pub(super) fn parse(program: &str, args: Vec<OsString>) -> Result<Parsed, Error>
     Ok(Parsed::Command { cli: Box::new(cli), ignored })
 }
 
-/// Returns the arguments with the names of the command before its flags. Cobra accepts them in any
-/// order, as in `headscale --user alice nodes register --key KEY`.
+/// Reorders the arguments so that command names precede flags. Cobra accepts them in any order, as in
+/// `headscale --user alice nodes register --key KEY`.
 fn commands_first(root: &Command, args: Vec<OsString>) -> Vec<OsString> {
     let mut args = args.into_iter();
     let mut words: Vec<OsString> = args.next().into_iter().collect();
@@ -59,8 +59,7 @@ fn commands_first(root: &Command, args: Vec<OsString>) -> Vec<OsString> {
     while let Some(arg) = args.next() {
         let text = arg.to_string_lossy().into_owned();
         if text.starts_with('-') && text != "--" {
-            // Cobra takes the next argument as the value of a flag that it does not know at this
-            // position.
+            // Cobra treats the argument after a flag that isn't defined at this level as its value.
             let is_alone = text.contains('=') || text == "--force" || (!text.starts_with("--") && text.len() != 2);
             flags.push(arg);
             flags.extend(if is_alone { None } else { args.next() });
@@ -200,7 +199,7 @@ fn with_shorthand(command: &Command, words: &[String], long: &str) -> String {
     }
 }
 
-/// Returns the names of the command in the arguments, up to the first word that is not a command.
+/// Returns the command path from the arguments, up to the first word that isn't a command.
 fn path<'a>(command: &'a Command, words: &[String]) -> Vec<&'a str> {
     let (mut here, mut path) = (command, Vec::new());
     let mut words = words.iter();
@@ -232,7 +231,7 @@ fn flag_of_no_group<'a>(root: &Command, words: &'a [String]) -> Option<&'a str> 
     None
 }
 
-/// Returns whether the command has the flag in a word such as `-o`, `-ojson`, `--output` or
+/// Returns whether the command defines the flag in `word`, which may have a form such as `-o`, `-ojson`, `--output` or
 /// `--output=json`.
 fn has_flag(command: &Command, word: &str) -> bool {
     let is_flag = |arg: &Arg| match word.strip_prefix("--") {

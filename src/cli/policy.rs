@@ -1,4 +1,4 @@
-//! `policy`.
+//! The `policy` commands.
 
 mod explain;
 mod history;
@@ -84,7 +84,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Get(bypass) => {
             bypass.warn(context);
             let answer: Policy = context.client()?.get("getting policy", "/api/v1/policy").await?;
-            // As it is, in every format: it is a document of its own.
+            // The policy is already a document, so print it verbatim in every output format.
             context.terminal.print(&(answer.policy + "\n"))
         }
         Command::Set(args) => {
@@ -111,7 +111,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 }
 
 impl Bypass {
-    /// The cluster can do all that the flag is for, and only it can.
+    /// Warns that the bypass flags have no effect, because the policy is only accessible through the cluster.
     fn warn(&self, context: &mut Context<'_>) {
         let flag =
             match (self.bypass_server_and_access_database_directly, self.bypass_grpc_and_access_database_directly) {
@@ -130,7 +130,7 @@ impl File {
     }
 }
 
-/// One change a line.
+/// Formats the access changes, one per line.
 fn access_changes(found: &PolicyComparison) -> String {
     let mut text: String = found.changes.iter().map(|change| format!("{}\n", change.text)).collect();
     if found.changes.is_empty() && found.complete {

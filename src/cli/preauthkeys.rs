@@ -1,4 +1,4 @@
-//! The command group `preauthkeys`.
+//! The `preauthkeys` commands.
 
 use super::context::Context;
 use super::error::Error;
@@ -143,7 +143,7 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
         (_, Ok(id)) => body["user"] = id.to_string().into(),
         (name, Err(_)) => body["user"] = users::named(&client, name).await?.id.into(),
     }
-    // Older servers refuse properties that they do not know.
+    // Older servers reject unknown fields.
     if args.preapproved {
         body["preapproved"] = true.into();
     }
@@ -158,7 +158,7 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
     context.show(key.key.clone(), key)
 }
 
-/// Returns the time after this duration.
+/// Parses a duration and returns the time that far in the future.
 pub(super) fn from_now(text: &str) -> Result<String, Error> {
     let ahead = duration::prometheus(text).map_err(|error| Error::said(format!("parsing duration: {error}")))?;
     let then = jiff::Timestamp::now().checked_add(ahead);

@@ -1,5 +1,4 @@
-//! The command `generate reference`: writes the pages of `docs/reference` from the definitions in
-//! the program.
+//! The `generate reference` command, which generates the pages in `docs/reference` from the program's definitions.
 
 use super::context::Context;
 use super::error::Error;

@@ -49,8 +49,8 @@ fn json_line(note: &Notice) -> String {
     }
 }
 
-/// Checks the configuration and the files in it, as the server does before it starts. Warnings are
-/// printed, but do not fail.
+/// Checks the configuration and the files it references, as the server does at startup. Warnings are printed but don't
+/// cause a failure.
 pub(super) async fn configtest(context: &mut Context<'_>) -> Result<(), Error> {
     let config = check::load(context)?;
     let files = check_files(&config).await;
@@ -72,9 +72,8 @@ pub(super) async fn health(context: &mut Context<'_>) -> Result<(), Error> {
     context.show("", &answer)
 }
 
-/// Prints the version. Scripts that call the program as `headscale` may expect a release of
-/// Headscale, such as `v0.29.2`, to know which features exist. For them the output starts with one,
-/// like that of `/version`.
+/// Prints the version. Scripts that invoke the program as `headscale` may detect features from a Headscale version such
+/// as `v0.29.2`, so in that case the output starts with one, as `/version` does.
 pub(super) fn version(context: &mut Context<'_>) -> Result<(), Error> {
     let mut version = VersionInfo::current();
     if context.program == "headscale" {

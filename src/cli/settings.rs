@@ -1,4 +1,4 @@
-//! The command group `settings`.
+//! The `settings` commands.
 
 use super::client::Client;
 use super::context::Context;
@@ -16,9 +16,9 @@ use std::time::Duration;
 const PATH: &str = "/api/v1/settings";
 /// A change also waits for a new identity provider to respond.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
-/// The most characters of a value that a table shows.
+/// The maximum number of characters of a value shown in a table.
 const MAX_CELL: usize = 60;
-/// More input than the API accepts.
+/// The maximum input size. It is deliberately larger than the API's limit.
 const MAX_INPUT: u64 = 2 << 20;
 
 #[derive(Debug, Args)]
@@ -71,7 +71,7 @@ enum Command {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
-    // Only Headscale's commands need its prefix "unexpected response status".
+    // Only Headscale-compatible commands need the "unexpected response status" prefix.
     perform(context, group.command).await.map_err(|error| match error {
         Error::Api(response) => Error::Rejected(response),
         other => other,
@@ -94,7 +94,7 @@ async fn perform(context: &mut Context<'_>, command: Command) -> Result<(), Erro
     }
 }
 
-/// Returns the current settings or, without a quorum, those that the replica has.
+/// Returns the current settings, or the replica's local copy if there is no quorum.
 async fn fetch(context: &mut Context<'_>) -> Result<SettingList, Error> {
     const DOING: &str = "reading the settings";
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
@@ -158,7 +158,7 @@ async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result
     Ok(())
 }
 
-/// Returns a question for each change that would disrupt existing nodes.
+/// Returns a confirmation prompt for each change that would disrupt existing nodes.
 async fn disruptions(client: &Client, values: &Map<String, Value>) -> Result<Vec<String>, Error> {
     let mut questions = Vec::new();
     if values.contains_key("dns.base_domain") {

@@ -1,4 +1,4 @@
-//! The command `setup`: creates the first replica of a cluster, empty or from a backup.
+//! The `setup` command, which creates the first replica of a cluster, either empty or from a backup.
 
 mod entry_point;
 mod inherit;
@@ -17,8 +17,8 @@ use source::{OpenedBackup, RestoreArgs};
 use std::io::ErrorKind;
 use std::net::{IpAddr, TcpListener};
 
-/// An address for documentation (RFC 5737) to which no packet is sent. The routing table shows
-/// which of this machine's addresses would be used for it.
+/// A documentation address (RFC 5737), used only to look up this machine's outbound address in the routing table. No
+/// packet is sent to it.
 const OUTSIDE: ([u8; 4], u16) = ([192, 0, 2, 1], 9);
 
 #[derive(Debug, clap::Args)]
@@ -116,7 +116,7 @@ fn create(
     Ok(entry)
 }
 
-/// Prepares a cluster of one from a backup that has been verified.
+/// Prepares a single-replica cluster from a verified backup.
 async fn restore(
     context: &mut Context<'_>,
     place: &Place,
@@ -181,8 +181,7 @@ fn write_config(context: &mut Context<'_>, place: &Place, new: &NewReplica) -> R
     Ok(config)
 }
 
-/// Returns the configuration of existing data, which the new replica continues to use under the
-/// same number.
+/// Returns the configuration for existing data, which the new replica keeps using under the same ID.
 fn known_replica(context: &Context<'_>, place: &Place) -> Option<Config> {
     let loaded =
         place.has_data().then(|| quorumscale_config::load(Some(&place.config), &context.surroundings).ok())??;

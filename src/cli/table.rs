@@ -1,8 +1,8 @@
-//! Formats tables like Headscale's commands: columns are padded to their widest cell and separated
-//! by ` | `, and a cell with several values uses several lines.
+//! Formats tables like Headscale's commands: columns are padded to their widest cell and separated by ` | `, and a cell
+//! with several values uses several lines.
 //!
-//! Clients and users choose some of the texts, such as names and descriptions. Therefore a text
-//! cannot leave its line or column, and escape sequences are removed.
+//! Some values, such as names and descriptions, are untrusted. They are sanitized so that they can't break out of their
+//! line or column, or inject escape sequences.
 
 use unicode_width::UnicodeWidthStr;
 
@@ -12,14 +12,14 @@ pub(super) struct Table {
     rows: Vec<Vec<Cell>>,
 }
 
-/// A cell with one value, or with several values below each other.
+/// A cell with one value, or several on separate lines.
 #[derive(Clone, Debug)]
 pub(super) struct Cell {
     lines: Vec<String>,
     colour: Option<Colour>,
 }
 
-/// The colours on terminals that support them.
+/// The colors used on terminals that support them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Colour {
     Red,
@@ -87,20 +87,19 @@ impl Table {
     }
 }
 
-/// Pads a text with spaces. Rust's formatting cannot be used for this, because it counts
-/// characters, and a terminal shows some of them in two columns and others in none.
+/// Pads text to a display width. Rust's formatting counts characters, but a terminal renders some characters two
+/// columns wide and others with no width.
 fn padded(text: &str, columns: usize) -> String {
     text.to_owned() + &" ".repeat(columns.saturating_sub(text.width()))
 }
 
-/// Replaces characters that control a terminal: control characters, and those that change the text
-/// direction.
+/// Replaces control characters and bidirectional formatting characters, which could manipulate the terminal.
 fn harmless(text: &str) -> String {
     let is_obeyed = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     text.replace(is_obeyed, "\u{fffd}")
 }
 
-/// Returns a text in a colour, if there is one.
+/// Applies a color to the text, if one is given.
 pub(super) fn paint(text: &str, colour: Option<Colour>) -> String {
     let code = match colour {
         None => return text.into(),

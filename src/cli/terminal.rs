@@ -3,20 +3,19 @@
 use super::error::Error;
 use std::io::{BufRead, ErrorKind, IsTerminal, Write};
 
-/// The streams for questions and output.
+/// The streams for prompts and output.
 pub(super) struct Terminal {
     pub(super) input: Box<dyn BufRead>,
     pub(super) out: Box<dyn Write>,
     pub(super) err: Box<dyn Write>,
-    /// Whether `out` supports colours.
+    /// Whether `out` supports colors.
     pub(super) colour: bool,
-    /// Whether a user can answer questions that need a text.
+    /// Whether a user is present to respond to text prompts.
     pub(super) is_attended: bool,
 }
 
 impl Terminal {
-    /// Returns the streams of this process. Colours are used on terminals, unless `NO_COLOR` is
-    /// set.
+    /// Returns the streams of this process. Colors are used on terminals, unless `NO_COLOR` is set.
     pub(super) fn of_this_process() -> Self {
         let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         Self {
@@ -28,7 +27,7 @@ impl Terminal {
         }
     }
 
-    /// Prints a text, which contains its own newlines. A closed pipe is not an error.
+    /// Prints text without adding a newline. A closed pipe is not an error.
     pub(super) fn print(&mut self, text: &str) -> Result<(), Error> {
         match self.out.write_all(text.as_bytes()).and_then(|()| self.out.flush()) {
             Err(error) if error.kind() != ErrorKind::BrokenPipe => {
@@ -43,8 +42,7 @@ impl Terminal {
         let _ = writeln!(self.err, "{line}");
     }
 
-    /// Asks for a text, which may be empty. Returns `None` if the command does not run
-    /// interactively.
+    /// Prompts for a line of text, which may be empty. Returns `None` if the session isn't interactive.
     pub(super) fn ask(&mut self, question: &str) -> Option<String> {
         if !self.is_attended {
             return None;
@@ -54,7 +52,7 @@ impl Terminal {
         self.input.read_line(&mut answer).ok().map(|_| answer.trim().to_owned())
     }
 
-    /// Asks a yes/no question. Any other answer means no.
+    /// Asks a yes/no question. Anything other than yes counts as no.
     pub(super) fn confirm(&mut self, question: &str) -> bool {
         let _ = write!(self.err, "{question} [y/n] ").and_then(|()| self.err.flush());
         let mut answer = String::new();

@@ -1,4 +1,4 @@
-//! The command group `users`.
+//! The `users` commands.
 
 use super::client::{Client, segment};
 use super::context::Context;
@@ -189,7 +189,7 @@ async fn disable(context: &mut Context<'_>, which: &Which) -> Result<(), Error> 
     let answer: One = client.post("disabling user", &format!("/api/v1/user/{id}/disable"), &json!({})).await?;
     let program = context.invocation();
     let mut text = format!("User {name} is disabled. To undo this, run \"{program} users enable --identifier {id}\".");
-    // Only the label connects these keys to the user, and scripts may depend on them.
+    // These keys are linked to the user only by their label, and scripts may depend on them.
     let is_labeled =
         |key: &ApiKey| key.user.is_none() && !key.owner.is_empty() && [&name, &email].contains(&&key.owner);
     let is_valid = |key: &ApiKey| {
@@ -262,15 +262,15 @@ pub(super) async fn named(client: &Client, name: &str) -> Result<User, Error> {
     the_one(client, &Which { identifier: -1, name: name.into() }).await
 }
 
-/// Returns the user that the arguments identify. Headscale has the same error message for no user
-/// and for several users. Here it also says which of the two it is.
+/// Returns the user that the arguments identify. Headscale uses one error message for both no match and several
+/// matches, so a note is appended when there is no match.
 async fn the_one(client: &Client, which: &Which) -> Result<User, Error> {
     const AMBIGUOUS: &str = "multiple users match query, specify an ID";
     let name = which.name.as_str();
     let query = match (which.identifier, name) {
         (id @ 1.., _) => format!("?id={id}"),
-        // A script that found no id may pass 0, for which the API returns all users. If there is
-        // only one, it would be used by mistake.
+        // A script whose ID lookup failed may pass 0, for which the API returns all users. If there were only one user,
+        // it would be selected by mistake.
         (0, "") => return Err(Error::said("there is no user with the id 0")),
         (_, "") => return Err(Error::said("--name or --identifier flag is required")),
         (_, name) => format!("?name={}", segment(name)),

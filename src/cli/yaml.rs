@@ -1,9 +1,9 @@
-//! Renders YAML like Headscale's commands, because scripts parse it: keys are in lower case, and
-//! the layout is that of Go's yaml.v3.
+//! Renders YAML like Headscale's CLI, because scripts parse it: keys are lowercase, and the layout matches Go's
+//! yaml.v3.
 
 use serde_json::Value;
 
-/// Renders a value, with a newline at its end.
+/// Renders a value with a trailing newline.
 pub(super) fn render(value: &Value) -> String {
     let mut text = String::new();
     match value {
@@ -79,7 +79,7 @@ fn inline(value: &Value) -> String {
     }
 }
 
-/// Renders a text, with quotes if it would be parsed as another type.
+/// Renders a string, quoting it if it would otherwise parse as another type.
 fn string(text: &str) -> String {
     if is_time(text) {
         return text.into();
@@ -94,7 +94,7 @@ fn string(text: &str) -> String {
     text.into()
 }
 
-/// Returns whether a text is a time. yaml.v3 does not quote them.
+/// Returns whether a string is a timestamp, which yaml.v3 doesn't quote.
 fn is_time(text: &str) -> bool {
     text.len() >= 20 && text.as_bytes()[10] == b'T' && text.parse::<jiff::Timestamp>().is_ok()
 }

@@ -1,4 +1,4 @@
-//! Connections to a server, by the administrators' socket, TCP or TLS.
+//! Connects to a server over the admin socket, TCP or TLS.
 
 use super::error::RequestError;
 use super::url::Url;
@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::Instant;
 
-/// The first and the longest pause between attempts to connect to the socket.
+/// The initial and maximum delay between attempts to connect to the socket.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// The timeout for a connection if there are other servers to try.
@@ -60,7 +60,7 @@ impl Connector {
         }
     }
 
-    /// Connects to a server. The timeout is short if there are `others`.
+    /// Connects to a server. Uses a short timeout if there are `others` to try.
     pub(super) async fn server(&self, url: &Url, others: bool) -> Result<AnyStream, RequestError> {
         let connecting = TcpStream::connect((url.host.as_str(), url.port));
         let connected = match others {

@@ -1,4 +1,4 @@
-//! Downloads responses of any size as a stream.
+//! Streams responses of any size.
 
 use super::{ApiRequest, Client, ErrorResponse, NoResponse, RequestError, Response, Target, is_elsewhere, url};
 use crate::cli::client::connect::AnyStream;
@@ -43,8 +43,8 @@ impl Drop for Download {
 }
 
 impl Client {
-    /// Starts to download secret data, by the socket or by connections that nobody else can read.
-    /// With several servers, uses the first one that answers.
+    /// Starts downloading secret data, which requires the socket or a private connection. With several servers, uses
+    /// the first one that responds.
     pub(in crate::cli) async fn download(&self, doing: &'static str, path: &str) -> Result<Download, Error> {
         let ask =
             ApiRequest { doing, method: Method::GET, path, body: None, idempotency_key: None, timeout: self.timeout };
@@ -86,7 +86,7 @@ impl Client {
         tokio::time::timeout(self.timeout, work).await.unwrap_or(Err(RequestError::Timeout))
     }
 
-    /// Returns the start of a successful response, or a complete error response.
+    /// Returns the head of a successful response, or a complete error response.
     async fn begin(
         &self,
         stream: AnyStream,

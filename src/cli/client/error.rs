@@ -1,4 +1,4 @@
-//! The ways in which a request to a server fails.
+//! Errors from requests to a server.
 
 use super::Response;
 use quorumscale_api::types::{Problem, ProblemDetail};

@@ -1,9 +1,8 @@
-//! The client for the REST API.
+//! The REST API client.
 //!
-//! It uses the server at the administrators' socket, or the first server that answers in a list of
-//! URLs. When a connection fails, a server takes too long, or a gateway returns 502, 503 or 504,
-//! the next server gets the same request. A request that changes something has the same
-//! `Idempotency-Key` for each server, so that the change is made only once.
+//! It connects to the admin socket, or to the first responsive server in a list of URLs. If a connection fails, a
+//! server times out, or a gateway returns 502, 503 or 504, the request is retried on the next server. Retries of a
+//! write reuse the same `Idempotency-Key`, so the change is applied only once.
 
 mod connect;
 mod download;
@@ -29,7 +28,7 @@ pub(super) use url::segment;
 /// The size limit of a response, enough for about 50,000 nodes in JSON.
 const MAX_ANSWER: usize = 64 << 20;
 
-/// The pause before all servers are tried again.
+/// The delay before retrying the list of servers.
 const BETWEEN_ROUNDS: Duration = Duration::from_millis(250);
 
 /// Sends requests to servers.
@@ -71,8 +70,7 @@ struct NoResponse {
 }
 
 impl Client {
-    /// Creates a client according to the configuration. `roots` is a file with certificates that
-    /// are trusted in addition to the usual ones.
+    /// Creates a client from the configuration. `roots` is a file of additional trusted root certificates.
     pub(super) fn new(program: &str, socket: PathBuf, cli: &CliConfig, roots: Option<&Path>) -> Result<Self, Error> {
         let connector = Connector::new(program, cli.insecure, roots);
         if cli.address.is_empty() {
@@ -89,7 +87,7 @@ impl Client {
         Ok(Self { target: Target::Servers { urls, authorization }, connector, timeout: cli.timeout })
     }
 
-    /// Increases the timeout to this duration, if it is shorter.
+    /// Raises the timeout to at least this duration.
     pub(super) fn with_min_timeout(mut self, at_least: Duration) -> Self {
         self.timeout = self.timeout.max(at_least);
         self
@@ -177,15 +175,15 @@ impl Client {
             let request = ask.request("local", ask.path, None).map_err(|why| failed(NoResponse::harmless(why)))?;
             exchange(stream, request).await.map_err(failed)
         };
-        // The connection itself has the same timeout, and a better error message.
+        // Let the connection's own timeout fire first, because it has a better error message.
         let time_limit = ask.timeout + Duration::from_millis(100);
         tokio::time::timeout(time_limit, whole)
             .await
             .unwrap_or_else(|_| Err(failed(NoResponse::after(RequestError::Timeout))))
     }
 
-    /// Tries each server in turn until one answers. Repeats this until the timeout, because the
-    /// cluster may be about to elect a leader.
+    /// Tries each server in turn until one responds. Keeps retrying until the timeout, because the cluster may be
+    /// electing a leader.
     async fn ask_servers(
         &self,
         urls: &[url::Url],
@@ -274,7 +272,7 @@ impl ApiRequest<'_> {
         Error::AllUnreachable { doing: self.doing, failures, may_be_done }
     }
 
-    /// Returns whether the request was a change that the server may have made.
+    /// Returns whether the request was a write that the server may have applied.
     fn may_be_done(&self, silence: &NoResponse) -> bool {
         self.method != Method::GET && silence.may_act
     }
@@ -304,7 +302,7 @@ async fn exchange(stream: AnyStream, request: Request<Full<Bytes>>) -> Result<Re
     Ok(Response { status: head.status, headers: head.headers, body })
 }
 
-/// Returns whether another server, or the same one later, may give a better response.
+/// Returns whether the request is worth retrying, on another server or later.
 fn is_elsewhere(status: StatusCode) -> bool {
     matches!(status, StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT)
 }

@@ -7,14 +7,14 @@ use std::num::NonZeroU16;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Url {
     pub(super) https: bool,
-    /// The name or the address, without brackets.
+    /// The hostname or IP address, without brackets.
     pub(super) host: String,
     pub(super) port: u16,
     /// The host and port as in the `Host` header.
     pub(super) authority: String,
     /// The prefix of every path. It is empty or starts with a slash.
     prefix: String,
-    /// The complete URL, without a slash at its end.
+    /// The full URL, without a trailing slash.
     pub(super) base: String,
 }
 
@@ -59,7 +59,7 @@ impl Url {
     }
 }
 
-/// Escapes a text as one segment of a path, or as a value in a query.
+/// Escapes a string for use as a path segment or query value.
 pub(in crate::cli) fn segment(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -68,7 +68,7 @@ pub(in crate::cli) fn segment(text: &str) -> String {
             other => escaped += &format!("%{other:02X}"),
         }
     }
-    // A segment that only has dots would be taken for a relative path.
+    // A segment of only dots would be interpreted as a relative path.
     if !escaped.is_empty() && escaped.bytes().all(|b| b == b'.') { escaped.replace('.', "%2E") } else { escaped }
 }
 

@@ -11,7 +11,7 @@ pub(super) fn last_backup(backup: &BackupStatus) -> String {
             false => "Last backup: unknown while backups fail; earlier ones may still exist".into(),
         };
     };
-    // For longer times, minutes are precise enough.
+    // Round longer ages to minutes.
     let unit = if last.age_seconds < 3600 { 1 } else { 60 };
     let age = display_prometheus(Duration::from_secs(last.age_seconds / unit * unit));
     match last.path.starts_with("s3://") {

@@ -1,5 +1,5 @@
-//! Reads the passphrase or the key file for a snapshot. Neither is ever given as an argument, where
-//! other users could see it.
+//! Reads the passphrase or key file for a backup. The secret is never passed as an argument, where other users could
+//! see it.
 
 use crate::cli::context::Context;
 use crate::cli::error::Error;
@@ -12,8 +12,7 @@ use std::path::{Path, PathBuf};
 /// The environment variable with the passphrase.
 const VARIABLE: &str = "QUORUMSCALE_SNAPSHOT_PASSPHRASE";
 
-/// The shortest passphrase for a new file. Shorter ones can be guessed, even though each attempt is
-/// expensive.
+/// The minimum passphrase length for a new file. Shorter ones can be brute-forced even though each guess is expensive.
 const SHORTEST: usize = 8;
 
 #[derive(Debug, Args)]

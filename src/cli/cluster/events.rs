@@ -1,4 +1,4 @@
-//! The command `cluster events`: lists the history of the cluster.
+//! The `cluster events` command, which lists the cluster's history.
 
 use crate::cli::context::Context;
 use crate::cli::error::Error;
@@ -23,7 +23,7 @@ pub(super) async fn list(context: &mut Context<'_>, args: &Events) -> Result<(),
     context.show(text.trim_end_matches('\n'), &list)
 }
 
-/// Returns the faults that are not over, followed by the table.
+/// Renders the ongoing faults, followed by the table of events.
 fn render(list: &ClusterEventList, colour: bool) -> String {
     let mut lines: Vec<String> = list.faults.iter().map(fault).collect();
     lines.extend(list.stale_since.as_ref().map(|time| {

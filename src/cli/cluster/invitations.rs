@@ -1,4 +1,4 @@
-//! The command `cluster invite`, which prints a command for a new machine.
+//! The `cluster invite` command, which prints the command to run on a new machine.
 
 use super::super::context::Context;
 use super::super::error::Error;

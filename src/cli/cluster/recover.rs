@@ -1,5 +1,5 @@
-//! The command `cluster recover`: creates a new cluster from a surviving replica when the majority
-//! is lost for good.
+//! The `cluster recover` command, which creates a new cluster from a surviving replica after the majority is
+//! permanently lost.
 
 use super::{ask_status, refuse_other_user, show};
 use crate::cli::context::Context;

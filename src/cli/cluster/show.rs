@@ -58,9 +58,9 @@ fn headline(status: &ClusterStatus) -> (String, Colour) {
     (format!("{word}: {well} of {total} {replicas}, leader {leader}, {tolerates}"), shade)
 }
 
-/// Returns whether the cluster can write. The replica that answers needs some seconds to notice
-/// that the quorum is lost, so this also checks whether a majority of the voters answers. A replica
-/// that serves no clients still stores writes, and counts.
+/// Returns whether the cluster can accept writes. The responding replica takes a few seconds to notice a lost quorum,
+/// so this also checks that a majority of the voters is reachable. A replica that serves no clients still stores
+/// writes, so it counts.
 pub(super) fn can_write(status: &ClusterStatus) -> bool {
     let voters = status.members.iter().filter(|member| votes(member));
     let (storing, ill): (Vec<_>, Vec<_>) = voters.partition(|member| member.healthy || is_cut_off(member));
@@ -69,7 +69,7 @@ pub(super) fn can_write(status: &ClusterStatus) -> bool {
 
 fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {
     if status.outside.is_some() {
-        // The headline already has the next step.
+        // The headline already includes the next step.
         return Vec::new();
     }
     if let Some(reason) = &status.writes_refused {
@@ -213,7 +213,7 @@ fn is_well(member: &MemberStatus) -> bool {
     member.healthy && member.problems.is_empty()
 }
 
-/// Returns whether the replica answers and follows its leader, but serves no clients.
+/// Returns whether the replica responds and follows its leader, but serves no clients.
 fn is_cut_off(member: &MemberStatus) -> bool {
     member.problems.iter().any(|problem| problem.kind.serves_nobody())
 }

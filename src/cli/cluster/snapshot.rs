@@ -1,5 +1,5 @@
-//! The command group `cluster snapshot`: saves a snapshot of a running cluster, inspects it, or
-//! restores it as a new cluster.
+//! The `cluster snapshot` commands, which save a backup of a running cluster, inspect it, or restore it as a new
+//! cluster.
 
 use super::encryption::EncryptionArgs;
 use crate::cli::context::Context;
@@ -13,7 +13,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-/// The timeout for the next part from a server, which may be busy or have a slow disk.
+/// The timeout for each chunk. The server may be busy or have a slow disk.
 const NEXT_PART: Duration = Duration::from_secs(60);
 
 /// How often the progress is printed.

@@ -1,4 +1,4 @@
-//! The command `debug create-node`: creates a pending login for tests.
+//! The `debug create-node` command, which creates a pending login for tests.
 
 use crate::cli::context::Context;
 use crate::cli::error::Error;

@@ -9,7 +9,8 @@ use quorumscale_swarm::fleet::{self, FleetOwner};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Sets the fleet's policy, and creates its users and a key for each owner. Returns these keys, and the one of each node.
+/// Sets the fleet's policy, and creates its users and a key for each owner. Returns the created keys and the key to use
+/// for each node.
 pub(super) async fn prepare(client: &Client, nodes: usize) -> Result<(Vec<OwnKey>, AuthKeys), Error> {
     let status: Value = client.get("reading the cluster's status", "/api/v1/cluster").await?;
     if status["nodes"] != 0 {

@@ -1,4 +1,4 @@
-//! The command `debug swarm`: measures how many clients a cluster can serve.
+//! The `debug swarm` command, which measures how many clients a cluster can serve.
 
 use super::fleet;
 use super::table::table;
@@ -15,7 +15,6 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// The limit for the number of nodes.
 const MAX_NODES: u64 = 500_000;
 /// How many keys are created at the same time.
 pub(super) const KEYS_AT_ONCE: usize = 32;
@@ -167,7 +166,7 @@ fn bounded(flag: &str, value: u64, most: u64) -> Result<usize, Error> {
     }
 }
 
-/// Returns the servers. Checks that each of them answers, and may be used for a load test.
+/// Returns the servers, after checking that each one responds and may be load tested.
 async fn servers(args: &Swarm) -> Result<Vec<Server>, Error> {
     let said = |error: quorumscale_swarm::UnfitServer| Error::said(error.to_string());
     let mut servers = Vec::new();

@@ -11,8 +11,8 @@ use std::path::Path;
 const DIRECTORY: &str = "/etc/systemd/system/quorumscale.service.d";
 const DROP_IN: &str = include_str!("../../../packaging/systemd/virtual-ip.conf");
 
-/// Installs the drop-in, which takes effect when the service starts. Without a service, tells the user what the
-/// server needs unless it will run as root.
+/// Installs the drop-in, which takes effect when the service starts. Without a service, prints the capabilities that
+/// the server needs, unless it will run as root.
 pub(in crate::cli) fn allow_virtual_ip(context: &mut Context<'_>, place: &Place) -> Result<(), Error> {
     if !has_service(place) {
         if !rustix::process::geteuid().is_root() || place.server_user().is_some() {

@@ -12,10 +12,10 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, chown, lchown};
 use std::path::{Path, PathBuf};
 
-/// The configuration file in the package, which may be replaced.
+/// The packaged example configuration, which is safe to overwrite.
 const EXAMPLE: &str = include_str!("../../../packaging/deb/config.yaml");
 
-/// The length limit of a socket's path in the kernel, without the final zero byte.
+/// The kernel's limit on the length of a socket path, excluding the trailing NUL.
 const MAX_SOCKET_PATH: usize = 107;
 
 /// The paths of a replica's files.
@@ -72,7 +72,7 @@ impl Place {
         Ok(())
     }
 
-    /// Returns what another server or an earlier attempt has left here, one line each.
+    /// Describes the files left by another server or an earlier attempt, one per line.
     pub(in crate::cli) fn occupied(&self) -> Vec<String> {
         let mut found = Vec::new();
         if fs::read_to_string(&self.config).is_ok_and(|text| text != EXAMPLE) {
@@ -152,13 +152,13 @@ impl Place {
         self.write(&self.data_dir.join(INITIAL_SETTINGS), &json, 0o600, self.server_user())
     }
 
-    /// Gives the files that root created in the data directory to the server's user.
+    /// Transfers ownership of the files that root created in the data directory to the server's user.
     pub(in crate::cli) fn hand_over_data(&self) -> Result<(), Error> {
         let Some(owner) = self.server_user() else { return Ok(()) };
         chown_contents(&self.data_dir, owner).map_err(|error| failed(&self.data_dir, &error))
     }
 
-    /// Replaces a file, and syncs it to the disk.
+    /// Replaces a file and syncs it to disk.
     fn write(&self, path: &Path, text: &str, mode: u32, owner: Option<(u32, u32)>) -> Result<(), Error> {
         let mut unfinished = path.as_os_str().to_owned();
         unfinished.push(".tmp");

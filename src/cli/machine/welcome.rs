@@ -9,11 +9,11 @@ use quorumscale_settings::INITIAL_SETTINGS;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// How often the server is asked for its status.
+/// How often the server's status is polled.
 const INTERVAL: Duration = Duration::from_millis(300);
 /// How often the progress is printed.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
-/// The timeout for the server to answer at its socket.
+/// How long to wait for the server to respond on its socket.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the replica may wait to be added before an explanation is printed.
 const HINT_DELAY: Duration = Duration::from_secs(30);
@@ -22,12 +22,12 @@ const REPLACE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a new voter waits for the initial settings, the virtual IP and the other replicas.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// How far a new replica is.
+/// The progress of a new replica.
 #[derive(Debug, PartialEq, Eq)]
 enum Stage {
     /// No leader has added the replica.
     Waiting,
-    /// The replica has copied the first number of log entries. The second one is the total.
+    /// The number of log entries copied so far, and the total.
     Copying(u64, u64),
     /// The replica is a voter, but the cluster has no leader.
     Electing,
@@ -76,7 +76,7 @@ async fn finish(
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     loop {
         let was_settled = is_settled(&status) && !config.data_dir.join(INITIAL_SETTINGS).exists();
-        // The report on client access follows the settings, so it is read once more.
+        // The client access report depends on the settings, so fetch it again.
         status = refresh(client, status).await;
         if was_settled && is_settled(&status) || Instant::now() > deadline {
             break;
@@ -101,7 +101,7 @@ async fn finish(
 async fn await_replacement(context: &mut Context<'_>, client: &Client, mut status: ClusterStatus) -> ClusterStatus {
     let deadline = Instant::now() + REPLACE_TIMEOUT;
     let replaced = loop {
-        // A change of the leader can make the request fail.
+        // A leader change can make the request fail.
         match client.get::<InvitationList>("listing invitations", "/api/v1/cluster/invitation").await {
             Ok(list) => {
                 let mut own = list.invitations.into_iter().filter(|found| found.replica == Some(status.answered_by));

@@ -25,7 +25,7 @@ pub(super) fn nodes(nodes: &[Node], now: Timestamp) -> Table {
     ]);
     for node in nodes {
         let expiry = node.expiry.as_deref().and_then(|expiry| expiry.parse::<Timestamp>().ok());
-        // Times before 1970 stand for no expiry.
+        // A time at or before the Unix epoch means no expiry.
         let expiry = expiry.filter(|expiry| *expiry > Timestamp::UNIX_EPOCH);
         let expired = expiry.is_some_and(|expiry| expiry < now);
         let expiry_text = expiry.map_or_else(|| "N/A".into(), |expiry| go_format::table_time(&expiry.to_string()));

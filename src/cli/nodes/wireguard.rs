@@ -1,4 +1,4 @@
-//! `nodes add-wireguard`.
+//! The `nodes add-wireguard` command.
 
 use super::Many;
 use crate::cli::context::Context;
@@ -106,7 +106,7 @@ fn read(path: &Path) -> Result<Vec<Map<String, Value>>, PeerFileError> {
         .map_err(|error| PeerFileError::Syntax(Box::new(error)))
 }
 
-/// Lays an entry of the file over the flags. Its fields may be named as in the API or as the flags.
+/// Overlays an entry from the file on the flag values. Fields may use either the API names or the flag names.
 fn merge(mut peer: Value, entry: Map<String, Value>) -> Value {
     for (name, value) in entry.into_iter().filter(|(_, value)| !value.is_null()) {
         let plain = name.replace(['-', '_'], "");

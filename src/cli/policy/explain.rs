@@ -1,4 +1,4 @@
-//! `policy test` and `policy explain`.
+//! The `policy test` and `policy explain` commands.
 
 use super::super::context::Context;
 use super::super::error::Error;
@@ -12,7 +12,7 @@ use quorumscale_policy::explain::{
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
-/// Longer rules are cut where people read them; JSON has them whole.
+/// Longer rules are truncated in text output. JSON output includes them in full.
 const SHOWN_LINES: usize = 12;
 
 #[derive(Debug, Args)]
@@ -34,7 +34,7 @@ pub(super) struct Question {
     file: Option<PathBuf>,
 }
 
-/// Fails when a test does.
+/// Runs the policy's tests, and returns an error if any of them fails.
 pub(super) async fn test(context: &mut Context<'_>, tested: Tested) -> Result<(), Error> {
     let body = with_policy(json!({}), tested.file)?;
     let trials: Trials = context.client()?.post("testing policy", "/api/v1/policy/test", &body).await?;
@@ -251,7 +251,7 @@ fn head(place: &Place) -> String {
     format!("{} (line {}, column {})", place.name, place.line, place.column)
 }
 
-/// The rule's place, and its text below.
+/// Formats a rule's location, followed by its text.
 fn place(place: &Place) -> String {
     let lines: Vec<&str> = place.text.lines().collect();
     let shown = lines.iter().take(SHOWN_LINES).map(|line| format!("    {}\n", line.trim_end()));

@@ -1,4 +1,4 @@
-//! `policy history`, `policy diff`, `policy rollback`.
+//! The `policy history`, `policy diff` and `policy rollback` commands.
 
 use super::super::context::Context;
 use super::super::error::Error;
@@ -23,7 +23,7 @@ pub(super) struct Versions {
     to: Option<u64>,
 }
 
-/// The list, or one policy's text as it is, in every format but JSON and YAML.
+/// Lists the policy versions, or prints one version. The text is printed verbatim unless JSON or YAML is requested.
 pub(super) async fn show(context: &mut Context<'_>, which: Which) -> Result<(), Error> {
     let client = context.client()?;
     if let Some(version) = which.version {
@@ -75,7 +75,7 @@ pub(super) async fn diff(context: &mut Context<'_>, versions: Versions) -> Resul
     context.show(text.join("\n"), &diff)
 }
 
-/// Asks no question: the way back from it is another one.
+/// Restores an earlier version. Doesn't ask for confirmation, because another rollback undoes it.
 pub(super) async fn rollback(context: &mut Context<'_>, which: Which) -> Result<(), Error> {
     let Some(version) = which.version else {
         let program = &context.program;

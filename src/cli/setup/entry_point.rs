@@ -1,4 +1,4 @@
-//! Chooses the one address at which clients reach all replicas.
+//! Chooses the single address at which clients reach all replicas.
 
 use crate::cli::context::Context;
 use crate::cli::error::Error;
@@ -33,7 +33,7 @@ cluster that survives the loss of this machine needs one address for all replica
   a load balancer               --load-balancer --server-url URL
 Run setup again with --force and those flags, or see docs/guides/client-access.md.";
 
-/// The URL that clients log in with, and how it leads to the replicas.
+/// The URL that clients log in to, and how it is routed to the replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct EntryPoint {
     pub(super) url: ServerUrl,
@@ -113,7 +113,7 @@ impl EntryPoint {
         settings
     }
 
-    /// Explains what the choice means, and what is left to do.
+    /// Explains the consequences of the choice and the remaining steps.
     pub(super) fn explain(&self, address: IpAddr) -> String {
         let Self { url, route } = self;
         match route {

@@ -1,4 +1,4 @@
-//! Decides what a restored cluster takes over from the cluster in the backup.
+//! Decides which settings a restored cluster inherits from the backup.
 
 use super::entry_point::{EntryPoint, LOAD_BALANCER, Route, SERVER_URL, VIRTUAL_IP};
 use super::source::OpenedBackup;

@@ -1,4 +1,4 @@
-//! Tests of the commands that show or change the replicas.
+//! Tests for the `cluster` commands.
 
 use super::*;
 use quorumscale_cluster::{
@@ -235,7 +235,7 @@ fn removing_a_replica_says_what_is_left_and_asks() {
 
 #[test]
 fn a_majority_that_does_not_answer_is_a_lost_quorum_at_once() {
-    // The replica that answers still reports its leader for some seconds.
+    // The responding replica keeps reporting its leader for a few seconds.
     let members = vec![member(1, "follower", true), member(2, "leader", false), member(3, "follower", false)];
     let shown = call("cluster status").at(&serving(&status(Some(2), 0, members)));
     assert_eq!(shown.code, 1);
@@ -262,7 +262,7 @@ fn a_running_survivor_is_told_to_stop_as_soon_as_the_majority_is_silent() {
     let recover = |status: &ClusterStatus| {
         call("cluster recover").env("QUORUMSCALE_DATA_DIR", dir.path().display()).at(&serving(status)).err
     };
-    // The replica still reports its leader for some seconds.
+    // The replica keeps reporting its leader for a few seconds.
     let members = vec![member(1, "follower", true), member(2, "leader", false), member(3, "follower", false)];
     let refused = recover(&status(Some(2), 0, members));
     assert!(

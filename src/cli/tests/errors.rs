@@ -1,4 +1,4 @@
-//! Tests of the messages for a server's errors.
+//! Tests for how server errors are reported.
 
 use super::*;
 

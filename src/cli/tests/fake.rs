@@ -1,4 +1,4 @@
-//! A fake server that returns the responses of a test, and records the requests.
+//! A fake server that returns canned responses and records requests.
 
 use bytes::Bytes;
 use http::{Request, Response};
@@ -33,7 +33,7 @@ pub(super) struct Fake {
 }
 
 impl Fake {
-    /// Starts a server at a socket and a TCP port that answers with this function.
+    /// Starts a server on a Unix socket and a TCP port that responds using this function.
     pub(super) fn new(answers: impl Fn(&Asked) -> (u16, String) + Send + Sync + 'static) -> Self {
         Self::with_headers(&[], answers)
     }
@@ -82,7 +82,7 @@ impl Fake {
         Self::new(move |_| (status, body.clone()))
     }
 
-    /// Starts a server that refuses every request with this detail.
+    /// Starts a server that rejects every request with this detail.
     pub(super) fn refusing(status: u16, detail: &str) -> Self {
         let body = serde_json::json!({ "title": "no", "status": status, "detail": detail });
         Self::saying(status, body.to_string())

@@ -1,4 +1,4 @@
-//! Tests of the commands that need no server, and of the parsing of arguments.
+//! Tests for argument parsing and the commands that need no server.
 
 use super::*;
 
@@ -95,8 +95,7 @@ fn configtest_fails_on_files_that_would_stop_the_start() {
     }
 }
 
-/// The server starts without these maps, so the problems are warnings. Without any relay, it does
-/// not start.
+/// The server can start without these maps, so their problems are only warnings. It can't start without any relay.
 #[test]
 fn configtest_reads_the_relay_maps_in_files_and_says_what_is_wrong_where() {
     const REGION: &str = "regions: {ID: {nodes: [{name: one, hostname: derp.example.com}]}}";
@@ -194,8 +193,7 @@ fn configtest_warns_of_files_that_a_start_does_without() {
     std::fs::write(&records, "[]").unwrap();
     assert_eq!(test(), prints(""));
 
-    // A replica that has run before has a policy, and does not need the file with the Noise key any
-    // more.
+    // A replica that has run before has a policy, and no longer needs the Noise key file.
     let garbage = dir.path().join("garbage");
     std::fs::write(&garbage, "{\"acl\": []}").unwrap();
     let test = || {

@@ -1,4 +1,4 @@
-//! Tests of what each command prints, and which requests it sends.
+//! Tests for each command's output and requests.
 
 mod cluster;
 mod errors;
@@ -24,7 +24,7 @@ struct Ran {
     err: String,
 }
 
-/// A prepared call of the program.
+/// A prepared invocation of the program.
 struct Call {
     args: Vec<String>,
     surroundings: Environment,
@@ -32,7 +32,7 @@ struct Call {
     colour: bool,
 }
 
-/// Prepares a call of the program as `headscale`. The arguments are separated by spaces.
+/// Prepares an invocation of the program as `headscale`. The arguments are separated by spaces.
 fn call(line: &str) -> Call {
     let args = std::iter::once("headscale").chain(line.split_whitespace()).map(String::from).collect();
     let surroundings = Environment { env: Default::default(), directories: Vec::new(), root: false, package: None };
@@ -66,7 +66,7 @@ impl Call {
         self
     }
 
-    /// Runs the command with a server at its socket.
+    /// Runs the command against the fake server's socket.
     fn at(self, fake: &Fake) -> Ran {
         self.env("HEADSCALE_UNIX_SOCKET", fake.socket().display()).run()
     }

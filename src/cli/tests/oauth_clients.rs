@@ -1,4 +1,4 @@
-//! Tests of the requests and the output of `oauth-clients`.
+//! Tests for the `oauth-clients` commands.
 
 use super::*;
 

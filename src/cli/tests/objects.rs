@@ -1,5 +1,4 @@
-//! Tests of the requests and the output of the commands for users, keys, nodes, logins and
-//! policies.
+//! Tests for the user, key, node, login and policy commands.
 
 use super::*;
 
@@ -97,7 +96,7 @@ fn a_user_that_is_not_the_only_one_is_not_touched() {
 
 #[test]
 fn a_user_is_not_taken_for_another() {
-    // The API returns all users for the id 0. Here bob is the only one.
+    // The API returns all users for ID 0. Here bob is the only one.
     let fake = Fake::new(|asked| match asked.line.starts_with("GET") {
         true => (200, format!(r#"{{"users":[{BOB}]}}"#)),
         false => (200, "{}".into()),

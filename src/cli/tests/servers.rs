@@ -1,4 +1,4 @@
-//! Tests with URLs instead of the socket, and with servers that fail.
+//! Tests for connecting by URL and failing over between servers.
 
 use super::*;
 
@@ -130,8 +130,8 @@ fn when_all_servers_lack_a_leader_their_words_are_told() {
     assert_eq!(ran, fails("unexpected response status: no leader"));
 }
 
-/// Starts a TLS server with a self-signed certificate. It returns a list of users. Returns its
-/// address and its certificate.
+/// Starts a TLS server that has a self-signed certificate and serves a list of users. Returns its address and
+/// certificate.
 fn tls_server() -> (String, String) {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_string()]).unwrap();
     let pem = made.cert.pem();
@@ -150,7 +150,7 @@ fn tls_server() -> (String, String) {
             let mut tls = rustls::ServerConnection::new(config.clone()).unwrap();
             let mut stream = rustls::Stream::new(&mut tls, &mut tcp);
             let mut head = [0; 4096];
-            // A client that refuses the certificate closes the connection here.
+            // A client that rejects the certificate closes the connection here.
             if std::io::Read::read(&mut stream, &mut head).is_ok() {
                 let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{USERS}", USERS.len());
                 let _ = stream.write_all(answer.as_bytes());
