@@ -23,11 +23,11 @@ use tokio::time::{Instant, sleep_until, timeout};
 /// Decides whether the client with this key and address may use the relay.
 pub type Authorizer = Arc<dyn Fn(NodeKey, IpAddr) -> BoxFuture<'static, bool> + Send + Sync>;
 
-/// The timeout for asking the leader. A relay waits 10 s for its client's whole handshake, and an
-/// external relay waits 5 s for `/verify`.
+/// The timeout for querying the leader. A relay allows 10 s for a client's whole handshake, and an external relay waits
+/// 5 s for `/verify`.
 const ASK_TIMEOUT: Duration = Duration::from_secs(4);
-/// The shortest time between two questions to the leader. Anyone can connect with unknown keys;
-/// those that arrive at the same time share one question.
+/// The minimum interval between queries to the leader. Anyone can connect with an unknown key, so concurrent lookups
+/// share one query.
 const ASK_INTERVAL: Duration = Duration::from_millis(20);
 /// The size limit of the body of `/verify`.
 const MAX_BODY: usize = 4096;
@@ -39,9 +39,8 @@ pub fn admit_all() -> Authorizer {
 
 /// Admits the nodes that have access to the tailnet, by their current key.
 ///
-/// A key that this replica does not know may have been registered on another replica a millisecond
-/// ago, so it is looked up again in a linearizable view. Without a quorum, only the nodes that this
-/// replica knows are admitted.
+/// An unknown key may have been registered on another replica a millisecond ago, so it is looked up again in a
+/// linearizable view. Without a quorum, only the nodes in the local view are admitted.
 pub fn verify_against(cluster: &Cluster) -> Authorizer {
     let (view, ask) = (cluster.clone(), cluster.clone());
     verify_with(
@@ -55,8 +54,7 @@ pub fn verify_against(cluster: &Cluster) -> Authorizer {
 
 type LatestNode = Result<Arc<State>, Unavailable>;
 
-/// Does the same as [`verify_against`], with functions that return the local view and ask the
-/// leader.
+/// Like [`verify_against`], but takes functions that return the local view and query the leader.
 fn verify_with(
     view: impl Fn() -> Arc<State> + Send + Sync + 'static,
     ask: impl Fn() -> BoxFuture<'static, LatestNode> + Send + Sync + 'static,
@@ -74,14 +72,14 @@ fn verify_with(
 
 struct Leader<F> {
     ask: F,
-    /// How many questions have started.
+    /// The number of queries started.
     asked: AtomicU64,
-    /// The latest answer. It is locked while the next question is in progress.
+    /// The latest result. The lock is held while the next query is in flight.
     answer: Mutex<Answer>,
 }
 
 struct Answer {
-    /// The number of the question.
+    /// The sequence number of the query.
     number: u64,
     at: Option<Instant>,
     state: LatestNode,
@@ -98,8 +96,8 @@ impl<F: Fn() -> BoxFuture<'static, LatestNode>> Leader<F> {
         }
     }
 
-    /// Returns a view that contains every write acknowledged before the call. One question is in
-    /// progress at a time, and its answer is used for all calls that were made before it started.
+    /// Returns a view that contains every write acknowledged before the call. Only one query is in flight at a time,
+    /// and its result serves all calls made before it started.
     async fn newest(&self) -> LatestNode {
         let begun = self.asked.load(Ordering::SeqCst);
         let mut answer = self.answer.lock().await;
@@ -153,7 +151,7 @@ async fn verify(admit: Authorizer, request: Request) -> Response {
     }
 }
 
-/// Returns true if the key is that of a Tailscale client with access. A plain WireGuard peer has no use for the relay.
+/// Returns true if the key belongs to a Tailscale client with access. Plain WireGuard peers don't use the relay.
 pub(super) fn is_client(state: &State, key: &NodeKey) -> bool {
     let has_access = |node: &Node| state.node_access(node, Time::now()).is_granted();
     state.node_by_key(key).is_some_and(|node| node.wireguard.is_none() && has_access(node))
@@ -255,7 +253,7 @@ mod tests {
         let flood = (0..200).map(|n| admit(NodeKey([n; 32]), localhost()));
         let admitted = futures::future::join_all(flood).await;
         assert!(admitted.iter().all(|admitted| !admitted));
-        // The first call asks its own question, and one more question answers all others.
+        // The first call makes its own query, and a second query serves all the others.
         assert_eq!(questions.load(Ordering::SeqCst), 2);
     }
 

@@ -1,8 +1,8 @@
 //! Reads the packets of a bulk transfer in batches.
 //!
-//! A packet that is relayed alone costs a wake-up, system calls and a TLS record, which is many times the cost of its
-//! bytes. So a connection that sends fast is read when a batch is full or at the next tick, as network cards moderate
-//! their interrupts. Other connections are read at once, and an idle one has no buffer.
+//! Relaying a single packet costs a wake-up, system calls and a TLS record, which far outweighs the cost of its bytes.
+//! A fast sender is therefore read only when a batch is full or at the next tick, much like interrupt moderation in a
+//! network card. Other connections are read immediately, and idle ones hold no buffer.
 
 use bytes::{Buf, Bytes};
 use std::io;
@@ -15,15 +15,16 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// The most that is read at a time.
+/// The maximum size of one read.
 const MAX_BATCH: usize = 64 * 1024;
-/// This many bytes are read without waiting for the tick, so that it does not limit the throughput.
+/// A batch of this size is read without waiting for the tick, so that the tick doesn't limit throughput.
 const FULL_BATCH: libc::c_int = 32 * 1024;
-/// A connection is a bulk transfer while it sends this many bytes within [`WINDOW`], which is 1.25 MiB/s. Calls and shells
-/// stay below it.
+/// A connection counts as a bulk transfer while it sends at least this many bytes per [`WINDOW`], or 1.25 MiB/s. Voice
+/// calls and shell sessions stay below that.
 const BULK_BYTES: usize = 128 * 1024;
 const WINDOW: Duration = Duration::from_millis(100);
-/// The longest time that a packet of a bulk transfer waits. All connections have the same ticks, and share the wake-up.
+/// The maximum delay for a packet in a bulk transfer. Ticks are aligned across connections so that they share a
+/// wake-up.
 const TICK: Duration = Duration::from_millis(4);
 
 /// Wraps a socket below TLS. Writes pass through.
@@ -63,7 +64,7 @@ impl BatchReader {
             if tokio_util::io::poll_read_buf(Pin::new(&mut self.inner), cx, &mut batch)?.is_pending() {
                 ready!(tick.as_mut().poll(cx));
                 tick.as_mut().reset(next_tick());
-                // The runtime does not know of bytes below the watermark.
+                // The runtime isn't notified of bytes below the watermark, so read directly.
                 match rustix::io::read(&self.inner, rustix::buffer::spare_capacity(&mut batch)) {
                     Ok(_) => {}
                     Err(rustix::io::Errno::AGAIN | rustix::io::Errno::INTR) => {

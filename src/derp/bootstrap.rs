@@ -1,8 +1,7 @@
-//! `/bootstrap-dns`: returns the addresses of the login server to a client whose own DNS does not
-//! work. (docs/contributing/protocol.md, "Other plain requests".)
+//! `/bootstrap-dns`: returns the addresses of the login server to a client whose own DNS does not work.
+//! (docs/contributing/protocol.md, "Other plain requests".)
 //!
-//! Anyone can send this request, so it only answers for one name, and starts at most one DNS lookup
-//! per minute.
+//! Anyone can send this request, so the handler resolves only one name and makes at most one DNS lookup per minute.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -11,13 +10,13 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-/// How long the result of a lookup is used, including a failure.
+/// How long a lookup result is cached, including a failure.
 const FRESH: Duration = Duration::from_secs(60);
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
-/// The limit for the number of addresses. A cluster has fewer replicas.
+/// The maximum number of addresses returned, which is more than a cluster has replicas.
 const MAX_ADDRESSES: usize = 16;
 
-/// The answers of the relay for the login server's name.
+/// Resolves the login server's name on behalf of clients.
 pub struct Bootstrap {
     host: String,
     known: Arc<dyn Fn() -> Vec<IpAddr> + Send + Sync>,
@@ -25,16 +24,14 @@ pub struct Bootstrap {
 }
 
 impl Bootstrap {
-    /// Creates the answers. `host` is the host of `server_url`, without a port. `known` returns the
-    /// addresses that the cluster knows for it (the client addresses of its replicas). If there are
-    /// none, DNS is asked.
+    /// Creates a resolver. `host` is the host of `server_url`, without a port. `known` returns the replicas' client
+    /// addresses. If it returns none, the name is looked up in DNS.
     pub fn new(host: &str, known: impl Fn() -> Vec<IpAddr> + Send + Sync + 'static) -> Self {
         let host = host.trim_start_matches('[').trim_end_matches(']').to_ascii_lowercase();
         Self { host, known: Arc::new(known), looked_up: Mutex::default() }
     }
 
-    /// Returns the body of the answer: the name and its addresses, or nothing if the question is
-    /// about another name.
+    /// Returns the response body: the name and its addresses, or an empty map if another name was queried.
     pub(super) async fn answer(&self, question: Option<&str>) -> BTreeMap<String, Vec<IpAddr>> {
         let asked = question.filter(|q| !q.is_empty());
         if asked.is_some_and(|q| !q.trim_end_matches('.').eq_ignore_ascii_case(&self.host)) {

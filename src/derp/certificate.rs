@@ -36,13 +36,12 @@ pub enum CertificateError {
 }
 
 impl Certificate {
-    /// Returns the self-signed certificate from a file (PEM, mode 0600). Creates it if the file is
-    /// missing or the certificate is for another host, so that its pin stays the same as long as
-    /// `host` does.
+    /// Loads the self-signed certificate from a file (PEM, mode 0600). Creates it if the file is missing or the
+    /// certificate is for another host, so that its pin stays the same as long as `host` does.
     ///
-    /// `host` is the `HostName` of the relay in the DERP map. A Go client that has the pin checks
-    /// the certificate's hash, that it is the only one in the chain, that it is for `HostName`, and
-    /// its dates, but nothing else. (docs/contributing/protocol.md, "DERP map".)
+    /// `host` is the `HostName` of the relay in the DERP map. A Go client that has the pin checks the certificate's
+    /// hash, that it is the only one in the chain, that it is for `HostName`, and its dates, but nothing else.
+    /// (docs/contributing/protocol.md, "DERP map".)
     pub fn load_or_make(path: &Path, host: &str) -> Result<Self, CertificateError> {
         if let Some(text) = files::read(path)? {
             let certificate = Self::parse(path, text.as_bytes(), text.as_bytes(), true)?;
@@ -65,7 +64,7 @@ impl Certificate {
         Self::from_pem(cert, &read(cert)?, &read(key)?)
     }
 
-    /// Reads the same from PEM texts. `origin` names their source in errors.
+    /// Parses a certificate chain and key from PEM. `origin` names their source in errors.
     pub fn from_pem(origin: &Path, chain: &[u8], key: &[u8]) -> Result<Self, CertificateError> {
         Self::parse(origin, chain, key, false)
     }
@@ -135,10 +134,10 @@ enum GenerateError {
     Generate(#[from] rcgen::Error),
 }
 
-/// Generates a certificate and its key as one PEM text, so that both can be replaced at once.
+/// Generates a certificate and its key as a single PEM document, so that both can be replaced atomically.
 fn make(host: &str) -> Result<String, GenerateError> {
     ServerName::try_from(host)?;
-    // An IP address in `host` becomes an IP name, and anything else a DNS name.
+    // `host` becomes an IP SAN if it is an IP address, and a DNS SAN otherwise.
     let mut params = CertificateParams::new([host.to_owned()])?;
     params.distinguished_name.push(DnType::CommonName, "Quorumscale relay");
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];

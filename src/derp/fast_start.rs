@@ -14,8 +14,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 const END_OF_HEAD: &[u8] = b"\r\n\r\n";
 
-/// Lets the handler of a request suppress the response. It is added to the extensions of the
-/// request.
+/// A request extension that lets the handler suppress the response.
 #[derive(Clone, Default)]
 pub(super) struct ResponseGate(Arc<AtomicBool>);
 

@@ -1,5 +1,4 @@
-//! Reads and writes files with secrets. They are only readable by their owner, and are never
-//! partially written.
+//! Reads and writes secret files. They are readable only by their owner and are written atomically.
 
 use quorumscale_tailcfg::PrivateKey;
 use quorumscale_util::text_file;
@@ -8,7 +7,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-/// Why a file with a secret cannot be used.
+/// Why a secret file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
     #[error("cannot read {path:?}: {source}")]
@@ -54,7 +53,7 @@ fn write_renamed(path: &Path, text: &str) -> io::Result<()> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(format!(".{}.tmp", std::process::id()));
     let written = (|| {
-        // A temporary file that remained after a crash may have another mode.
+        // A temporary file left by a crash may have a different mode.
         let _ = fs::remove_file(&temporary);
         let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
         file.write_all(text.as_bytes())?;

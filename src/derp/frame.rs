@@ -26,19 +26,19 @@ pub(super) mod kind {
     pub const RESTARTING: u8 = 0x15;
 }
 
-/// The length of type and length.
+/// The size of the type and length fields.
 pub(super) const HEADER_LEN: usize = 5;
 /// The length of a node's public key.
 pub(super) const KEY_LEN: usize = 32;
 /// The size limit of a packet, as defined by the protocol.
 pub(super) const MAX_PACKET: usize = 64 * 1024;
-/// The size limit of a payload of an unknown type, which is skipped. Clients never send or read
-/// longer ones, so a longer payload means that the stream is corrupt.
+/// The maximum size of a skipped payload of unknown type. Clients never send or read longer ones, so a longer payload
+/// means that the stream is corrupt.
 const MAX_SKIPPED: u32 = 1 << 20;
 /// The valid lengths of a ping. Its first 8 bytes are used. Newer clients may send more.
 const PING_LEN: std::ops::RangeInclusive<u32> = 8..=1000;
 
-/// Why a frame of a client is invalid. Its connection is closed.
+/// Why a client's frame is invalid. The connection is closed as a result.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FrameError {
     #[error("reading a frame: {0}")]
@@ -127,8 +127,8 @@ async fn skip<R: AsyncRead + Unpin>(reader: &mut R, len: u32) -> io::Result<()> 
     if copied == u64::from(len) { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
 }
 
-/// Returns whether a `RecvPacket` frame has a path discovery message (`TS💬`, a key, a nonce) and
-/// not a WireGuard packet. Clients need these messages to find a path at all.
+/// Returns whether a `RecvPacket` frame carries a path discovery message (`TS💬`, a key and a nonce) rather than a
+/// WireGuard packet. Clients can't find any path without these messages.
 pub(super) fn is_disco(frame: &[u8]) -> bool {
     const MAGIC: &[u8] = "TS💬".as_bytes();
     const SHORTEST: usize = MAGIC.len() + KEY_LEN + 24;
@@ -163,8 +163,7 @@ pub(super) fn peer_gone(peer: &NodeKey, reason: GoneReason) -> Bytes {
     frame(kind::PEER_GONE, &[&peer.0, &[reason as u8]])
 }
 
-/// Returns a frame that reports a problem of this relay. An empty text means that there is none any
-/// more.
+/// Returns a frame that reports a problem with this relay. An empty string clears the problem.
 pub(super) fn health(problem: &str) -> Bytes {
     frame(kind::HEALTH, &[problem.as_bytes()])
 }

@@ -1,4 +1,4 @@
-//! Fuzz tests with the input that clients and others can send to the relay and to STUN.
+//! Fuzz tests for untrusted input to the relay and the STUN server.
 
 use super::{frame, handshake, stun};
 use quorumscale_tailcfg::{NodeKey, PrivateKey};

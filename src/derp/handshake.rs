@@ -15,8 +15,8 @@ const MAGIC: &[u8] = "DERP🔑".as_bytes();
 const NONCE_LEN: usize = 24;
 /// The only version of the protocol that is in use.
 const VERSION: u32 = 2;
-/// The size limit of a client's information, which usually has about 200 bytes. Anyone can connect,
-/// so the limit is far below the 256 KiB that the protocol allows.
+/// The maximum size of the client info, which is usually about 200 bytes. Anyone can connect, so this is far below the
+/// 256 KiB that the protocol allows.
 const MAX_CLIENT_INFO: u32 = 16 * 1024;
 
 /// Why a client's handshake failed.
@@ -32,8 +32,7 @@ pub(super) enum HandshakeError {
     Json(#[from] serde_json::Error),
 }
 
-/// A client's information about itself. The Go client writes most field names with capitals, and
-/// the Rust client in snake case.
+/// The client's description of itself. The Go client capitalizes most field names, and the Rust client uses snake case.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct ClientInfo {
@@ -66,7 +65,7 @@ where
     let (client, sealed) = payload.split_at(KEY_LEN);
     let mut client_key = NodeKey([0; KEY_LEN]);
     client_key.0.copy_from_slice(client);
-    // With a key of zeros, anyone can compute the key of the box.
+    // With an all-zero key, anyone can compute the shared secret.
     let json = open(key, &client_key, sealed).filter(|_| !client_key.is_zero());
     let json = json.ok_or(HandshakeError::Box(client_key))?;
     Ok((client_key, serde_json::from_slice(&json)?))
@@ -78,14 +77,14 @@ pub(super) fn server_info(key: &PrivateKey, client: &NodeKey) -> Bytes {
     frame::frame(kind::SERVER_INFO, &[&seal(key, client, json.as_bytes())])
 }
 
-/// Returns a nonce and a box for `to`.
+/// Encrypts a message for `to`, and returns the nonce followed by the box.
 pub(super) fn seal(key: &PrivateKey, to: &NodeKey, text: &[u8]) -> Vec<u8> {
     let nonce: [u8; NONCE_LEN] = rand::random();
     let sealed = salsa_box(key, to).encrypt(&nonce.into(), text).expect("a short text can be encrypted");
     [nonce.as_slice(), &sealed].concat()
 }
 
-/// Opens a nonce and a box from `from`.
+/// Decrypts a nonce-prefixed box from `from`.
 pub(super) fn open(key: &PrivateKey, from: &NodeKey, sealed: &[u8]) -> Option<Vec<u8>> {
     let (nonce, sealed) = sealed.split_first_chunk::<NONCE_LEN>()?;
     salsa_box(key, from).decrypt(&(*nonce).into(), sealed).ok()

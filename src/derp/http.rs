@@ -1,5 +1,5 @@
-//! The relay's HTTP routes: the upgrade, and small answers with which clients measure latency or
-//! test their connection. (docs/contributing/protocol.md, "Other plain requests" and "Relay upgrade".)
+//! The relay's HTTP routes: the upgrade, and the probes that clients use to measure latency and test connectivity.
+//! (docs/contributing/protocol.md, "Other plain requests" and "Relay upgrade".)
 
 use super::fast_start::ResponseGate;
 use super::frame;
@@ -108,7 +108,7 @@ async fn serve_websocket(socket: WebSocket, relay: Relay, addr: IpAddr, permit: 
     session::serve(relay, StreamReader::new(messages), writer, addr, permit).await;
 }
 
-/// Answers the requests with which clients measure latency if they cannot use UDP.
+/// Handles the latency probes of clients that can't use UDP.
 async fn probe() -> impl IntoResponse {
     [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")]
 }
@@ -122,7 +122,7 @@ async fn bootstrap_dns(State(relay): State<Relay>, Query(query): Query<Bootstrap
     Json(relay.inner.bootstrap.answer(query.q.as_deref()).await)
 }
 
-/// Answers the request with which a client detects a captive portal between it and the relay.
+/// Handles a client's captive portal check.
 async fn generate_204(headers: HeaderMap) -> Response {
     let mut response = StatusCode::NO_CONTENT.into_response();
     let answer = response.headers_mut();

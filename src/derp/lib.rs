@@ -1,14 +1,13 @@
 //! The embedded relay (DERP) with its STUN server, and the map of relays that clients receive.
 //!
-//! Clients that cannot reach each other directly send their packets, which are encrypted end to
-//! end, through a relay. A client also needs a connection to a relay before it reports the state
-//! "Running". Each replica is its own region, so relays do not need to know each other.
-//! (docs/contributing/protocol.md, "DERP map" and "Relay".)
+//! Clients that cannot reach each other directly send their packets, which are encrypted end to end, through a relay. A
+//! client also needs a connection to a relay before it reports the state "Running". Each replica is its own region, so
+//! relays don't need to be meshed. (docs/contributing/protocol.md, "DERP map" and "Relay".)
 //!
-//! A connection is handled by `listen` (TLS), `http` (the upgrade), `handshake` (identifies the
-//! client), `authorize` (decides whether the client is admitted) and then `session`. That module
-//! reads frames, and puts packets into the `send_queue` of their destination, which it finds in the
-//! `registry`. `revocation` closes the connection when the node loses access.
+//! A connection is handled by `listen` (TLS), `http` (the upgrade), `handshake` (identifies the client), `authorize`
+//! (decides whether the client is admitted) and then `session`. That module reads frames, and puts packets into the
+//! `send_queue` of their destination, which it finds in the `registry`. `revocation` closes the connection when the
+//! node loses access.
 
 mod authorize;
 mod batch_reader;

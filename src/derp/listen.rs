@@ -22,19 +22,18 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt;
 
-/// How long a connection may last that is not upgraded. The small answers need one request each.
+/// The maximum lifetime of a connection that isn't upgraded. Probes need only one request each.
 const PLAIN_TIMEOUT: Duration = Duration::from_secs(30);
-/// The size limit of a request's head. Clients send smaller ones.
+/// The maximum size of a request head.
 const MAX_HEAD: usize = 16 * 1024;
-/// The pause after a failed accept (for example without free file descriptors), so that the loop
-/// does not use all processor time.
+/// The delay after a failed accept, for example when file descriptors run out. Avoids a busy loop.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves `router` (which includes [`super::router`]) over TLS, until [`Relay::shutdown`].
 ///
-/// `tls` comes from [`super::Certificate::server_config`]. At most 1,024 connections can be in
-/// their handshake at a time. With more, the address with the most connections loses its oldest
-/// one. `proxies` can report the client's address by the PROXY protocol.
+/// `tls` comes from [`super::Certificate::server_config`]. At most 1,024 connections can be in their handshake at a
+/// time. Beyond that, the address with the most connections loses its oldest one. `proxies` can report the client's
+/// address through the PROXY protocol.
 pub async fn serve_relay(
     listener: TcpListener,
     tls: Arc<rustls::ServerConfig>,
@@ -57,8 +56,7 @@ pub async fn serve_relay(
                 tasks.spawn(async move {
                     let ends = while_admitted(&relay, &permit, proxies.ends(&mut stream, peer, HANDSHAKE_TIMEOUT));
                     let Some(client) = ends.await.flatten().map(|ends| ends.client) else { return };
-                    // A connection from a load balancer counts for the client's address, not for
-                    // the load balancer's.
+                    // Count a load balancer's connection against the client's address rather than its own.
                     let permit = if client == peer { permit } else { relay.handshake_permit(client.ip()) };
                     let connection = connection(stream, client, acceptor, router, permit.clone());
                     while_admitted(&relay, &permit, connection).await;
@@ -112,7 +110,7 @@ async fn connection(
         .max_buf_size(MAX_HEAD)
         .serve_connection(io, service)
         .with_upgrades();
-    // This ends when the connection is upgraded. The client's own task then continues.
+    // This finishes when the connection is upgraded and the client's own task takes over.
     match timeout(PLAIN_TIMEOUT, serving).await {
         Ok(Ok(())) => {}
         Ok(Err(e)) => tracing::debug!(%peer, "relay: HTTP failed: {e}"),

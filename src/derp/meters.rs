@@ -2,7 +2,7 @@
 
 use metrics::{Counter, Gauge, counter, describe_counter, describe_gauge, gauge};
 
-/// The metrics. They have to be created after the recorder is installed, or nothing is counted.
+/// Must be created after the recorder is installed, or nothing is recorded.
 pub(super) struct RelayMeters {
     pub(super) clients: Gauge,
     pub(super) accepted: Counter,

@@ -12,12 +12,11 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// How many connections one key may have. A node that restarts or changes its network reconnects
-/// before its old connection is known to be dead, so there may be a few. With more, the oldest one
-/// is closed.
+/// The maximum number of connections per key. A node that restarts or changes networks reconnects before its old
+/// connection is known to be dead, so it can have several. Beyond the limit, the oldest is closed.
 const CONNECTIONS_PER_KEY: usize = 8;
-/// How many peers are remembered for one key, to notify them when its client is gone. Other peers
-/// notice it when they send their next packet.
+/// The maximum number of peers tracked per key for notification when its client disconnects. Other peers find out when
+/// they send their next packet.
 const REMEMBERED_PEERS: usize = 16_384;
 
 /// One connection of an admitted client.
@@ -30,7 +29,7 @@ pub(super) struct RelayClient {
     pub(super) outbox: SendQueue,
     /// Whether this relay is the client's home relay.
     pub(super) home: AtomicBool,
-    /// Closes the connection, after the frames in its queue were written.
+    /// Closes the connection once its queued frames have been written.
     pub(super) close: CancellationToken,
     /// Whether the key has or had other connections. Only then does it matter which of them was
     /// used last.
@@ -73,7 +72,7 @@ struct Connections {
 pub(super) struct RelayFull(usize);
 
 impl Registry {
-    /// Creates an empty registry for this number of keys.
+    /// Creates an empty registry that holds up to `capacity` keys.
     pub(super) fn new(capacity: usize) -> Self {
         Self { keys: RwLock::default(), next_id: AtomicU64::new(1), capacity }
     }

@@ -1,4 +1,4 @@
-//! The interface of the relay for the rest of the server.
+//! The relay's interface to the rest of the server.
 
 use super::authorize::Authorizer;
 use super::bootstrap::Bootstrap;
@@ -20,7 +20,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time over which clients spread their reconnections after a restart, so that their handshakes
 /// do not all happen at once.
 const RETURN_SPREAD: Duration = Duration::from_secs(2);
-/// How long these clients try this relay before they use another one.
+/// How long clients keep trying this relay after a restart before they switch to another.
 const RETURN_TRY_FOR: Duration = Duration::from_secs(5);
 /// How many connections the debug page lists.
 const LISTED_CLIENTS: usize = 500;
@@ -31,13 +31,13 @@ pub struct Options {
     pub key: PrivateKey,
     /// Decides which clients may use the relay.
     pub admit: Authorizer,
-    /// The answers for `/bootstrap-dns`.
+    /// The resolver for `/bootstrap-dns`.
     pub bootstrap: Bootstrap,
-    /// How many different nodes may be connected. Each needs a file descriptor and about 50 KiB,
-    /// and up to about 2 MiB while it does not read its packets.
+    /// The maximum number of connected nodes. Each needs a file descriptor and about 50 KiB, or up to about 2 MiB while
+    /// it isn't reading its packets.
     pub max_clients: usize,
-    /// How many connections may be in their handshake. Each may cost a TLS handshake, and about 50
-    /// KiB for up to `HANDSHAKE_TIMEOUT`, and anyone can open them.
+    /// The maximum number of connections in the handshake phase. Anyone can open them, and each can cost a TLS
+    /// handshake and about 50 KiB for up to `HANDSHAKE_TIMEOUT`.
     pub max_handshakes: usize,
 }
 
@@ -64,7 +64,7 @@ pub(super) struct Inner {
 pub(super) struct HandshakePermit(Arc<ConnectionPermit>);
 
 impl HandshakePermit {
-    /// Returns when this connection is evicted to make room for others.
+    /// Completes when this connection is evicted to make room for others.
     pub(super) async fn evicted(&self) {
         self.0.evicted().await;
     }
@@ -99,8 +99,8 @@ impl Relay {
         self.inner.registry.len()
     }
 
-    /// Reports a problem of this relay to all current and future clients, which show it to their
-    /// users. An empty text ends the report.
+    /// Reports a problem with this relay to all current and future clients, which show it to their users. An empty
+    /// string clears the problem.
     pub fn set_problem(&self, problem: &str) {
         let mut current = self.inner.problem.lock().unwrap_or_else(PoisonError::into_inner);
         if *current != problem {
@@ -109,13 +109,12 @@ impl Relay {
         }
     }
 
-    /// Returns the last text of [`Relay::set_problem`].
+    /// Returns the message last passed to [`Relay::set_problem`].
     pub(super) fn problem(&self) -> String {
         self.inner.problem.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Refuses new clients, tells all clients that the relay restarts, and closes their
-    /// connections. Returns when that is done, or after 3 s.
+    /// Rejects new clients, notifies the connected ones of a restart, and closes their connections. Waits at most 3 s.
     pub async fn shutdown(&self) {
         self.inner.stopping.cancel();
         self.inner.registry.notify_all(|| {
@@ -124,7 +123,7 @@ impl Relay {
         });
         self.inner.registry.all().iter().for_each(|client| client.close.cancel());
         self.inner.tasks.close();
-        // Clients that are still connected after this time do not read.
+        // Any client still connected after the timeout has stopped reading.
         let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, self.inner.tasks.wait()).await;
     }
 

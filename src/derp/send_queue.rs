@@ -1,5 +1,5 @@
-//! The frames that wait to be written to one client. Adding a frame never blocks: a client that
-//! does not read only loses its own oldest packets.
+//! The queue of frames to write to one client. Enqueuing never blocks: a client that stops reading only loses its own
+//! oldest packets.
 
 use super::frame::{self, kind};
 use bytes::Bytes;
@@ -7,14 +7,15 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
-/// How many packets wait in one lane. A client that is further behind does not need older ones,
-/// because WireGuard repeats important data. (docs/contributing/protocol.md, "Relay limits".) The batches of several senders fit.
+/// The maximum number of packets in one lane, enough for batches from several senders. A client that falls further
+/// behind doesn't need older packets, because important data is retransmitted.
+/// (docs/contributing/protocol.md, "Relay limits".)
 const LANE_PACKETS: usize = 128;
-/// The size limit of the packets in one lane, so that packets of the largest size cannot use
-/// megabytes of memory for one client. A single packet is always accepted.
+/// The maximum number of bytes in one lane, so that large packets can't use megabytes of memory per client. A single
+/// packet is always accepted.
 const LANE_BYTES: usize = 512 * 1024;
-/// How many notices about peers wait. They are optional: a client that misses one notices the same
-/// when it sends its next packet.
+/// The maximum number of queued peer notices. They are best effort: a client that misses one finds out when it sends
+/// its next packet.
 const NOTICES: usize = 256;
 
 /// The queue of one client. One task takes frames from it, and all others only add frames.
@@ -27,8 +28,7 @@ pub(super) struct SendQueue {
 #[derive(Default)]
 struct Queues {
     notices: VecDeque<Bytes>,
-    /// The newest ping without an answer. A client that sends pings faster than it reads gets fewer
-    /// answers.
+    /// The latest unanswered ping. A client that pings faster than it reads gets fewer pongs.
     pong: Option<[u8; 8]>,
     /// Path discovery has its own lane, so that other traffic cannot displace it.
     disco: Lane,
@@ -63,7 +63,7 @@ impl SendQueue {
         self.filled.notify_one();
     }
 
-    /// Adds the answer to a ping.
+    /// Queues a pong.
     pub(super) fn push_pong(&self, message: [u8; 8]) {
         self.lock().pong = Some(message);
         self.filled.notify_one();
@@ -92,7 +92,7 @@ impl SendQueue {
         notices.into_iter().chain(pong).chain(disco.frames).chain(data.frames).collect()
     }
 
-    /// Returns how many packets wait.
+    /// Returns the number of queued packets.
     pub(super) fn len(&self) -> usize {
         let queues = self.lock();
         queues.disco.frames.len() + queues.data.frames.len()

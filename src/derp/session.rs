@@ -1,4 +1,4 @@
-//! The connection of one client, from the handshake to its end.
+//! Handles one client connection, from handshake to close.
 
 use super::frame::{self, FromClient, GoneReason, kind};
 use super::handshake;
@@ -21,15 +21,14 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a keep-alive is sent. A client closes its connection if the relay sends nothing for
 /// 120 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(60);
-/// The random time that is added to [`KEEP_ALIVE`], so that the keep-alives of clients that
-/// connected together do not stay synchronised.
+/// The jitter added to [`KEEP_ALIVE`], so that clients that connected together don't stay synchronized.
 const KEEP_ALIVE_JITTER: Duration = Duration::from_secs(5);
-/// Frames are joined into one write, and thereby into full TLS records, up to this size.
+/// Frames are coalesced into writes of up to this size, which fills TLS records.
 const WRITE_SIZE: usize = 32 * 1024;
-/// After this many frames in a row, the tasks of their receivers get to run before their queues overflow.
+/// The reader yields after this many consecutive frames, so that receivers can drain their queues before they overflow.
 const FRAMES_PER_YIELD: usize = 48;
-/// How often a client can be notified that a peer is not connected: this many times at once, and
-/// then once per second. (docs/contributing/protocol.md, "Relay limits".)
+/// The burst size for notifying a client that a peer isn't connected. The sustained rate is one per second.
+/// (docs/contributing/protocol.md, "Relay limits".)
 const NOT_HERE_BURST: f64 = 3.0;
 
 /// Serves one connection until it ends.
@@ -59,7 +58,7 @@ where
         }
     };
     drop(permit);
-    // A revocation between the first check and the registration did not find this client.
+    // A revocation between the first check and the registration would have missed this client.
     if !(relay.inner.admit)(client.key, addr).await {
         client.close.cancel();
     }
@@ -97,8 +96,7 @@ where
         tracing::debug!(%addr, "relay: refused {key}: it is not admitted");
         return None;
     }
-    // The client is registered before it is notified, so that packets of its peers find it from
-    // then on.
+    // Register the client before confirming its admission, so that its peers' packets reach it from then on.
     let client = match relay.registry.add(key, addr, info) {
         Ok(client) => client,
         Err(full) => {
@@ -107,8 +105,7 @@ where
             return None;
         }
     };
-    // Checked after the registration: a shutdown that did not find this client has already set
-    // `stopping`.
+    // Check after registering: a shutdown that missed this client has already set `stopping`.
     if relay.stopping.is_cancelled() {
         client.close.cancel();
     }
@@ -170,8 +167,7 @@ fn deliver(
         }
         None => {
             meters.dropped_unknown.increment(1);
-            // Only path discovery needs to know that the peer is not connected. Other packets are
-            // repeated anyway.
+            // Only path discovery needs the notice. Other packets are retransmitted anyway.
             if frame::is_disco(&frame) && not_here.take() {
                 client.outbox.push_notice(frame::peer_gone(&to, GoneReason::NotHere));
             }
@@ -179,8 +175,8 @@ fn deliver(
     }
 }
 
-/// Writes the first frame, and then the frames in the client's queue, or keep-alives. Ends when the
-/// client does not read, or the connection should be closed. Returns the reason.
+/// Writes the first frame, followed by queued frames and keep-alives, until the client stops reading or the connection
+/// is closed. Returns the reason.
 async fn write<W: AsyncWrite + Unpin>(relay: &Relay, client: &RelayClient, writer: &mut W) -> String {
     let problem = relay.problem();
     let problem = (!problem.is_empty()).then(|| frame::health(&problem));

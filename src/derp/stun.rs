@@ -1,5 +1,5 @@
-//! STUN: tells a client from which address its packets arrive. Only requests of Tailscale clients
-//! are answered. (docs/contributing/protocol.md, "STUN", RFC 8489.)
+//! A STUN server, which reports a client's public address back to it. It responds only to Tailscale clients.
+//! (docs/contributing/protocol.md, "STUN", RFC 8489.)
 
 use metrics::{Counter, counter, describe_counter};
 use std::net::{IpAddr, SocketAddr};
@@ -13,20 +13,20 @@ const MAGIC_COOKIE: [u8; 4] = [0x21, 0x12, 0xa4, 0x42];
 const SOFTWARE: u16 = 0x8022;
 const FINGERPRINT: u16 = 0x8028;
 const XOR_MAPPED_ADDRESS: u16 = 0x0020;
-/// The value of [`SOFTWARE`] in requests of Tailscale clients.
+/// The [`SOFTWARE`] value that Tailscale clients send.
 const CLIENT_SOFTWARE: &[u8] = b"tailnode";
 /// The length of the fingerprint attribute, including its header.
 const FINGERPRINT_LEN: usize = 8;
 const FINGERPRINT_XOR: u32 = 0x5354_554e;
-/// The size limit of a request. Those of clients have 40 bytes.
+/// The maximum size of a request. Tailscale clients send 40 bytes.
 const MAX_REQUEST: usize = 512;
-/// The pause after an error of the socket, so that the loop does not use all processor time.
+/// The delay after a socket error. Avoids a busy loop.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
 
 type TransactionId = [u8; 12];
 
-/// Answers requests on the socket while it is polled. It keeps no state, and sends at most one
-/// packet of 44 bytes for a request of at least 40 bytes, which is no use for amplifying attacks.
+/// Serves STUN on the socket until the future is dropped. The server is stateless and sends at most one 44-byte packet
+/// per request of at least 40 bytes, so it is useless for amplification attacks.
 pub async fn serve_stun(socket: UdpSocket) {
     let counters = Counters::new();
     let mut buffer = [0; MAX_REQUEST + 1];
@@ -52,7 +52,7 @@ pub async fn serve_stun(socket: UdpSocket) {
     }
 }
 
-/// Returns the address for an answer. An IPv6 socket needs the mapped address of an IPv4 client.
+/// Returns the address to reply to. An IPv6 socket needs the mapped address of an IPv4 client.
 fn reply_addr(socket: &UdpSocket, to: SocketAddr) -> SocketAddr {
     let is_v6_socket = socket.local_addr().is_ok_and(|local| local.is_ipv6());
     match to.ip() {
@@ -82,8 +82,8 @@ impl Counters {
     }
 }
 
-/// Returns the transaction id if the packet is a binding request of a Tailscale client: it has the
-/// client's `SOFTWARE`, and ends with a correct `FINGERPRINT`.
+/// Returns the transaction ID if the packet is a binding request of a Tailscale client: it has the client's `SOFTWARE`,
+/// and ends with a correct `FINGERPRINT`.
 pub(super) fn parse_request(packet: &[u8]) -> Option<TransactionId> {
     if packet.len() > MAX_REQUEST {
         return None;
@@ -155,7 +155,7 @@ fn crc32(bytes: &[u8]) -> u32 {
 pub(super) mod tests {
     use super::*;
 
-    /// The transaction id of the samples in RFC 5769, section 2.
+    /// The transaction ID of the samples in RFC 5769, section 2.
     const RFC_TRANSACTION: TransactionId = [0xb7, 0xe7, 0xa7, 0x01, 0xbc, 0x34, 0xd6, 0x86, 0xfa, 0x87, 0xdf, 0xae];
 
     fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {

@@ -1,5 +1,5 @@
-//! Stores the last map from each URL on disk. So a replica that starts while the URLs do not
-//! answer, for example because a power failure also affected the network, still has their relays.
+//! Caches the last map from each URL on disk, so that a replica still has those relays if the URLs are unreachable at
+//! startup, for example after a power failure that also took down the network.
 
 use super::parse::{self, ParsedMap};
 use crate::files;
@@ -37,7 +37,7 @@ impl MapCache {
         }
     }
 
-    /// Writes the file if it changed, without URLs that are not configured any more.
+    /// Writes the file if it has changed, dropping URLs that are no longer configured.
     pub(super) fn save(&mut self, is_named: impl Fn(&str) -> bool) {
         let Some(file) = self.file.as_ref().filter(|_| self.changed) else { return };
         self.texts.retain(|url, _| is_named(url));

@@ -18,7 +18,7 @@ use tokio::io::AsyncReadExt;
 pub use parse::{NodeError, ParseError};
 pub use update::keep_current;
 
-/// The size limit of a map. Tailscale's own has about 30 KiB.
+/// The maximum size of a map. Tailscale's own is about 30 KiB.
 const MAX_MAP: usize = 4 * 1024 * 1024;
 const FETCH: RequestLimits = RequestLimits { time: Duration::from_secs(15), body: MAX_MAP };
 
@@ -98,8 +98,8 @@ impl MapLoader {
         Self::with_http(sources, HttpClient::new(FETCH))
     }
 
-    /// Stores the maps from URLs in a file, and starts with its content. So if a URL does not
-    /// answer when the server starts, its last map is used.
+    /// Caches the maps from URLs in `file` and loads its contents, so that the last map is used if a URL is unreachable
+    /// at startup.
     pub fn remembering(mut self, file: PathBuf) -> Self {
         self.memory = MapCache::open(file);
         for (source, last_good) in &mut self.sources {
@@ -128,8 +128,8 @@ impl MapLoader {
         Self { sources, http, memory: MapCache::default(), observer: None }
     }
 
-    /// Reads all sources. A region of a later source replaces the one with the same id of an
-    /// earlier source, and `null` removes it. If one source fails, the others are still used.
+    /// Reads all sources. A region in a later source replaces an earlier one with the same ID, and `null` removes it.
+    /// If one source fails, the others are still used.
     pub async fn load(&mut self) -> LoadedMap {
         let mut failed = Vec::new();
         let mut map = Merged::default();
@@ -206,8 +206,7 @@ struct Merged {
 }
 
 impl Merged {
-    /// Checks that node names are unique over all regions, because clients identify a relay by its
-    /// node's name.
+    /// Checks that node names are unique across all regions, because clients identify a relay by its node name.
     fn check(&self, part: &ParsedMap) -> Result<(), SourceError> {
         let others = self.regions.iter().filter(|(id, _)| !part.regions.contains_key(id));
         let names: BTreeMap<&str, u32> =

@@ -1,5 +1,5 @@
-//! Parses maps. Field names may have any case (`regionid` in YAML files for Headscale, `RegionID`
-//! in JSON), and unknown fields are ignored.
+//! Parses maps. Field names are case-insensitive (`regionid` in YAML files for Headscale, `RegionID` in JSON), and
+//! unknown fields are ignored.
 
 use quorumscale_tailcfg::{DerpNode, DerpRegion};
 use serde::Deserialize;
@@ -11,12 +11,12 @@ use std::str::FromStr;
 /// The validated map of one source.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct ParsedMap {
-    /// The regions by id. `None` removes a region of an earlier source.
+    /// The regions by ID. `None` removes a region of an earlier source.
     pub(super) regions: BTreeMap<u32, Option<DerpRegion>>,
     pub(super) omit_default_regions: bool,
 }
 
-/// A text is not a valid DERP map.
+/// Why a DERP map is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum ParseError {
     #[error("not a JSON DERP map: {0}")]
@@ -37,7 +37,7 @@ pub enum ParseError {
     Node { region: u32, name: String, error: NodeError },
 }
 
-/// A node of a DERP map is invalid.
+/// Why a node in a DERP map is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
     #[error("it has no name")]
@@ -119,7 +119,7 @@ struct RawNode {
     canport80: bool,
 }
 
-/// Reads a text that may look like a number, because nodes are often named after their region.
+/// Deserializes a string that may look like a number, because nodes are often named after their region.
 fn text<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     match Value::deserialize(deserializer)? {
         Value::String(text) => Ok(text),

@@ -44,7 +44,7 @@ fn regions(map: &DerpMap) -> Vec<u32> {
     map.regions.keys().copied().collect()
 }
 
-/// A server whose answer can be changed.
+/// A server whose response can be changed.
 struct Server {
     url: String,
     answer: Arc<Mutex<(StatusCode, String)>>,
@@ -184,7 +184,7 @@ async fn a_url_that_does_not_answer_at_the_next_start_keeps_its_regions() {
     let loaded = start(&server.url).load().await;
     assert_eq!((regions(&loaded.map), loaded.failed.len()), (vec![1, 2], 1));
 
-    // The cache does not keep maps from URLs that are not configured any more.
+    // The cache drops maps from URLs that are no longer configured.
     let other = Server::start(r#"{"Regions":{}}"#).await;
     assert!(start(&other.url).load().await.map.regions.is_empty());
     assert!(!std::fs::read_to_string(&kept).unwrap().contains(&server.url));

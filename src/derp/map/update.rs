@@ -7,23 +7,20 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// The pause before a failed load is repeated. It doubles with each further failure, up to the
-/// regular interval.
+/// The delay before retrying a failed load. It doubles with each failure, up to the regular interval.
 const FIRST_RETRY: Duration = Duration::from_secs(30);
-/// The random part of the time between two loads, so that the replicas do not all load at the same
-/// time.
+/// The jitter in the interval between loads, so that the replicas don't all load at once.
 const JITTER: f64 = 0.1;
 
-/// The longest pause before a failed load is repeated, if there is no regular interval.
+/// The maximum retry delay if there is no regular interval.
 const MAX_RETRY: Duration = Duration::from_secs(3600);
 
-/// Loads the map at the interval `every` (`derp.update_frequency`, if `derp.auto_update_enabled`),
-/// and publishes it when it has changed. Ends when there are no more receivers. `is_whole` says
-/// whether all sources could be read before. If not, for example because the machine started before
-/// its network was available, they are read again even without `every`, until all of them can be
-/// read.
+/// Reloads the map at the interval `every` (`derp.update_frequency`, if `derp.auto_update_enabled`), and publishes it
+/// when it changes. Returns once all receivers are dropped.
 ///
-/// A source that fails keeps its last valid regions.
+/// `is_whole` indicates whether the previous load read all sources. If it didn't, for example because the network
+/// wasn't up at boot, the load is retried until it succeeds, even without `every`. A source that fails keeps its last
+/// valid regions.
 pub async fn keep_current(
     mut loader: MapLoader,
     every: Option<Duration>,

@@ -15,7 +15,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_util::task::AbortOnDropHandle;
 
-/// The timeout for everything in these tests, five times what it may take.
+/// The timeout for every operation in these tests, five times the longest expected duration.
 pub const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Creates a relay that uses `admit`.
@@ -106,7 +106,7 @@ impl Server {
         Client::handshake(stream, key, GO_INFO).await
     }
 
-    /// Waits until the listener ends, which happens after [`Relay::shutdown`].
+    /// Waits for the listener to exit after [`Relay::shutdown`].
     pub async fn ended(self) {
         tokio::time::timeout(TIMEOUT, self.serving).await.unwrap().unwrap();
     }

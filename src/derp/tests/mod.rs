@@ -47,7 +47,7 @@ async fn packets_go_both_ways() {
 #[tokio::test]
 async fn the_rust_client_can_connect() {
     let server = Server::start(admit_all()).await;
-    // The Rust client uses another method and other field names.
+    // The Rust client uses a different HTTP method and different field names.
     let stream =
         server.upgrade(&UPGRADE.replace("GET", "POST").replace("Host: x", "Host: x\r\nContent-Length: 0")).await;
     let mut client = Client::handshake(stream, PrivateKey::generate(), RUST_INFO).await.unwrap();
@@ -148,7 +148,7 @@ async fn a_client_is_told_seldom_that_a_peer_is_not_here() {
         }
         told += 1;
     }
-    // Three notices at once, and possibly one more for each second that the test took.
+    // A burst of three notices, plus at most one for each second that the test took.
     assert!((1..=3 + TIMEOUT.as_secs()).contains(&told) && told < 20, "{told}");
 }
 
