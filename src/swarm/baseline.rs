@@ -1,5 +1,5 @@
-//! The duration of a fan-out without a control server: the same bytes are sent to as many readers
-//! over plain TCP on this machine, for comparison.
+//! The baseline for fan-out latency: sends the same bytes to the same number of readers over plain local TCP, without a
+//! control server.
 
 use super::quantiles::Quantiles;
 use super::report::Bare;
@@ -11,8 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-/// The number of readers that connect before their connections are accepted: fewer than every
-/// system's backlog holds.
+/// How many readers connect before their connections are accepted. This fits in the listen backlog on any system.
 const AT_ONCE: usize = 64;
 /// The pause between two rounds.
 const QUIET: Duration = Duration::from_millis(20);
@@ -23,7 +22,7 @@ pub(super) async fn fan_out(bytes: usize, readers: usize, rounds: usize) -> io::
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
     let address = listener.local_addr()?;
     let (note, mut noted) = mpsc::unbounded_channel();
-    // Dropping the set ends the readers' tasks, also after an error.
+    // Dropping the set aborts the readers' tasks, including on error.
     let mut tasks = JoinSet::new();
     let mut writers = Vec::with_capacity(readers);
     while writers.len() < readers {

@@ -37,7 +37,7 @@ pub struct Server {
     key: MachineKey,
 }
 
-/// The reason why a server cannot be used for the load test.
+/// Why a server cannot be used for the load test.
 #[derive(Debug, thiserror::Error)]
 pub enum UnfitServer {
     #[error("server {0:?}: must be an http:// URL with nothing behind the port, such as http://127.0.0.1:8080")]
@@ -128,7 +128,7 @@ async fn get(address: SocketAddr, authority: &str, path: &str) -> Result<(http::
     Ok((status, body.to_bytes()))
 }
 
-/// The reason why a connection or a request failed.
+/// Why a connection or request failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ConnectionError {
     #[error("{0}")]
@@ -171,7 +171,7 @@ impl Connection {
         machine: &PrivateKey,
     ) -> Result<Self, ConnectionError> {
         let open = async { Self::upgrade(dialer.dial(node, server.address).await?, server, machine).await };
-        // Boxed: it is large, and a node's task lives much longer.
+        // Box the large future, because a node's task outlives it by far.
         Box::pin(tokio::time::timeout(WITHIN, open)).await.unwrap_or(Err(ConnectionError::Timeout))
     }
 
@@ -224,7 +224,7 @@ pub(super) async fn post(
     }
 }
 
-/// Reads the head of the upgrade's response, and no byte of what follows it, which is not HTTP.
+/// Reads the head of the upgrade response without consuming anything after it, which is no longer HTTP.
 async fn expect_upgrade(tcp: impl AsyncBufRead + Unpin) -> Result<(), ConnectionError> {
     let (mut head, mut tcp) = (Vec::with_capacity(1024), tcp.take(MAX_HEAD as u64));
     while !head.ends_with(b"\r\n\r\n") {

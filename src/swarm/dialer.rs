@@ -1,5 +1,5 @@
-//! Opens the nodes' TCP connections: in this process as far as its limit for open files allows, and the rest in worker
-//! processes, which pass the bytes on. To the servers they are all the same.
+//! Opens the nodes' TCP connections. This process holds as many as its file descriptor limit allows, and worker
+//! processes proxy the rest. The servers can't tell the difference.
 
 use super::multiplexer::{Channel, Multiplexer};
 use bytes::Bytes;
@@ -13,24 +13,25 @@ use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
-/// Files that a process needs beside those of its connections.
+/// The file descriptors that a process needs in addition to its connections.
 const OTHER_FILES: usize = 256;
-/// One in so many of the other files is left for the plain TCP fan-out, and for nodes that only register.
+/// `1 / SPARE_SHARE` of the remaining file descriptors is reserved for the plain TCP fan-out and for nodes that only
+/// register.
 const SPARE_SHARE: usize = 16;
-/// The fewest connections for which a process is started.
+/// The minimum number of connections that justifies starting a process.
 const MIN_CONNECTIONS: usize = 200;
 const MAX_WORKERS: usize = 64;
-/// So many nodes share a source address on loopback. With one address for all, the kernel's search for a free port takes
-/// more time than everything else from about 14,000 connections to one server on.
+/// The number of nodes per loopback source address. With a single address, the kernel's search for a free port
+/// dominates the run time beyond about 14,000 connections to one server.
 const NODES_PER_ADDRESS: usize = 4096;
 
 pub(super) trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
 
-/// Knows which process has the connection of each node. Dropping it ends the workers.
+/// Tracks which process holds each node's connection. Dropping it stops the workers.
 pub struct Dialer {
-    /// The limit for open files of each process.
+    /// The file descriptor limit of each process.
     files: usize,
     connected: usize,
     per_process: usize,
@@ -49,8 +50,8 @@ pub enum DialerError {
 }
 
 impl Dialer {
-    /// Raises the limit for open files as far as the system allows, and starts as many workers as `connected` nodes need
-    /// then. `worker` are the arguments with which this program calls [`run_worker`].
+    /// Raises the file descriptor limit as far as the system allows, and starts enough workers for `connected` nodes.
+    /// `worker` holds the arguments that make this program call [`run_worker`].
     pub fn start(connected: usize, worker: &[&str]) -> Result<Self, DialerError> {
         let limit = getrlimit(Resource::Nofile);
         // If this fails, the old limit remains.
@@ -77,12 +78,12 @@ impl Dialer {
         self.files - self.connected.min(self.per_process) - OTHER_FILES
     }
 
-    /// Returns the ids of this process and its workers.
+    /// Returns the PIDs of this process and its workers.
     pub(super) fn pids(&self) -> Vec<u32> {
         self.workers.iter().map(|(child, _)| child.id()).chain([std::process::id()]).collect()
     }
 
-    /// Connects for the node with this number. If a worker cannot connect, the transport ends at once.
+    /// Opens a connection for the node with this number. If a worker can't connect, the transport closes immediately.
     pub(super) async fn dial(&self, node: usize, server: SocketAddr) -> io::Result<Box<dyn Transport>> {
         match (node / self.per_process).checked_sub(1).filter(|_| node < self.connected) {
             Some(worker) => Ok(Box::new(self.workers[worker].1.open(format!("{node} {server}").as_bytes()))),
@@ -94,13 +95,13 @@ impl Dialer {
 impl Drop for Dialer {
     fn drop(&mut self) {
         for (child, _) in &mut self.workers {
-            // An error means that it has ended already.
+            // An error means that the worker has already exited.
             let _ = child.kill().and_then(|()| child.wait());
         }
     }
 }
 
-/// Makes the connections that the driver asks for on standard input, until the driver ends.
+/// Opens the connections that the driver requests on standard input, until the driver exits.
 pub async fn run_worker() -> io::Result<()> {
     let socket = asynchronous(io::stdin().as_fd().try_clone_to_owned()?.into())?;
     Arc::<Multiplexer>::default().run(socket, |channel, greeting| drop(tokio::spawn(pass_on(channel, greeting)))).await
@@ -121,7 +122,7 @@ async fn pass_on(mut channel: Channel, greeting: Bytes) -> io::Result<()> {
             },
             readable = tcp.readable() => {
                 readable?;
-                // Allocated only now: most connections are idle.
+                // Allocate lazily, because most connections are idle.
                 let mut response = Vec::with_capacity(32 << 10);
                 match tcp.try_read_buf(&mut response) {
                     Ok(0) => return Ok(()),
@@ -144,7 +145,7 @@ async fn connect(node: usize, server: SocketAddr) -> io::Result<TcpStream> {
 }
 
 fn asynchronous(socket: UnixStream) -> io::Result<tokio::net::UnixStream> {
-    // Fails if it is no socket. A terminal must not be left non-blocking.
+    // Fail early if this isn't a socket, so that a terminal is never left in nonblocking mode.
     socket.local_addr()?;
     socket.set_nonblocking(true)?;
     tokio::net::UnixStream::from_std(socket)

@@ -13,15 +13,13 @@ use std::time::Duration;
 
 /// The timeout for a change to reach all nodes.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// The pause after a new node was added, for the resulting messages to end before the node's next
-/// change is measured.
+/// The delay after adding a node, which lets the resulting messages finish before the next change is measured.
 const QUIET: Duration = Duration::from_millis(300);
 /// The bytes that encryption and HTTP/2 add to a message: the header and tag of a Noise record, and
 /// the header of an HTTP/2 frame.
 const ENVELOPE: usize = 3 + 16 + 9;
 
-/// Measures changes of endpoints, and a fan-out of the same bytes over plain TCP; then changes of
-/// home relays, and nodes that come online.
+/// Measures endpoint changes, a plain TCP fan-out of the same bytes, home relay changes, and nodes coming online.
 pub(super) async fn run(swarm: &Arc<Swarm>, progress: &Progress) -> Fanout {
     let has_key =
         |spare: &usize| swarm.offline_nodes.is_empty() && swarm.plan.keys.of(swarm.plan.nodes + spare).is_some();
@@ -41,7 +39,7 @@ pub(super) async fn run(swarm: &Arc<Swarm>, progress: &Progress) -> Fanout {
         deliveries => (received() - before) as usize / deliveries,
     };
     let wanted = (0..swarm.plan.connected).filter(|node| swarm.plan.sees(*node, 0)).count();
-    // Each reader takes two files.
+    // Each reader uses two file descriptors.
     let readers = wanted.min(swarm.plan.dialer.spare_files() / 2);
     let bare = match baseline::fan_out(bytes + ENVELOPE, readers, swarm.plan.rounds).await {
         Ok(bare) => Some(bare),
@@ -115,7 +113,7 @@ async fn change_relay(swarm: &Arc<Swarm>, node: &Arc<Node>) -> Result<ChangeDeli
     spread(swarm, node, &tokens, TIMEOUT, node.report(swarm)).await
 }
 
-/// Lets a new node open its first stream. The other nodes know everything else about it already.
+/// Opens a new node's first stream. Its peers have already received everything but its online status.
 async fn come_online(swarm: &Arc<Swarm>) -> Result<ChangeDelivery, ChangeError> {
     let node = Node::new(swarm.nodes().len(), &swarm.plan);
     node.register(swarm).await?;

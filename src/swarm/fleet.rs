@@ -1,8 +1,8 @@
-//! A fleet: many nodes, of which each sees a few hundred.
+//! Models a fleet: a large tailnet in which each node has a few hundred peers.
 //!
-//! Every 1,000 nodes are a site with one tag and 50 users. A quarter of its nodes have the tag, and each user has 15. The
-//! site has four teams, whose nodes see each other: the tagged nodes with two users, and three groups of 16 users. A rule
-//! for `autogroup:self` makes the policy tell all users apart.
+//! Every 1,000 nodes form a site with one tag and 50 users. A quarter of the site's nodes are tagged, and each user
+//! owns 15. A site has four teams whose nodes can see each other: the tagged nodes together with two users, and three
+//! groups of 16 users. An `autogroup:self` rule forces the policy to distinguish between all users.
 
 use super::report::PolicyChange;
 use super::token_watch::TokenWatch;
@@ -16,7 +16,7 @@ const SITE_USERS: usize = 50;
 /// The users of a site that are in each team.
 const TEAMS: [Range<usize>; 4] = [0..2, 2..18, 18..34, 34..SITE_USERS];
 
-/// Whom a node belongs to.
+/// The owner of a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FleetOwner {
     User(String),
@@ -40,8 +40,8 @@ pub(super) fn team(node: usize) -> usize {
     node / SITE_NODES * TEAMS.len() + in_site.unwrap_or(0)
 }
 
-/// Returns the key by which nodes are sorted for their registration. The sites take turns, so that the ids of a team are
-/// scattered, as in a tailnet that has grown over time.
+/// Returns the sort key for registration order. Sites take turns, so that a team's IDs are scattered as they would be
+/// in a tailnet that grew over time.
 pub(super) fn join_order(node: usize) -> usize {
     node % SITE_NODES
 }

@@ -45,14 +45,13 @@ impl Frames {
         }
         drop(message);
         if self.buffer.is_empty() {
-            // Most streams are idle, and the rest of a buffer would keep all of it.
+            // Most streams are idle, and even an empty remainder would keep the whole allocation alive.
             self.buffer = BytesMut::new();
         }
         Ok(true)
     }
 
-    /// Waits until the buffer has at least this many bytes. Returns `false` if the stream ended
-    /// before.
+    /// Waits until the buffer holds at least this many bytes. Returns `false` if the stream ends first.
     async fn wait_for(&mut self, bytes: usize) -> Result<bool, ConnectionError> {
         while self.buffer.len() < bytes {
             match self.body.frame().await {
@@ -84,7 +83,7 @@ fn decoded(message: &[u8], read: impl FnOnce(&[u8])) -> std::io::Result<()> {
             Some(decoder) => decoder,
             None => decoder.insert(Decoder { zstd: Decompressor::new()?, plain: Vec::with_capacity(FIRST) }),
         };
-        // The JSON of maps is usually compressed to about a tenth of its size.
+        // Map JSON usually compresses to about a tenth of its size.
         let likely = (message.len() * 12).clamp(FIRST, LONGEST);
         decoder.plain.clear();
         decoder.plain.reserve(likely);

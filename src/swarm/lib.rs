@@ -1,14 +1,12 @@
-//! A load driver: simulates many nodes, which speak the clients' protocol, and
-//! measures how fast a server serves them. `quorumscale debug swarm` and `make bench` run it.
+//! A load driver: simulates many nodes that speak the Tailscale protocol, and measures how fast a server serves them.
+//! `quorumscale debug swarm` and `make bench` run it.
 //!
 //! The driver shares only the protocol types and the Noise handshake with the server.
 //!
-//! [`run`] runs the phases in
-//! order: `join` and `connect`, the cost of changes (`fanout`, `flap`), a `storm`, and a `restart`.
-//! At the end the nodes log out. The module `connection` is a Noise connection with HTTP/2 inside,
-//! `dialer` opens its socket, `frames` reads the messages of a map stream, `node` is a client that
-//! keeps a stream open and reconnects, and `token_watch` finds values in messages without
-//! decoding their JSON.
+//! [`run`] runs the phases in order: `join` and `connect`, the cost of changes (`fanout`, `flap`), a `storm`, and a
+//! `restart`. At the end the nodes log out. The module `connection` is a Noise connection with HTTP/2 inside, `dialer`
+//! opens its socket, `frames` reads the messages of a map stream, `node` is a client that keeps a stream open and
+//! reconnects, and `token_watch` finds values in messages without decoding their JSON.
 
 #![forbid(unsafe_code)]
 
@@ -58,8 +56,8 @@ const MAX_ERRORS: usize = 10;
 
 /// The configuration of a run.
 pub struct Plan {
-    /// The nodes are distributed over these servers. A node whose stream broke connects to any
-    /// other one.
+    /// The servers that the nodes are distributed across. A node whose stream breaks reconnects to a random other
+    /// server.
     pub servers: Vec<Server>,
     pub dialer: Dialer,
     pub keys: AuthKeys,
@@ -68,11 +66,11 @@ pub struct Plan {
     pub connected: usize,
     /// Whether the nodes are a [`fleet`]. If not, all see each other.
     pub is_fleet: bool,
-    /// How many registrations, or openings of streams, run at the same time.
+    /// The number of concurrent registrations or stream openings.
     pub concurrency: usize,
     /// The number of changes of each kind to measure.
     pub rounds: usize,
-    /// The number of streams to close and open again, one after the other.
+    /// The number of streams to close and reopen, one at a time.
     pub flaps: usize,
     /// How long the driver waits after all nodes are connected, to measure the cost of idle
     /// streams.
@@ -86,8 +84,8 @@ pub struct Plan {
     pub until: LastPhase,
     /// How long after the storm the driver still counts peers that are reported as offline.
     pub watch_offline: Duration,
-    /// The servers' processes, whose memory and processor time are measured. `None`: the processes
-    /// on this machine that listen on the servers' addresses.
+    /// The server processes whose memory and CPU time are measured. Defaults to the local processes that listen on the
+    /// servers' addresses.
     pub pids: Option<Vec<u32>>,
     /// The timeout of a phase.
     pub time_limit: Duration,
@@ -120,8 +118,8 @@ pub enum LastPhase {
     Storm,
 }
 
-/// The number of nodes that join during the fan-out phase, one after the other, to measure how fast
-/// the others see them online. With single-use keys, each of these nodes needs one too.
+/// The number of extra nodes that join one at a time during the fan-out phase, to measure how quickly their peers see
+/// them online. With single-use keys, each of them also needs a key.
 pub const SPARES: usize = 10;
 
 /// The keys with which nodes register.
@@ -142,15 +140,15 @@ impl AuthKeys {
     }
 }
 
-/// The keys are secret, so this implementation does not show them.
+/// Omits the keys, which are secret.
 impl std::fmt::Debug for AuthKeys {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("AuthKeys(redacted)")
     }
 }
 
-/// Runs all phases. A failure in one phase is reported in its figures and in the error messages;
-/// the following phases run nevertheless. `set_policy` is only used for a fleet.
+/// Runs all phases. A failure is recorded in the phase's results and the error messages, and later phases still run.
+/// `set_policy` is only used for a fleet.
 pub async fn run(plan: Plan, set_policy: impl AsyncFn(String) -> Result<(), String>, progress: &Progress) -> Report {
     let swarm = Arc::new(Swarm::new(plan));
     let mut report = Report { nodes: swarm.plan.nodes, idle: swarm.used().usage(), ..Report::default() };
@@ -195,8 +193,7 @@ async fn perform(
     swarm.stop();
     if let Some(command) = &swarm.plan.restart {
         report.restart = Some(swarm.phase(storm::restart(swarm, command, progress)).await);
-        // The pause at the end of the restart phase is over, so the servers' memory use after the
-        // start has settled.
+        // The restart phase ends with a delay, so the servers' memory usage has settled by now.
         unconnected = swarm.used().usage().map(|usage| usage.rss_mib);
     }
     if let Some(idle) = &mut report.connected_idle {
@@ -273,7 +270,7 @@ impl Swarm {
         Phase { wall_s, server_cpu_s, server_rss_mib, result }
     }
 
-    /// Returns what the servers' processes have used so far.
+    /// Returns the resource usage of the server processes so far.
     fn used(&self) -> ProcessUsage {
         ProcessUsage::by(&self.pids())
     }
@@ -282,7 +279,7 @@ impl Swarm {
         self.pids.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Looks for the servers' processes again after a restart.
+    /// Rediscovers the server processes after a restart.
     fn look_for_processes(&self) {
         if self.plan.pids.is_none() {
             *self.pids.lock().unwrap_or_else(PoisonError::into_inner) = Server::processes(&self.plan.servers);

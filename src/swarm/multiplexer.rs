@@ -1,7 +1,7 @@
-//! Many byte streams over one Unix socket.
+//! Multiplexes byte streams over one Unix socket.
 //!
-//! A frame is a stream's number and a length, 4 bytes each, and that many bytes; an empty one closes the stream. There
-//! is no flow control, since HTTP/2 inside the streams has it.
+//! A frame consists of a 4-byte stream number, a 4-byte length and the payload. An empty frame closes the stream. There
+//! is no flow control, because the streams carry HTTP/2, which has its own.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::collections::HashMap;
@@ -27,7 +27,7 @@ pub(super) struct Multiplexer {
 #[derive(Default)]
 struct State {
     inboxes: HashMap<u32, mpsc::UnboundedSender<Bytes>>,
-    /// The highest number of a stream so far.
+    /// The highest stream number so far.
     last: u32,
     output: Vec<u8>,
 }
@@ -41,7 +41,7 @@ pub(super) struct Channel {
 }
 
 impl Multiplexer {
-    /// Opens a stream. The other end gets `greeting`, which must not be empty, with it.
+    /// Opens a stream and sends `greeting`, which must not be empty, to the other end.
     pub fn open(self: &Arc<Self>, greeting: &[u8]) -> Channel {
         // Numbers have to arrive in ascending order, so the lock is held until the greeting is in the output.
         let mut state = self.state();
@@ -50,8 +50,8 @@ impl Multiplexer {
         self.add(&mut state, number)
     }
 
-    /// Moves bytes until the other end closes the socket, and then ends all streams. Calls `accept` with each stream
-    /// that the other end opens, and with its greeting.
+    /// Forwards data until the other end closes the socket, and then closes all streams. Calls `accept` with each
+    /// incoming stream and its greeting.
     pub async fn run(self: Arc<Self>, mut socket: UnixStream, accept: impl Fn(Channel, Bytes)) -> io::Result<()> {
         let (mut reader, mut writer) = socket.split();
         let read = async {

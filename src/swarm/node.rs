@@ -17,9 +17,9 @@ use tokio::task::AbortHandle;
 
 /// The size limit of the response to a registration or an update.
 const MAX_ANSWER: usize = 64 << 20;
-/// The number of region ids from which home relays are chosen. The regions do not have to exist.
+/// The number of region IDs from which home relays are chosen. The regions do not have to exist.
 const RELAYS: u32 = 60_000;
-/// The range from which the pause before a reconnection is chosen at random.
+/// The range of the random delay before reconnecting.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(250));
 
 pub(super) struct Node {
@@ -35,7 +35,7 @@ pub(super) struct Node {
     connection: tokio::sync::Mutex<Option<Connection>>,
     /// The task that keeps the map stream open.
     running: Mutex<Option<AbortHandle>>,
-    /// The id that the server gave the node; 0: not known yet.
+    /// The ID assigned by the server, or 0 if it isn't known yet.
     pub id: AtomicU64,
     /// The number of peers in the last full map, plus those that were added since.
     pub peers: AtomicUsize,
@@ -108,12 +108,12 @@ impl Node {
         self.report_on(self.sender(swarm).await?).await
     }
 
-    /// Opens a second connection of this node. This process has it, whichever has the first one.
+    /// Opens a second connection for this node, always in this process rather than a worker.
     pub async fn open_another(&self, swarm: &Swarm, server: &Server) -> Result<Connection, ConnectionError> {
         Connection::open(&swarm.plan.dialer, swarm.plan.connected, server, &self.machine).await
     }
 
-    /// As [`Self::report`], on one of the node's connections.
+    /// Like [`Self::report`], but uses the given connection.
     pub async fn report_on(&self, sender: Sender) -> Result<(), ConnectionError> {
         let body = post(sender, "/machine/map", &self.map_request(false, true)).await?;
         Limited::new(body, MAX_ANSWER)
@@ -123,7 +123,7 @@ impl Node {
             .map_err(|error| ConnectionError::Answer { path: "/machine/map", what: error.to_string() })
     }
 
-    /// Learns the node's id from the server, without opening a stream.
+    /// Fetches the node's ID from the server without opening a stream.
     pub async fn look_up(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
         let body = post(self.sender(swarm).await?, "/machine/map", &self.map_request(false, false)).await?;
         Frames::new(body).next(|json, _| observe(swarm, self, json)).await.map(drop)
@@ -166,7 +166,7 @@ impl Node {
             if swarm.stopped.load(Ordering::Relaxed) {
                 return;
             }
-            // Any other one, as dial plans spread the clients of a dead replica evenly.
+            // Pick another server at random, because dial plans spread a dead replica's clients evenly.
             let servers = swarm.plan.servers.len();
             let next = (self.server.load(Ordering::Relaxed) + rand::random_range(1..servers.max(2))) % servers;
             self.server.store(next, Ordering::Relaxed);
@@ -190,7 +190,7 @@ impl Node {
             if std::mem::take(&mut is_first) {
                 self.live.store(true, Ordering::Relaxed);
                 self.streams.fetch_add(1, Ordering::Relaxed);
-                // An error means that nobody waits for the first message any more.
+                // An error means that the receiver was dropped.
                 first.take().map(|first| first.send(()));
             }
         }

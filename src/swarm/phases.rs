@@ -1,4 +1,4 @@
-//! The phases join, connect, idle, flap and leave.
+//! The join, connect, idle, flap and leave phases.
 
 use super::quantiles::Quantiles;
 use super::report::{Connect, Flap, Idle, Join, Leave};
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How often the driver checks whether all nodes know all peers.
+/// How often the driver checks whether every node has received all of its peers.
 const LOOK: Duration = Duration::from_millis(20);
 /// How long a flapping node stays disconnected, and the timeout for its new stream.
 const AWAY: Duration = Duration::from_millis(200);
@@ -57,7 +57,7 @@ pub(super) async fn join(swarm: &Arc<Swarm>, progress: &Progress) -> Join {
     Join { per_s, failed: failed.load(Ordering::Relaxed), latency: times.quantiles() }
 }
 
-/// Opens the streams of all nodes, and waits until each node knows all others.
+/// Opens the streams of all nodes, and waits until each node has received all of its peers.
 pub(super) async fn connect(swarm: &Arc<Swarm>, progress: &Progress) -> Connect {
     let times = Times::default();
     let bar = progress.start("connect", swarm.plan.connected);
@@ -127,7 +127,7 @@ pub(super) fn kib_per_node(connected: Option<f64>, unconnected: Option<f64>, nod
     Some((connected? - unconnected?) * 1024.0 / nodes as f64)
 }
 
-/// Closes the streams of nodes and opens them again, one node after the other.
+/// Closes and reopens the nodes' streams, one node at a time.
 pub(super) async fn flap(swarm: &Arc<Swarm>, progress: &Progress) -> Flap {
     let bar = progress.start("flap", swarm.plan.flaps);
     let mut back = Vec::new();

@@ -1,14 +1,14 @@
-//! The processor time and memory of processes, from `/proc`.
+//! Reads the CPU time and memory usage of processes from `/proc`.
 
 use super::report::Usage;
 use std::collections::{BTreeMap, HashSet};
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// Linux reports processor time in hundredths of a second on every architecture.
+/// Linux reports CPU time in hundredths of a second on every architecture.
 const TICKS: f64 = 100.0;
 
-/// The resources that each process has used so far, by process id.
+/// The resources that each process has used so far, by PID.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProcessUsage(BTreeMap<u32, One>);
 
@@ -30,14 +30,14 @@ impl ProcessUsage {
         (!self.0.is_empty()).then(|| Usage { cpu_s: sum(|one| one.cpu_s), rss_mib: sum(|one| one.rss_mib) })
     }
 
-    /// Returns the seconds of processor time that the processes in `self` have used since `before`.
+    /// Returns the seconds of CPU time that the processes in `self` have used since `before`.
     pub fn cpu_since(&self, before: &Self) -> Option<f64> {
         let since = |(pid, one): (&u32, &One)| one.cpu_s - before.0.get(pid).map_or(0.0, |before| before.cpu_s);
         (!self.0.is_empty()).then(|| self.0.iter().map(since).sum())
     }
 }
 
-/// Reads the seconds of processor time and the MiB of resident memory of one process.
+/// Reads one process's CPU time in seconds and resident memory in MiB.
 fn one(pid: u32) -> Option<One> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The process name is in parentheses, and may contain any characters, including spaces and
@@ -51,8 +51,8 @@ fn one(pid: u32) -> Option<One> {
 }
 
 impl super::Server {
-    /// Returns the processes on this machine that listen on these servers' addresses, as far as
-    /// this user may read their open files.
+    /// Returns the local processes that listen on these servers' addresses. Only finds processes whose open files this
+    /// user can read.
     pub fn processes(servers: &[Self]) -> Vec<u32> {
         let sockets: HashSet<String> = ["tcp", "tcp6"]
             .iter()
@@ -70,8 +70,7 @@ impl super::Server {
     }
 }
 
-/// Returns the name that a listening socket has among the open files of its process, if it listens
-/// on the address of one of the servers.
+/// Returns the `/proc/PID/fd` link target of a listening socket, if it is bound to one of the servers' addresses.
 fn listener(line: &str, servers: &[super::Server]) -> Option<String> {
     let fields: Vec<&str> = line.split_whitespace().collect();
     let address = address(fields.get(1)?)?;

@@ -32,7 +32,7 @@ pub struct Report {
     pub storm: Option<Phase<Storm>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leave: Option<Phase<Leave>>,
-    /// The driver's own processor time, which was not available to the servers on the same machine.
+    /// The driver's own CPU time, which was not available to the servers on the same machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub driver_cpu_s: Option<f64>,
     /// The first error messages of the run.
@@ -40,7 +40,7 @@ pub struct Report {
     pub complaints: Vec<String>,
 }
 
-/// The usage of all servers' processes together.
+/// The combined usage of all server processes.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct Usage {
     pub cpu_s: f64,
@@ -83,7 +83,7 @@ pub struct Restart {
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Connect {
     pub all_streams_s: f64,
-    /// The time until every node knew all others.
+    /// The time until every node had received all of its peers.
     pub all_peers_s: f64,
     pub nodes_with_all_peers: usize,
     pub received_mib: f64,
@@ -91,15 +91,14 @@ pub struct Connect {
     pub latency: Quantiles,
 }
 
-/// Streams on which nothing happens.
+/// The cost of idle streams.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Idle {
     pub seconds: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_percent_of_a_core_per_server: Option<f64>,
-    /// The servers' memory per connected node, beyond what they use when the nodes are registered
-    /// and not connected. That is measured after the restart if there was one, else before the
-    /// first stream.
+    /// The servers' memory per connected node, relative to a baseline with all nodes registered but disconnected. The
+    /// baseline is measured after the restart if there was one, and otherwise before the first stream.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kib_per_node: Option<f64>,
 }
@@ -171,7 +170,7 @@ pub struct Storm {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub all_know_s: Option<f64>,
     pub streams_dropped: usize,
-    /// How often a node was told that a peer is offline.
+    /// How many times a peer was reported to a node as offline.
     pub offline_marks: u64,
 }
 
@@ -181,7 +180,7 @@ pub struct Leave {
     pub failed: usize,
 }
 
-/// The time until all affected nodes of a fleet have a changed policy. `None`: not in time.
+/// The time until a policy change reached all affected nodes in a fleet, or `None` on timeout.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct PolicyChange {
     pub one_site_s: Option<f64>,

@@ -1,6 +1,5 @@
-//! Phases that run a command: a storm, which disturbs the servers while all nodes are connected and
-//! is measured until everything works again; and a restart of all servers while no node is
-//! connected.
+//! The phases that run a shell command. A storm disrupts the servers while all nodes are connected, and measures the
+//! time to recovery. A restart stops and starts all servers while no node is connected.
 
 use super::fanout::announce;
 use super::report::{Restart, Storm};
@@ -44,8 +43,7 @@ pub(super) async fn restart(swarm: &Arc<Swarm>, command: &str, progress: &Progre
     let bar = progress.start("restart", 1);
     let begun = Instant::now();
     let well = async {
-        // Before the command has ended, a response may come from a server that is not yet
-        // restarted.
+        // Wait for the command to exit, or a response could come from a server that hasn't restarted yet.
         let said = shell(command).await;
         for server in &swarm.plan.servers {
             while !server.is_well().await {

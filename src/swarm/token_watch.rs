@@ -1,5 +1,5 @@
-//! Finds values in the messages that nodes receive. The JSON is searched as text and not decoded,
-//! so that the driver uses little processor time compared with the server that it measures.
+//! Finds values in the messages that nodes receive. The JSON is searched as text and not decoded, so that the driver
+//! uses little CPU time compared with the server that it measures.
 
 use super::Swarm;
 use super::node::Node;
@@ -32,7 +32,7 @@ pub(super) fn observe(swarm: &Swarm, node: &Node, json: &[u8]) {
     }
 }
 
-/// Returns the id of the node to which a message is addressed.
+/// Returns the ID of the node to which a message is addressed.
 fn own_id(json: &[u8]) -> Option<u64> {
     let digits = &json[ITSELF.find(json)? + ITSELF.needle().len()..];
     let end = digits.iter().position(|byte| !byte.is_ascii_digit())?;
@@ -54,23 +54,22 @@ fn offline_marks(json: &[u8]) -> u64 {
 pub(super) struct TokenWatch {
     tokens: Vec<Finder<'static>>,
     begun: Instant,
-    /// For each node, by number: the microseconds from the beginning until it saw a token; 0: not
-    /// yet.
+    /// The microseconds until each node saw a token, indexed by node number, or 0 if it hasn't yet.
     seen: Vec<AtomicU64>,
     left: AtomicUsize,
     done: Notify,
 }
 
-/// The value of a node that need not see a token.
+/// Marks a node that isn't expected to see a token.
 const SPARED: u64 = u64::MAX;
 
 impl TokenWatch {
-    /// Starts the measurement now, for the live nodes that see the one with the number `changed`.
+    /// Starts measuring for the live peers of the node numbered `changed`.
     pub fn new(swarm: &Swarm, tokens: &[String], changed: usize) -> Self {
         Self::among(swarm, tokens, |node| swarm.plan.sees(node, changed))
     }
 
-    /// Starts the measurement now, for the live nodes whose numbers are affected.
+    /// Starts measuring for the live nodes selected by `is_affected`.
     pub fn among(swarm: &Swarm, tokens: &[String], is_affected: impl Fn(usize) -> bool) -> Self {
         let nodes = swarm.nodes();
         let must = |node: &Node| is_affected(node.number) && node.live.load(Ordering::Relaxed);
@@ -102,7 +101,7 @@ impl TokenWatch {
 
     /// Waits until all nodes have seen a token, for at most `time_limit`.
     pub async fn wait(&self, time_limit: Duration) {
-        // The caller asks for the missing nodes afterwards, so a timeout is no error here.
+        // A timeout isn't an error here, because the caller checks for missing nodes afterward.
         let _ = tokio::time::timeout(time_limit, self.done.notified()).await;
     }
 
@@ -111,7 +110,7 @@ impl TokenWatch {
         self.left.load(Ordering::Relaxed)
     }
 
-    /// Returns the time that each node needed which has seen a token.
+    /// Returns the latency of each node that has seen a token.
     pub fn latencies(&self) -> Vec<Duration> {
         let seen = self.seen.iter().map(|seen| seen.load(Ordering::Relaxed));
         seen.filter(|micros| *micros != 0 && *micros != SPARED).map(Duration::from_micros).collect()

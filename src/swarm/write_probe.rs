@@ -1,7 +1,7 @@
-//! Finds out when the servers accept a change again.
+//! Detects when the servers accept writes again.
 //!
-//! The probe has a thread and connections of its own. Those of the nodes wait behind the handshakes of all nodes that
-//! reconnect, for seconds after the servers could answer.
+//! The probe uses a dedicated thread and dedicated connections. The nodes' own connections queue behind the handshakes
+//! of all reconnecting nodes, which can last for seconds after the servers have recovered.
 
 use super::Swarm;
 use super::connection::{Connection, Server};
@@ -11,13 +11,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
-/// The timeout of one attempt, and the pause after one that failed.
+/// The timeout for one attempt, and the delay after a failed one.
 const ATTEMPT: Duration = Duration::from_millis(500);
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// A probe that is connected. Dropping it ends its thread.
+/// A connected probe. Dropping it stops its thread.
 pub(super) struct WriteProbe {
-    /// Starts the attempts, and takes their result.
+    /// Starts the attempts by sending the channel for their result.
     start: oneshot::Sender<oneshot::Sender<Instant>>,
 }
 
@@ -30,12 +30,12 @@ impl WriteProbe {
             Ok(runtime) => runtime.block_on(run(&swarm, connecting, started)),
             Err(error) => swarm.record_error(format!("the time to the next write cannot be measured: {error}")),
         });
-        // An error means that the thread has ended, so `first_write` has no result.
+        // An error means that the thread has exited, in which case `first_write` returns `None`.
         let _ = connected.await;
         Self { start }
     }
 
-    /// Tries changes at all servers, and returns when the first one was accepted.
+    /// Attempts writes on all servers, and returns the time at which the first one was accepted.
     pub async fn first_write(self) -> Option<Instant> {
         let (result, written) = oneshot::channel();
         self.start.send(result).ok()?;
@@ -49,7 +49,7 @@ async fn run(swarm: &Swarm, connecting: oneshot::Sender<()>, started: oneshot::R
         (server, node.open_another(swarm, server).await.ok(), node)
     }));
     let clients = clients.await;
-    // Errors of the channels mean that nobody waits any more.
+    // A channel error means that the probe was dropped.
     let _ = connecting.send(());
     let Ok(mut result) = started.await else { return };
     let attempts = clients.into_iter().map(|(server, open, node)| Box::pin(write(swarm, server, open, node)));
@@ -59,7 +59,7 @@ async fn run(swarm: &Swarm, connecting: oneshot::Sender<()>, started: oneshot::R
     }
 }
 
-/// Changes the node's endpoint at one server until that is accepted.
+/// Retries an endpoint change on one server until it is accepted.
 async fn write(swarm: &Swarm, server: &Server, mut connection: Option<Connection>, node: Arc<Node>) {
     loop {
         if let Some(sender) = connection.as_ref().and_then(Connection::sender) {
