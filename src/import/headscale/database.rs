@@ -1,4 +1,4 @@
-//! The content of a Headscale database, independent of where it was read, and its schema.
+//! The contents and schema of a Headscale database, independent of the storage backend.
 
 use super::row::{Row, Value, ValueError};
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ pub const TABLES: [&str; 9] = [
 /// The table with all keys in release 0.30.
 const CREDENTIALS: &str = "credentials";
 
-/// The columns that are needed from the key tables of releases before 0.30.
+/// The required columns of the key tables in releases before 0.30.
 const KEYS: [(&str, &[&str]); 2] = [
     (
         "pre_auth_keys",
@@ -29,14 +29,14 @@ const KEYS: [(&str, &[&str]); 2] = [
     ("api_keys", &["id", "prefix", "hash", "expiration"]),
 ];
 
-/// The columns that are needed from the key table of release 0.30.
+/// The required columns of the key table in release 0.30.
 const KEYS_IN_ONE: [(&str, &[&str]); 1] = [(
     CREDENTIALS,
     &["id", "kind", "identifier", "hash", "user_id", "reusable", "ephemeral", "used", "tags", "expiration", "revoked"],
 )];
 
-/// The kinds of keys in that table, the older table that each kind corresponds to, and the names of
-/// two columns in the older table.
+/// For each kind of key in that table: the kind, the corresponding pre-0.30 table, and that table's prefix and hash
+/// columns.
 const KINDS: [(&str, &str, [&str; 2]); 4] = [
     ("authkey", "pre_auth_keys", ["prefix", "hash"]),
     ("api", "api_keys", ["prefix", "hash"]),
@@ -44,7 +44,7 @@ const KINDS: [(&str, &str, [&str; 2]); 4] = [
     ("oauth_token", "oauth_access_tokens", ["prefix", "hash"]),
 ];
 
-/// The columns that are needed from the other tables, in all releases.
+/// The required columns of the other tables, in all releases.
 const NEEDED: [(&str, &[&str]); 3] = [
     ("users", &["id", "name", "email", "provider_identifier", "provider", "deleted_at"]),
     ("nodes", &["id", "machine_key", "node_key", "host_info", "ipv4", "ipv6", "given_name", "tags", "approved_routes"]),
@@ -67,10 +67,10 @@ pub enum DatabaseError {
     /// The file is damaged.
     #[error("{} is damaged: {reason}; restore it from a backup, or repair it with \"sqlite3 FILE .recover\"", path.display())]
     Damaged { path: PathBuf, reason: String },
-    /// PostgreSQL reported an error, or did not answer.
+    /// PostgreSQL reported an error, or did not respond.
     #[error("reading {origin}: {reason}")]
     Postgres { origin: String, reason: String },
-    /// The database has other tables.
+    /// The schema is not that of a supported Headscale release.
     #[error(
         "{origin} has no {what}: databases of Headscale 0.28, 0.29 and 0.30 are read; upgrade an older Headscale first, \
          release by release"
@@ -81,7 +81,7 @@ pub enum DatabaseError {
     Value { origin: String, table: &'static str, id: i64, error: ValueError },
 }
 
-/// Headscale's tables at one point in time.
+/// A consistent snapshot of Headscale's tables.
 pub struct Database {
     /// The file or the server, for messages.
     origin: String,
@@ -89,18 +89,16 @@ pub struct Database {
     is_0_30: bool,
 }
 
-/// One table.
 pub struct Table {
     pub columns: Vec<String>,
     /// The rows, each with a value for every column.
     pub rows: Vec<Vec<Value>>,
-    /// The highest number that was ever assigned, or 0 if that is unknown.
+    /// The highest ID ever assigned, or 0 if unknown.
     pub last_number: u64,
 }
 
 impl Table {
-    /// Splits the table of all keys into the tables of earlier releases. The numbers were assigned
-    /// for all kinds together.
+    /// Splits the combined key table into the tables of earlier releases. All kinds share one ID sequence.
     fn by_kind(self) -> impl Iterator<Item = (&'static str, Self)> {
         let Self { columns, rows, last_number } = self;
         let mut of_kind: BTreeMap<String, Vec<Vec<Value>>> = BTreeMap::new();
@@ -112,7 +110,7 @@ impl Table {
             let renamed = columns.iter().map(|column| match column.as_str() {
                 "identifier" => identifier.into(),
                 "hash" => hash.into(),
-                // For a token, this column has the client that it belongs to.
+                // For a token, this column holds the client that it belongs to.
                 "client_id" => "of_client".into(),
                 other => other.to_owned(),
             });
@@ -147,8 +145,8 @@ impl Database {
         Ok(Self { origin, tables, is_0_30 })
     }
 
-    /// Returns whether release 0.30 or newer wrote the database. It has all keys in one table, and
-    /// other defaults in its configuration.
+    /// Returns whether the database was written by release 0.30 or later, which keeps all keys in one table and has
+    /// different configuration defaults.
     pub fn is_0_30(&self) -> bool {
         self.is_0_30
     }
@@ -173,12 +171,12 @@ impl Database {
         self.tables.get(table).map_or(0, |table| table.rows.len())
     }
 
-    /// Returns the highest number that was ever assigned in a table.
+    /// Returns the highest ID ever assigned in a table.
     pub fn last_number(&self, table: &str) -> u64 {
         self.tables.get(table).map_or(0, |table| table.last_number)
     }
 
-    /// Returns the rows of a table in the order of their numbers, each converted by `read`.
+    /// Returns the rows of a table in ID order, each converted by `read`.
     pub fn rows<T>(
         &self,
         table: &'static str,

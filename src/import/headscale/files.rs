@@ -1,5 +1,4 @@
-//! Reads the files that Headscale has in addition to its database: the Noise key, and possibly the
-//! policy.
+//! Reads the files that Headscale keeps outside its database: the Noise key and, optionally, the policy.
 
 use super::database::{Database, DatabaseError};
 use super::row::ValueError;
@@ -25,7 +24,7 @@ pub enum FileError {
     Policy { path: PathBuf, reason: String },
 }
 
-/// Returns the key by which clients recognise the server, and its file.
+/// Returns the Noise key that identifies the server to clients, and its path.
 pub fn noise_key(sources: &Sources) -> Result<(PrivateKey, PathBuf), FileError> {
     let configured = sources.config.noise_private_key_path.clone();
     let path = match &sources.noise_key {
@@ -38,7 +37,7 @@ pub fn noise_key(sources: &Sources) -> Result<(PrivateKey, PathBuf), FileError> 
     Ok((key, path))
 }
 
-/// Returns the policy, and its file if it is in one.
+/// Returns the policy, and its path if it came from a file.
 pub fn policy(
     sources: &Sources,
     database: &Database,
@@ -68,7 +67,7 @@ fn read(path: &Path) -> Result<String, FileError> {
     text_file::read(path).map_err(|error| failed(error.to_string()))
 }
 
-/// Returns the policy that is in force in Headscale.
+/// Returns the active policy from Headscale's database.
 fn newest(database: &Database) -> Result<Option<String>, DatabaseError> {
     let rows = database.rows("policies", |row| {
         let deleted = row.time("deleted_at")?.is_some();

@@ -1,4 +1,4 @@
-//! Reads pre-authenticated keys, API keys and OAuth clients. The keys themselves remain valid.
+//! Reads auth keys, API keys and OAuth clients. Existing secrets remain valid after the import.
 
 use super::ImportReport;
 use super::database::{Database, DatabaseError};
@@ -9,8 +9,8 @@ use quorumscale_state::{
 };
 use std::collections::BTreeSet;
 
-/// The number of hexadecimal digits in a key that was created before 0.28, which Headscale stores
-/// in plain text, and how many of them become the prefix here.
+/// The number of hex digits in a pre-0.28 key, which Headscale stores in plain text, and how many of them become its
+/// prefix.
 const OLD: (usize, usize) = (48, 12);
 
 /// Why a credential is not imported.
@@ -37,8 +37,8 @@ enum SkipReason {
 /// A credential to import, or the ID of a skipped one along with the reason.
 type Decision<T, Id> = Result<T, (Id, SkipReason)>;
 
-/// Returns the pre-authenticated keys, including used and expired ones: a node that reconnects with
-/// its old keys may send such a key.
+/// Returns the auth keys, including used and expired ones: a node that reconnects with its old keys may send such a
+/// key.
 pub fn pre_auth_keys(
     database: &Database,
     users: &[User],
@@ -135,7 +135,7 @@ fn oauth_client(row: &Row, users: &BTreeSet<UserId>) -> Result<Decision<OauthCli
     }))
 }
 
-/// Returns the creator of a key, if known, and its description, shortened to what is valid here.
+/// Returns a key's creator, if known, and its description, truncated to this server's limit.
 fn note(row: &Row, users: &BTreeSet<UserId>) -> Result<KeyNote, ValueError> {
     let creator = row.reference("user_id")?.map(UserId).filter(|user| users.contains(user));
     let text = row.text("description")?;
@@ -188,7 +188,7 @@ fn pre_auth_key(row: &Row, users: &BTreeSet<UserId>) -> Result<Decision<PreAuthK
     }))
 }
 
-/// Returns the earlier of the two times. A key that was revoked becomes an expired one here.
+/// Returns the earlier of the two times. A revoked key is imported as expired.
 fn earlier(expiration: Option<Time>, revoked: Option<Time>) -> Option<Time> {
     match (expiration, revoked) {
         (Some(one), Some(other)) => Some(one.min(other)),

@@ -1,9 +1,8 @@
-//! Reads Headscale's data: the database of releases 0.28, 0.29 and 0.30, the Noise key and the
-//! policy.
+//! Reads Headscale's data: the database of releases 0.28, 0.29 and 0.30, the Noise key and the policy.
 //!
-//! | file | what it has |
+//! | File | Contents |
 //! |---|---|
-//! | `sqlite.rs`, `postgres.rs` | read all tables at one point in time, without changing them |
+//! | `sqlite.rs`, `postgres.rs` | read all tables from a consistent, read-only snapshot |
 //! | `database.rs` | the tables that were read, and their schema |
 //! | `row.rs` | values in the formats of Headscale's libraries |
 //! | `users.rs`, `keys.rs`, `nodes.rs` | convert the rows of one kind to records |
@@ -33,18 +32,17 @@ use std::path::{Path, PathBuf};
 #[doc(hidden)]
 pub use self::{HeadscaleData as Found, ImportReport as Report};
 
-/// Where Headscale's data is.
+/// The locations of Headscale's data.
 #[derive(Clone, Debug)]
 pub struct Sources {
     pub config: HeadscaleConfig,
     /// The file from which `config` was read.
     pub config_file: PathBuf,
-    /// The database: a file, or a URL that starts with `postgres://`. With `None`, the
-    /// configuration names it.
+    /// The database: a file path or a `postgres://` URL. Defaults to the one in the configuration.
     pub database: Option<String>,
-    /// The file with the Noise key. With `None`, the configuration names it.
+    /// The Noise key file. Defaults to the one in the configuration.
     pub noise_key: Option<PathBuf>,
-    /// The file with the policy. With `None`, the configuration names it.
+    /// The policy file. Defaults to the one in the configuration.
     pub policy: Option<PathBuf>,
     pub without_policy: bool,
 }
@@ -62,9 +60,9 @@ pub struct HeadscaleData {
 /// Messages for the operator before an import, one sentence each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportReport {
-    /// What is changed or not imported, and why.
+    /// Data that is changed or skipped, with the reasons.
     pub notes: Vec<String>,
-    /// What has to be corrected before the import.
+    /// Problems that must be fixed before the import.
     pub problems: Vec<String>,
 }
 
@@ -90,7 +88,7 @@ pub enum ReadError {
     NoDatabase,
 }
 
-/// Reads all data, and changes nothing.
+/// Reads all data without modifying it.
 pub async fn read(sources: &Sources) -> Result<HeadscaleData, ReadError> {
     let mut report = ImportReport::default();
     let (database, origin) = match place(sources)? {
@@ -111,7 +109,7 @@ pub async fn read(sources: &Sources) -> Result<HeadscaleData, ReadError> {
             (database, postgres::describe(&server))
         }
     };
-    // Release 0.30 has other defaults for configuration keys that are not set.
+    // Release 0.30 has different defaults for unset configuration keys.
     let newer = database.is_0_30().then(|| Sources { config: sources.config.clone().as_of_0_30(), ..sources.clone() });
     let sources = newer.as_ref().unwrap_or(sources);
     let (noise, noise_path) = files::noise_key(sources)?;
@@ -150,8 +148,7 @@ impl Sources {
     }
 }
 
-/// Reports settings that are in the configuration of 0.28, but elsewhere in later releases and in
-/// this server.
+/// Reports settings that 0.28 keeps in its configuration, but that later releases and this server keep elsewhere.
 fn look_at_older_keys(sources: &Sources, policy: Option<&str>, report: &mut ImportReport) {
     let config = &sources.config;
     if let Some(expiry) = &config.provider_expiry {

@@ -12,7 +12,7 @@ use quorumscale_tailcfg::{CapVer, DiscoKey, Hostinfo, MachineKey, NodeKey};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-/// How many endpoints of a node are kept. Normal nodes have fewer than 20.
+/// The maximum number of endpoints kept per node. Typical nodes have fewer than 20.
 const MAX_ENDPOINTS: usize = 64;
 
 /// The data that nodes refer to.
@@ -77,8 +77,8 @@ impl Reader<'_> {
             ipv6: self.address(row, "ipv6", id)?.and_then(|ip| if let IpAddr::V6(v6) = ip { Some(v6) } else { None }),
             hostinfo: hostinfo(row, host_name)?,
             endpoints: endpoints(row)?,
-            // Headscale does not store the version. Older clients than this cannot connect, and the
-            // node sends its version again.
+            // Headscale doesn't store the version. Assume the oldest supported one until the node reconnects and
+            // reports it.
             cap_ver: CapVer::MIN,
             created: row.time("created_at")?.unwrap_or_default(),
             // Release 0.30 has a separate column that disables the expiry.
@@ -149,8 +149,7 @@ impl Reader<'_> {
         Ok(Some(address))
     }
 
-    /// Checks the nodes' names. A name that is invalid in DNS, or that another node has, is
-    /// replaced.
+    /// Validates the nodes' names, and replaces any that are duplicates or invalid in DNS.
     fn name(&mut self, nodes: &mut [Node]) {
         let base_domain = &self.config.base_domain;
         let is_good = |name: &str| given_name_fault(name, base_domain).is_none();
@@ -194,15 +193,14 @@ impl Reader<'_> {
     }
 }
 
-/// Returns whether a node's name comes from its host name, and should change together with it.
+/// Returns whether a node's name was derived from its hostname and should track it.
 fn follows(given_name: &str, host_name: &str) -> bool {
     let label = label_of(host_name);
     let suffix = given_name.strip_prefix(&label).and_then(|rest| rest.strip_prefix('-'));
     given_name == label || suffix.is_some_and(|number| !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit()))
 }
 
-/// Returns the host information. The column `hostname` has the host name as the node sent it, which
-/// may be missing in the JSON object.
+/// Returns the host info. The hostname comes from the `hostname` column, because the JSON object may omit it.
 fn hostinfo(row: &Row, host_name: String) -> Result<Hostinfo, ValueError> {
     let hostinfo = Hostinfo::parse(&row.text("host_info")?).map_err(|error| ValueError::new("host_info", error))?;
     let hostname = if hostinfo.hostname.is_empty() { host_name } else { hostinfo.hostname };

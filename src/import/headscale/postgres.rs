@@ -1,4 +1,4 @@
-//! Reads a database on a PostgreSQL server at one point in time, without changing it.
+//! Reads a consistent snapshot of a PostgreSQL database without modifying it.
 
 use super::database::{Database, DatabaseError, TABLES, Table};
 use super::postgres_tls::Tls;
@@ -13,7 +13,7 @@ use tokio_postgres::{Client, Config, Error, NoTls, SimpleQueryMessage, SimpleQue
 
 /// The timeout for connecting to one address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The timeout for reading everything. Ten thousand nodes have about 50 MB.
+/// The timeout for reading all tables. Ten thousand nodes take up about 50 MB.
 const READ_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Starts a transaction with one snapshot for all tables, and sets the formats of values.
@@ -54,7 +54,7 @@ pub fn of_config(access: &HeadscalePostgres) -> Config {
     with_password(server)
 }
 
-/// Uses the password in `PGPASSWORD` if there is no other, like PostgreSQL's own programs.
+/// Falls back to the password in `PGPASSWORD`, as PostgreSQL's own tools do.
 fn with_password(mut server: Config) -> Config {
     if let (None, Ok(password)) = (server.get_password(), std::env::var("PGPASSWORD")) {
         server.password(password);
@@ -111,8 +111,7 @@ where
     T: MakeTlsConnect<Socket, Stream: Send + 'static, TlsConnect: Send + TlsConnect<Socket, Future: Send>>,
 {
     let (client, connection) = server.connect(tls).await?;
-    // This task ends with the client. Errors of the connection are also returned by the client's
-    // requests.
+    // This task exits when the client is dropped. Connection errors also surface through the client's requests.
     tokio::spawn(connection);
     Ok(client)
 }

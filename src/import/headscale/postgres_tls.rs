@@ -52,7 +52,7 @@ impl TlsConnect<Socket> for Connect {
 }
 
 impl TlsStream for Stream {
-    /// Disables channel binding. The certificate is verified, so no other server can be in between.
+    /// Disables channel binding. Certificate verification already rules out a man in the middle.
     fn channel_binding(&self) -> ChannelBinding {
         ChannelBinding::none()
     }

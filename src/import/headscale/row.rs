@@ -30,7 +30,7 @@ pub enum Value {
     Null,
     /// A number, or a boolean as 0 or 1.
     Number(i64),
-    /// A text, or bytes.
+    /// A string or blob.
     Bytes(Vec<u8>),
 }
 
@@ -50,17 +50,17 @@ impl<'a> Row<'a> {
         self.columns.iter().any(|known| known == column)
     }
 
-    /// Returns the row's number, or 0 if it has none.
+    /// Returns the row's ID, or 0 if it has none.
     pub fn id(&self) -> i64 {
         if let Value::Number(number) = self.value("id") { *number } else { 0 }
     }
 
-    /// Returns the row's number as an unsigned integer.
+    /// Returns the row's ID as an unsigned integer.
     pub fn number(&self) -> Result<u64, ValueError> {
         self.reference("id")?.ok_or_else(|| ValueError::new("id", "missing"))
     }
 
-    /// Returns the number of another record.
+    /// Returns the ID in a foreign key column.
     pub fn reference(&self, column: &'static str) -> Result<Option<u64>, ValueError> {
         match self.value(column) {
             Value::Null => Ok(None),
@@ -71,7 +71,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// Returns a text. A missing one is empty.
+    /// Returns a string, which is empty if the value is missing.
     pub fn text(&self, column: &'static str) -> Result<String, ValueError> {
         match self.value(column) {
             Value::Null => Ok(String::new()),
@@ -108,13 +108,13 @@ impl<'a> Row<'a> {
         Ok(Some(time).filter(|time| time.0 >= YEAR_1900))
     }
 
-    /// Returns until when a key is valid. If this is Go's zero time, the key was never valid.
+    /// Returns a key's expiry time. Go's zero time means that the key was never valid.
     pub fn end(&self, column: &'static str) -> Result<Option<Time>, ValueError> {
         let is_set = !matches!(self.value(column), Value::Null) && !self.text(column)?.is_empty();
         Ok(self.time(column)?.or(is_set.then_some(Time::default())))
     }
 
-    /// Parses a value with [`FromStr`]. Returns `None` for a missing or empty text.
+    /// Parses a value with [`FromStr`]. Returns `None` for a missing or empty value.
     pub fn parsed<T: FromStr<Err: Display>>(&self, column: &'static str) -> Result<Option<T>, ValueError> {
         let text = self.text(column)?;
         if text.is_empty() {
@@ -133,8 +133,7 @@ impl<'a> Row<'a> {
         Ok(list.unwrap_or_default())
     }
 
-    /// Returns the tags in the column `tags`. The error has all texts that are not valid tags here,
-    /// with the reasons.
+    /// Returns the tags in the `tags` column. The inner error lists each invalid tag with the reason.
     pub fn tags(&self) -> Result<Result<BTreeSet<Tag>, Vec<String>>, ValueError> {
         let (mut tags, mut faults) = (BTreeSet::new(), Vec::new());
         for text in self.list::<String>("tags")? {

@@ -1,4 +1,4 @@
-//! Reads a database in a file, without changing it.
+//! Reads a SQLite database without modifying it.
 
 use super::database::{Database, DatabaseError, TABLES, Table};
 use super::row::Value;
@@ -12,8 +12,7 @@ pub fn read(path: &Path) -> Result<Database, DatabaseError> {
     let of_file = |source| DatabaseError::File { path: path.to_owned(), source };
     std::fs::File::open(path).map_err(of_file)?;
     let reader = match Reader::begin(path, false) {
-        // If the directory is read-only, SQLite can still open the file when it is told that no
-        // process writes to it.
+        // In a read-only directory, SQLite can still open the file if it is marked immutable.
         Err(_) if !has_write_ahead_log(path) => Reader::begin(path, true),
         opened => opened,
     };
@@ -40,8 +39,8 @@ struct Reader {
 }
 
 impl Reader {
-    /// Opens the file and starts one transaction for all reads, so that a server that still writes
-    /// does not affect them.
+    /// Opens the file and starts a single transaction for all reads, so that a running server's writes don't affect
+    /// them.
     fn begin(path: &Path, unchanging: bool) -> rusqlite::Result<Self> {
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let connection = if unchanging {

@@ -41,8 +41,8 @@ const ARGON2ID: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$MDEyMzQ1Njc4OWFiY2RlZg$lJBBYBKi91BlOyc9ZMxM+a83YdemBVvkvwQU1CzgHvk";
 const BCRYPT: &str = "$2a$10$ANE4LqDU7qKsMKftXDET0OIdED8ND.COVp.St65SCpEeW8rKM1pfG";
 
-/// Converts a development version of the 0.30 database to its final form: all keys are in one
-/// table, most of them with another kind of hash.
+/// Converts a development version of the 0.30 database to its final form: all keys are in one table, and most use a
+/// different hash.
 const ALL_KEYS_IN_ONE: &str = r#"
     CREATE TABLE credentials(id integer PRIMARY KEY AUTOINCREMENT, kind text NOT NULL, identifier text, hash blob,
         user_id integer, description text, scopes text, tags text, reusable numeric, ephemeral numeric, used numeric,

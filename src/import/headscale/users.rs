@@ -6,7 +6,7 @@ use super::row::{Row, ValueError};
 use quorumscale_state::{User, UserId, user_name_fault};
 use std::collections::BTreeSet;
 
-/// The length limit in bytes of a name that replaces an invalid one.
+/// The maximum length in bytes of a replacement name.
 const LONGEST: usize = 200;
 
 /// Returns all users that are not deleted.
