@@ -1,8 +1,8 @@
-//! The web console at `/console/`: files that are part of the program. All that it shows and does goes through the
-//! REST API (`/api/v1`), for which a browser signs in (`api::console`).
+//! Serves the web console at `/console/` from files embedded in the binary. The console does everything through the
+//! REST API (`/api/v1`), and browsers sign in through `quorumscale_api::console`.
 //!
-//! Plain JavaScript modules and no framework: the first page is some 55 KB, each other one is loaded when it is
-//! opened, and a build needs neither npm nor a bundler. `tsc` checks the types, which are in comments and in
+//! It uses plain JavaScript modules and no framework. The first page is about 55 KB, the others load on demand, and the
+//! build needs neither npm nor a bundler. `tsc` checks the types, which are declared in comments and in
 //! `assets/types.d.ts`.
 
 #![forbid(unsafe_code)]
@@ -31,11 +31,11 @@ const FILES: &[(&str, &str)] = files! {
     "network.js" "cluster.js" "audit.js" "connection.js" "status.js" "events.js" "distances.js" "settings.js"
 };
 
-/// Only the console's own files run, and they connect only to this server. [`policy`] extends the last directive.
+/// Restricts the console to its own files and to requests to this server. [`policy`] extends the last directive.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'; connect-src 'self'";
 
-/// The longest text in a QR code: a server's URL.
+/// The maximum length of the text in a QR code, which is a server URL.
 const MAX_QR_TEXT: usize = 512;
 
 /// Serves the console's files. With a [`Cluster`] as an extension, the console can check which replicas are running.
@@ -56,8 +56,8 @@ async fn index(cluster: Option<Extension<Cluster>>, headers: HeaderMap) -> Respo
     response
 }
 
-/// Allows requests for `/livez` on the replicas, so that the console links only to those that respond. The syntax of a
-/// content security policy has no IPv6 addresses.
+/// Returns a content security policy that allows requests to each replica's `/livez`, so that the console links only to
+/// replicas that respond. CSP syntax can't express IPv6 addresses.
 fn policy(view: &State) -> String {
     let mut policy = POLICY.to_owned();
     for address in view.replicas().filter_map(|replica| replica.client_addresses.first()).filter(|ip| ip.is_ipv4()) {
@@ -73,7 +73,7 @@ fn file(name: &str, headers: &HeaderMap) -> Response {
             "The console has no such page. It begins at /console/.",
         );
     };
-    // Another release has another tag, so that a browser never mixes two.
+    // The ETag is a content hash, so browsers never mix files from two releases.
     let tag = format!("\"{}\"", hex::encode(&Sha256::digest(text.as_bytes())[..12]));
     let is_known = headers.get(header::IF_NONE_MATCH).is_some_and(|known| known.as_bytes() == tag.as_bytes());
     let kind = match name.rsplit('.').next() {
@@ -86,7 +86,7 @@ fn file(name: &str, headers: &HeaderMap) -> Response {
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
     headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-    // Else the browser would not name its page when it asks for a change.
+    // Otherwise the browser would omit the page's origin from write requests.
     headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("same-origin"));
     if let Ok(tag) = HeaderValue::from_str(&tag) {
         headers.insert(header::ETAG, tag);
@@ -99,7 +99,7 @@ struct QrText {
     text: String,
 }
 
-/// A text as a QR code, for phones.
+/// Renders text as a QR code for phones to scan.
 async fn qr_code(Query(QrText { text }): Query<QrText>) -> Response {
     let code = (text.len() <= MAX_QR_TEXT).then(|| QrCode::encode_text(&text, QrCodeEcc::Medium).ok()).flatten();
     let Some(code) = code else {
