@@ -1,6 +1,6 @@
 //! Messages that a client shows to its user (`tailcfg.DisplayMessage`, `tailcfg.ClientVersion`).
 //!
-//! They are not stored. They follow from the state, so each disappears with its cause.
+//! Messages are derived from the state rather than stored, so each one disappears along with its cause.
 
 #![forbid(unsafe_code)]
 
@@ -11,29 +11,29 @@ use quorumscale_tailcfg::{ClientRelease, ClientVersion, DisplayMessage, Severity
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How long before its key expires a client is warned, at most.
+/// The longest advance warning of key expiry.
 const EXPIRY_WARNING: Duration = Duration::from_secs(7 * 24 * 3600);
-/// How many routes a message names.
+/// The maximum number of routes listed in a message.
 const SHOWN_ROUTES: usize = 5;
 
-/// `devices.messages` and `devices.latest_version`.
+/// The `devices.messages` and `devices.latest_version` settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MessageSettings {
     pub enabled: bool,
-    /// Clients of an older release are told that there is an update.
+    /// Clients older than this release are notified of an update.
     pub latest_version: Option<ClientRelease>,
 }
 
-/// What one client shows.
+/// The messages for one client.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ClientMessages {
-    /// By the id under which the client keeps them.
+    /// Keyed by the ID that the client stores them under.
     pub warnings: BTreeMap<&'static str, DisplayMessage>,
     pub version: Option<ClientVersion>,
 }
 
 impl MessageSettings {
-    /// Returns the messages of a node at the time `now`.
+    /// Returns the messages for a node as of `now`.
     pub fn messages(self, state: &State, policy: &PolicyView, node: &Node, now: Time) -> ClientMessages {
         let mut warnings = BTreeMap::new();
         if self.enabled && !node.expired {
@@ -44,14 +44,15 @@ impl MessageSettings {
         }
         let versions = self.latest_version.zip(node.hostinfo.ipn_version.parse().ok());
         let version = versions.map(|(latest, own)| ClientVersion::new(own, latest));
-        // Clients of release 1.102 drop `ClientVersion`: it is published on their event bus with another type than
-        // `LocalBackend.onClientVersion` subscribes to.
+        // Version 1.102 clients drop `ClientVersion`, because their event bus publishes it with a different type than
+        // the one `LocalBackend.onClientVersion` subscribes to.
         warnings.extend(version.as_ref().and_then(update).map(|message| ("update-available", message)));
         ClientMessages { warnings, version }
     }
 }
 
-/// Returns when a node's warning about its key begins. With short logins it comes later, so that it is not always there.
+/// Returns when a node's key expiry warning starts. The warning period shrinks for short key lifetimes, so that the
+/// warning isn't shown permanently.
 pub fn expiry_warning_start(state: &State, node: &Node) -> Option<Time> {
     let lifetime = state.settings().map(|settings| settings.node_expiry).filter(|lifetime| !lifetime.is_zero());
     Some(node.expiry? - lifetime.map_or(EXPIRY_WARNING, |lifetime| EXPIRY_WARNING.min(lifetime / 4)))
@@ -83,7 +84,7 @@ fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayM
 }
 
 fn unapproved_routes(policy: &PolicyView, node: &Node) -> Option<DisplayMessage> {
-    // The leader is about to approve those that the policy approves.
+    // Skip auto-approved routes, which the leader is about to approve.
     let waits = |route: &IpNet| !node.approved_routes.contains(route) && !policy.approves(node, *route);
     let name = |route: IpNet| if route.prefix_len() == 0 { "exit node".into() } else { route.to_string() };
     let names: BTreeSet<String> = node.hostinfo.routable_ips.iter().map(IpNet::trunc).filter(waits).map(name).collect();
