@@ -1,4 +1,4 @@
-//! The hot paths one by one, for `benches/hot.rs`: not an interface.
+//! Exposes individual hot paths to `benches/hot.rs`. This is not a public API.
 
 use quorumscale_control::{Initiator, RecordEncryptor, respond};
 use quorumscale_netmap::{RenderBench, StreamOptions, compressed_len};
@@ -7,28 +7,28 @@ use quorumscale_state::{NodeId, State};
 use quorumscale_tailcfg::{CapVer, PrivateKey};
 use std::sync::Arc;
 
-/// Renders for one node's stream.
+/// Renders map responses for one node's stream.
 pub struct Rendering(RenderBench);
 
 impl Rendering {
-    /// A stream of the first node, with zstd.
+    /// Creates a zstd-compressed stream for the first node.
     pub fn new(state: &State) -> Self {
         let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
         Self(RenderBench::new(Arc::<CompiledPolicies>::default(), state, NodeId(1), options))
     }
 
-    /// Its complete map, framed; gives the bytes of it.
+    /// Renders and frames the full map, and returns its size in bytes.
     pub fn whole(&self, state: &State) -> usize {
         self.0.full_map(state)
     }
 
-    /// What it is told when this node's endpoints have changed; gives the bytes of it.
+    /// Renders the update for a change to `node`'s endpoints, and returns its size in bytes.
     pub fn change(&mut self, state: &State, node: NodeId) -> usize {
         self.0.endpoint_change(state, node)
     }
 }
 
-/// Compresses as a delta is; gives the bytes that it takes.
+/// Compresses `json` like a map delta, and returns the compressed size in bytes.
 pub fn compress(json: &[u8]) -> usize {
     compressed_len(json)
 }
@@ -43,7 +43,7 @@ impl Default for Records {
 }
 
 impl Records {
-    /// Plaintext bytes of a record that is full.
+    /// The plaintext size of a full record in bytes.
     pub const BYTES: usize = RecordEncryptor::BYTES;
 
     /// Encrypts a full record.
@@ -52,7 +52,7 @@ impl Records {
     }
 }
 
-/// Both sides of a Noise handshake; the server's is the half of it.
+/// Runs both sides of a Noise handshake. The server accounts for half of the time.
 pub fn handshake(server: &PrivateKey, machine: &PrivateKey) -> bool {
     let client = Initiator::new(machine, &server.public(), 142);
     let accepted = respond(server, &client.initiation);

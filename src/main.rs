@@ -1,9 +1,9 @@
-//! The program: the command line, with the server behind `serve`.
+//! The entry point. Runs the CLI, whose `serve` command starts the server.
 
 use quorumscale::Built;
 use std::process::ExitCode;
 
-// `tools/build` sets them.
+// Set by `tools/build`.
 const BUILT: Built = Built { commit: option_env!("QUORUMSCALE_COMMIT"), time: option_env!("QUORUMSCALE_BUILD_TIME") };
 
 fn main() -> ExitCode {

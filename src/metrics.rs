@@ -1,7 +1,7 @@
-//! `metrics_listen_addr`: Prometheus metrics, and pages for looking inside.
+//! Serves Prometheus metrics and debug pages on `metrics_listen_addr`.
 //!
-//! Parts of the server count with the macros of the `metrics` crate, under names that
-//! start with `quorumscale_`, and bring their own [`Page`]s.
+//! Components record metrics with the `metrics` crate's macros, using names that start with `quorumscale_`, and provide
+//! their own [`Page`]s.
 
 use axum::Router;
 use axum::http::header;
@@ -12,32 +12,31 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
-/// How often what was measured is condensed, so that it does not grow when nobody asks.
+/// How often histogram samples are aggregated, so that they don't pile up between scrapes.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Bounds of what is measured in seconds: from a fast disk's sync to a timeout.
+/// Histogram buckets for durations, from a fast disk sync up to a timeout.
 const SECONDS: [f64; 16] =
     [0.000_1, 0.000_2, 0.000_5, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0];
-/// Bounds of how many came together.
+/// Histogram buckets for batch sizes.
 const COUNTS: [f64; 11] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1024.0];
 
-/// What gives the metrics their text. Cloning is cheap.
+/// A handle for rendering the metrics. Cloning is cheap.
 #[derive(Clone)]
 pub struct Handle(PrometheusHandle);
 
 impl Handle {
-    /// What is counted and measured now, by name and labels; of what is measured often, how
-    /// often (`_count`) and all of it together (`_sum`).
+    /// Returns the current values, keyed by name and labels. For histograms, only `_count` and `_sum` are included.
     pub fn values(&self) -> BTreeMap<String, Number> {
         let text = self.0.render();
         let lines = text.lines().filter(|line| !line.starts_with('#') && !line.contains("_bucket{"));
         let named = lines.filter_map(|line| line.rsplit_once(' '));
-        // JSON has no NaN, and nobody misses it.
+        // Skip NaN, which JSON can't represent.
         named.filter_map(|(name, value)| Some((name.to_owned(), value.parse().ok()?))).collect()
     }
 }
 
-/// There is a recorder already, or the thread that keeps it could not be started.
+/// A recorder is already installed, or the upkeep thread could not be started.
 #[derive(Debug, thiserror::Error)]
 pub enum InstallError {
     #[error("metrics cannot be recorded: {0}")]
@@ -46,11 +45,11 @@ pub enum InstallError {
     Thread(#[from] std::io::Error),
 }
 
-/// Starts recording, for the whole process; before anything that counts is made. Once only.
+/// Installs the process-wide recorder. Call this once, before creating anything that records metrics.
 pub fn install() -> Result<Handle, InstallError> {
     let handle = builder()?.install_recorder()?;
     let upkeep = handle.clone();
-    // For as long as the process lives, as the recorder.
+    // Like the recorder, this thread lives as long as the process.
     let keep = move || loop {
         std::thread::sleep(UPKEEP_INTERVAL);
         upkeep.run_upkeep();
@@ -61,8 +60,8 @@ pub fn install() -> Result<Handle, InstallError> {
     Ok(Handle(handle))
 }
 
-/// Histograms by the unit at the end of a name: what is measured on several replicas can
-/// then be added up.
+/// Returns a builder that picks histogram buckets by the metric's unit suffix. Unlike summaries, histograms can be
+/// aggregated across replicas.
 fn builder() -> Result<PrometheusBuilder, BuildError> {
     let mut builder = PrometheusBuilder::new().set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &SECONDS)?;
     for counted in ["_entries", "_writes", "_reports"] {
@@ -71,18 +70,18 @@ fn builder() -> Result<PrometheusBuilder, BuildError> {
     Ok(builder)
 }
 
-/// A page below `/debug/`.
+/// A page under `/debug/`.
 pub struct Page {
-    /// What follows `/debug/`: lower-case letters, digits and dashes. One with a slash at its end
-    /// answers for all that is below it, too, which its handler gets as `Option<Path<String>>`.
+    /// The path relative to `/debug/`: lowercase letters, digits and dashes. A path with a trailing slash also matches
+    /// its subpaths, which the handler receives as `Option<Path<String>>`.
     pub path: &'static str,
-    /// What the index says about it.
+    /// The description shown in the index.
     pub title: &'static str,
     pub handler: MethodRouter,
 }
 
-/// `/metrics` in Prometheus' text format, `/debug/` with a list of `pages`, and these behind
-/// `guard`. The paths of pages must differ.
+/// Returns a router that serves `/metrics` in the Prometheus text format and, behind `guard`, the `pages` and their
+/// index at `/debug/`. Page paths must be unique.
 pub fn router(handle: Handle, mut pages: Vec<Page>, guard: impl FnOnce(Router) -> Router) -> Router {
     let text = get(async move || metrics(&handle));
     pages.push(Page { path: "varz", title: "The same as /metrics", handler: text.clone() });
