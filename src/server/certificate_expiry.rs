@@ -21,13 +21,13 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_certificate_is_read_in_both_forms() {
+    fn parses_both_not_after_formats() {
         assert_eq!(ends(2031).as_deref(), Some("2031-02-03T00:00:00Z"));
         assert_eq!(ends(2055).as_deref(), Some("2055-02-03T00:00:00Z"));
     }
 
     #[test]
-    fn what_is_no_certificate_has_no_end() {
+    fn invalid_certificate_has_no_expiry() {
         let key = rcgen::KeyPair::generate().unwrap();
         let params = rcgen::CertificateParams::new(["hs.example.com".to_owned()]).unwrap();
         let der = params.self_signed(&key).unwrap().der().to_vec();

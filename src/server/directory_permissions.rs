@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_that_is_another_users_is_named_with_what_to_do() {
+    fn inaccessible_path_error_includes_hint() {
         let path = Path::new("/var/run/headscale/headscale.sock");
         let said = refused("unix_socket", path, io::ErrorKind::PermissionDenied.into()).to_string();
         assert!(said.starts_with("unix_socket /var/run/headscale/headscale.sock: permission denied"), "{said}");
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sockets_directory_is_as_open_as_its_permission_needs() {
+    fn socket_directory_mode_follows_permission() {
         for (permission, expected) in [(0o700, 0o700), (0o600, 0o700), (0o770, 0o710), (0o777, 0o711), (0o660, 0o710)] {
             let dir = tempfile::tempdir().unwrap();
             let path = dir.path().join("run/server");
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_data_directory_that_is_open_to_others_is_closed() {
+    fn permissive_data_directory_is_restricted() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("data");
         create(&path, 0o700).unwrap();

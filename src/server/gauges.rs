@@ -135,7 +135,7 @@ mod tests {
     use quorumscale_state::{Allocation, Settings};
 
     #[test]
-    fn a_leader_whom_no_quorum_follows_does_not_count_as_one() {
+    fn leader_without_quorum_is_not_counted() {
         let cluster = Cluster::in_memory(Settings {
             prefix_v4: None,
             prefix_v6: None,

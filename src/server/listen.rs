@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn clients_of_a_load_balancer_are_limited_by_their_own_addresses() {
+    async fn proxied_clients_are_limited_by_own_address() {
         let limits = Limits { connections: 4, ..Limits::default() };
         let proxies = Arc::new(TrustedProxies::new(vec!["127.0.0.0/8".parse().unwrap()]));
         let who = async |ConnectInfo(client): ConnectInfo<SocketAddr>, Extension(local): Extension<LocalIp>| {

@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_file_is_proposed_when_it_changed_since_it_was_proposed_last() {
+    async fn file_is_proposed_only_when_changed() {
         let dir = tempfile::tempdir().expect("a directory");
         let follower = follower(dir.path());
         assert!(follower.look().await.expect("a fault").contains("cannot be read"));
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_first_file_that_is_no_policy_stops_the_start_and_a_later_one_does_not() {
+    async fn invalid_file_blocks_only_first_start() {
         let dir = tempfile::tempdir().expect("a directory");
         let follower = follower(dir.path());
         let check = async || check_first(&follower.path, &follower.cluster.view()).await.map_err(|e| e.to_string());
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_bad_file_leaves_the_last_good_policy_in_force_and_shows_in_the_status() {
+    async fn invalid_file_keeps_policy_and_is_reported() {
         let dir = tempfile::tempdir().expect("a directory");
         let follower = follower(dir.path());
         std::fs::write(&follower.path, "{}").expect("a file");

@@ -71,7 +71,7 @@ mod tests {
     use std::time::Instant;
 
     #[test]
-    fn processor_time_and_uptime_pass_as_work_does() {
+    fn cpu_time_and_uptime_increase() {
         let (before, begun) = (Process::now(), Instant::now());
         // This takes longer on a busy machine.
         let worked = || Process::now().processor_seconds > before.processor_seconds + 0.01;
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_has_memory_threads_and_files() {
+    fn reports_memory_threads_and_files() {
         let now = Process::now();
         assert!(now.resident_bytes.unwrap() > 1 << 20, "{now:?}");
         assert!(now.threads.unwrap() >= 2, "the test has a thread of its own: {now:?}");

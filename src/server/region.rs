@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn relays_with_one_file_become_regions_of_their_own() {
+    fn conflicting_relays_get_distinct_regions() {
         let (first, mut second) = (relay(999), relay(999));
         assert!(settle(ReplicaId(2), &mut second, &[&first]));
         assert_eq!((second.region_id, second.region_code.as_str()), (902, "headscale-2"));
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn what_differs_stays_as_it_is_configured() {
+    fn distinct_regions_are_unchanged() {
         let mut relay_here = relay(950);
         assert!(!settle(ReplicaId(2), &mut relay_here, &[&relay(999)]));
         assert_eq!(relay_here, relay(950));

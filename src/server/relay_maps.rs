@@ -96,7 +96,7 @@ mod tests {
     use quorumscale_config::{Environment, load};
 
     #[tokio::test]
-    async fn start_without_any_relay_names_the_unreadable_map() {
+    async fn no_relay_error_names_unreadable_map() {
         let dir = tempfile::tempdir().unwrap();
         let url = "http://127.0.0.1:1/map";
         let env = [

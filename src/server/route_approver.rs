@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_the_policy_approves_is_approved_when_it_is_announced_and_when_the_policy_comes() {
+    async fn approves_on_announcement_and_policy_change() {
         for policy_first in [true, false] {
             let cluster = Cluster::in_memory(Settings {
                 prefix_v4: None,

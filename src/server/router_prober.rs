@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn only_who_has_answered_can_fall_silent_and_each_turn_is_told_once() {
+    fn reports_transitions_only_after_first_reply() {
         let mut answering = BTreeSet::new();
         let silent = [Probe { session: session(1), answered: false }];
         let back = [Probe { session: session(1), answered: true }];

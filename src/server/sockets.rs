@@ -178,7 +178,7 @@ mod tests {
     use std::os::unix::net::UnixStream;
 
     #[tokio::test]
-    async fn every_address_is_ipv4_too_and_ipv4_alone_where_there_is_no_ipv6() {
+    async fn wildcard_is_dual_stack_with_ipv4_fallback() {
         let every: SocketAddr = "[::]:0".parse().unwrap();
         let listener = tcp("listen_addr", every).unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_socket_of_a_newer_server_stays_when_an_older_one_of_the_same_path_ends() {
+    async fn old_server_exit_keeps_newer_socket() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("run/server.sock");
         let make_directory = || std::fs::create_dir_all(path.parent().unwrap()).unwrap();

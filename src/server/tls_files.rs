@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renewed_certificate_is_shown_once_both_of_its_files_are_there() {
+    fn renewal_applies_once_both_files_match() {
         let dir = tempfile::tempdir().expect("a directory");
         let files = TlsFiles { cert: dir.path().join("cert.pem"), key: dir.path().join("key.pem") };
         let (first, second) = (made("first.example"), made("second.example"));

@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_answer_for_tls_alpn_is_in_a_certificate_that_can_be_shown() {
+    fn tls_alpn_certificate_contains_response() {
         let proof = proof("vpn.example.com", "token.thumbprint").unwrap();
         let digest = Sha256::digest(b"token.thumbprint");
         assert!(proof.cert[0].windows(digest.len()).any(|bytes| bytes == digest.as_slice()));

@@ -179,7 +179,7 @@ pub(super) mod tests {
     }
 
     #[tokio::test]
-    async fn a_certificate_is_renewed_when_its_ca_wants_it_and_when_we_do_if_that_has_no_opinion() {
+    async fn renewal_uses_ca_window_or_default() {
         let now = Time(1_700_000_000_000);
         let (not_after, renew_at) = (now + DAY * 90, now + DAY * 60);
         let issued = IssuedCertificate { chain: certificate(), key: String::new(), not_after, renew_at };
@@ -196,7 +196,7 @@ pub(super) mod tests {
     }
 
     #[tokio::test]
-    async fn the_ca_is_asked_again_when_it_wants_and_for_another_certificate_at_once() {
+    async fn refetches_when_due_or_certificate_changes() {
         let now = Time(1_700_000_000_000);
         let (not_after, renew_at) = (now + DAY * 90, now + DAY * 60);
         let mut issued = IssuedCertificate { chain: certificate(), key: String::new(), not_after, renew_at };
@@ -211,7 +211,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn self_signed_and_truncated_certificates_have_no_identifier() {
+    fn self_signed_or_truncated_has_no_identifier() {
         let own = rcgen::generate_simple_self_signed(["vpn.example.com".to_owned()]).unwrap();
         assert_eq!(certificate_identifier(&own.cert.pem()), None);
         let der = CertificateDer::from_pem_slice(certificate().as_bytes()).unwrap();

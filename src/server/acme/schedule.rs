@@ -41,7 +41,7 @@ mod tests {
     const NOW: Time = Time(1_700_000_000_000);
 
     #[test]
-    fn a_certificate_is_renewed_with_a_third_of_its_time_left_however_short_that_is() {
+    fn renews_with_a_third_of_lifetime_left() {
         for lifetime in [DAY * 90, DAY * 6, MINUTE] {
             let end = NOW + lifetime;
             assert_eq!(end.since(renewal(NOW, end, 0.0)).as_secs(), lifetime.as_secs() / 3);
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ca_that_refuses_is_asked_less_and_less_and_never_before_it_wants() {
+    fn retries_back_off_and_honor_retry_after() {
         let pause = |failures, left: Option<Duration>, asked| {
             retry(NOW, failures, left.map(|left| NOW + left), asked, 0.0).since(NOW)
         };

@@ -81,7 +81,7 @@ impl Acme {
 }
 
 #[tokio::test]
-async fn connections_get_the_certificate_as_soon_as_it_is_there() {
+async fn certificate_is_served_once_issued() {
     for challenge in [AcmeChallenge::Http("127.0.0.1:80".parse().unwrap()), AcmeChallenge::TlsAlpn] {
         let acme = acme(challenge);
         let other = rcgen::generate_simple_self_signed([NAME.to_owned()]).unwrap();
@@ -95,7 +95,7 @@ async fn connections_get_the_certificate_as_soon_as_it_is_there() {
 }
 
 #[tokio::test]
-async fn any_replica_answers_the_ca_and_leads_browsers_to_the_servers_url() {
+async fn any_replica_serves_challenge_and_redirect() {
     let acme = acme(AcmeChallenge::Http("127.0.0.1:80".parse().unwrap()));
     acme.ask().await;
     let ask = async |uri: &str| {
@@ -114,7 +114,7 @@ async fn any_replica_answers_the_ca_and_leads_browsers_to_the_servers_url() {
 }
 
 #[tokio::test]
-async fn what_the_ca_says_is_told_until_the_certificate_is_there() {
+async fn ca_error_is_reported_until_issuance() {
     let acme = acme(AcmeChallenge::TlsAlpn);
     let next = Time(4_000_000_000_123);
     acme.advance(CertificateStep::Failed { reason: "the CA is away".into(), next, ends_order: true }).await;
@@ -131,7 +131,7 @@ async fn what_the_ca_says_is_told_until_the_certificate_is_there() {
 }
 
 #[tokio::test]
-async fn the_certificate_that_headscale_had_is_taken_over_with_its_key() {
+async fn headscale_certificate_is_reused() {
     let mut acme = acme(AcmeChallenge::TlsAlpn);
     acme.rules.cache_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/headscale-cache");
     acme.attempt(&acme.known()).await;
@@ -187,7 +187,7 @@ async fn failing_ca(replaces: bool) -> (String, UnboundedReceiver<Value>) {
 }
 
 #[tokio::test]
-async fn a_renewal_names_the_certificate_that_it_replaces_unless_the_ca_refuses_that() {
+async fn renewal_sends_replaces_unless_rejected() {
     for replaces in [true, false] {
         let (directory, mut orders) = failing_ca(replaces).await;
         let acme = acme_at(&directory, AcmeChallenge::TlsAlpn);

@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn debug_pages_are_for_this_machine_the_tailnet_and_who_has_the_key() {
+    async fn pages_require_loopback_tailnet_or_key() {
         let dir = tempfile::tempdir().unwrap();
         let key = dir.path().join("key");
         std::fs::write(&key, "s3cret\n").unwrap();
@@ -143,7 +143,7 @@ mod tests {
         assert_eq!(ask(&nothing, "192.0.2.1", "/debug/overview?debugkey=", false).await, StatusCode::FORBIDDEN);
     }
     #[tokio::test]
-    async fn graphs_are_for_private_networks_too_but_never_through_a_proxy() {
+    async fn graphs_allow_unproxied_private_networks() {
         let access = DebugAccess::default();
         for neighbour in ["10.0.0.1", "172.16.3.4", "192.168.1.2", "fd00::1"] {
             assert_eq!(ask(&access, neighbour, "/debug/statsviz/?now", false).await, StatusCode::OK, "{neighbour}");

@@ -24,7 +24,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn memory_that_is_free_goes_back_to_the_system() {
+    async fn free_memory_is_returned_to_the_os() {
         // Small allocations, which the allocator keeps for some time after they are freed.
         let mut pieces: Vec<Vec<u8>> = (0..100_000).map(|_| vec![1; 1000]).collect();
         let _last = pieces.pop();

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rules_that_differ_in_their_destinations_alone_are_one() {
+    fn union_merges_rule_destinations() {
         let rule = |source: &str, to: &[&str]| {
             let ports: Vec<Value> =
                 to.iter().map(|ip| json!({ "IP": ip, "Ports": { "First": 22, "Last": 22 } })).collect();

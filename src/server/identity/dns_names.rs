@@ -53,7 +53,7 @@ mod tests {
     use quorumscale_state::{Allocation, Settings};
 
     #[test]
-    fn names_are_replicated_in_batches_and_released_with_their_replica() {
+    fn names_replicate_in_batches_and_are_released() {
         let cluster = Cluster::in_memory(Settings {
             prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
             prefix_v6: None,

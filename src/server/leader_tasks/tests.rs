@@ -117,7 +117,7 @@ impl Leader {
 }
 
 #[tokio::test]
-async fn a_router_behind_a_silent_replica_stays_online_but_is_primary_only_for_the_grace() {
+async fn silent_replica_router_fails_over_after_grace() {
     let mut leader = Leader::new().await;
     let (first, second) = (leader.router(1, 2).await, leader.router(2, 3).await);
     assert!(leader.is_primary(first) && !leader.is_primary(second));
@@ -140,7 +140,7 @@ async fn a_router_behind_a_silent_replica_stays_online_but_is_primary_only_for_t
 }
 
 #[tokio::test]
-async fn a_router_that_nobody_can_stand_in_for_stays_primary_behind_a_silent_replica() {
+async fn sole_router_stays_primary_on_silent_replica() {
     let mut leader = Leader::new().await;
     let only = leader.router(1, 2).await;
     leader.pass(60, &[3]).await;
@@ -149,7 +149,7 @@ async fn a_router_that_nobody_can_stand_in_for_stays_primary_behind_a_silent_rep
 }
 
 #[tokio::test]
-async fn the_sessions_of_a_dead_replica_close_after_the_grace_and_not_before() {
+async fn dead_replica_sessions_close_after_grace() {
     let mut leader = Leader::new().await;
     let node = leader.router(1, 2).await;
     leader.peer(2).refused = true;
@@ -160,7 +160,7 @@ async fn the_sessions_of_a_dead_replica_close_after_the_grace_and_not_before() {
 }
 
 #[tokio::test]
-async fn clients_of_a_silent_replica_that_dies_have_the_grace_from_then_on() {
+async fn grace_restarts_when_silent_replica_dies() {
     let mut leader = Leader::new().await;
     let node = leader.router(1, 2).await;
     leader.pass(60, &[3]).await;
@@ -172,7 +172,7 @@ async fn clients_of_a_silent_replica_that_dies_have_the_grace_from_then_on() {
 }
 
 #[tokio::test]
-async fn sessions_of_an_earlier_run_close_after_the_grace() {
+async fn previous_run_sessions_close_after_grace() {
     let mut leader = Leader::new().await;
     let (gone, back) = (leader.router(1, 2).await, leader.router(2, 2).await);
     leader.starts(2, 21).await;
@@ -184,7 +184,7 @@ async fn sessions_of_an_earlier_run_close_after_the_grace() {
 }
 
 #[tokio::test]
-async fn a_new_leader_gives_every_replica_the_full_time_anew() {
+async fn new_leader_restarts_grace_periods() {
     let mut leader = Leader::new().await;
     let node = leader.router(1, 2).await;
     leader.peer(2).refused = true;
@@ -197,7 +197,7 @@ async fn a_new_leader_gives_every_replica_the_full_time_anew() {
 }
 
 #[tokio::test]
-async fn a_leader_that_an_earlier_one_took_for_away_serves_again() {
+async fn new_leader_clears_its_away_standing() {
     let mut leader = Leader::new().await;
     leader.write(Command::SetStanding { replica: ReplicaId(1), incarnation: 10, standing: Standing::Away }).await;
     leader.pass(1, &[2, 3]).await;
@@ -205,7 +205,7 @@ async fn a_leader_that_an_earlier_one_took_for_away_serves_again() {
 }
 
 #[tokio::test]
-async fn a_replica_that_is_stopping_stays_so_while_it_answers() {
+async fn responsive_stopping_replica_stays_stopping() {
     let mut leader = Leader::new().await;
     leader.write(Command::SetStanding { replica: ReplicaId(2), incarnation: 20, standing: Standing::Leaving }).await;
     leader.pass(3, &[2, 3]).await;
@@ -215,7 +215,7 @@ async fn a_replica_that_is_stopping_stays_so_while_it_answers() {
 }
 
 #[tokio::test]
-async fn the_sessions_of_a_dead_replica_are_kept_while_many_of_its_clients_come_back() {
+async fn sessions_are_kept_while_clients_reconnect() {
     let mut leader = Leader::new().await;
     let mut nodes = Vec::new();
     for number in 1..=100 {

@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stack_that_was_seen_twice_has_twice_the_time_and_functions_have_their_names() {
+    fn profile_sums_stacks_and_names_functions() {
         let seen = HashMap::from([
             (stack(&["_ZN4raft5write17h0123456789abcdefE", "main"], 1), 1),
             (stack(&["_ZN4raft5write17h0123456789abcdefE", "main"], 2), 1),

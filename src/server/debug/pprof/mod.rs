@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_profile_has_a_bound_on_its_time_that_is_told() {
+    async fn profile_duration_is_bounded() {
         for seconds in ["0", "121", "-1", "1.5", "long", ""] {
             let (status, text) = ask("profile", Some(seconds)).await;
             assert_eq!(status, StatusCode::BAD_REQUEST, "{seconds}");
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn profiles_that_are_not_there_say_what_to_use_instead() {
+    async fn unsupported_profiles_suggest_alternatives() {
         for (name, instead) in
             [("heap", "/debug/vars"), ("goroutine", "/debug/vars"), ("mutex", "/debug/pprof/profile")]
         {
