@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_refused_in_gos_words() {
+    fn number_errors_match_go() {
         let message = |text| uint(text).unwrap_err().to_string();
         assert_eq!(message("alice"), "strconv.ParseUint: parsing \"alice\": invalid syntax");
         assert_eq!(message("-1"), "strconv.ParseUint: parsing \"-1\": invalid syntax");
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_lines_of_csv() {
+    fn lists_parse_as_csv() {
         let cases: [(&str, &[&str]); 7] = [
             ("", &[]),
             ("a", &["a"]),
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_by_rfc_3339() {
+    fn times_parse_as_rfc_3339() {
         assert!(time("2027-01-02T03:04:05Z").is_ok());
         assert!(time("2027-01-02T03:04:05+02:00").is_ok());
         let error = "parsing time \"bogus\" as \"2006-01-02T15:04:05Z07:00\": cannot parse \"bogus\" as \"2006\"";

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_has_a_page_that_says_what_it_does() {
+    fn each_command_has_a_man_page() {
         let dir = tempfile::tempdir().unwrap();
         let count = write(&dir.path().join("new"), "quorumscale").unwrap();
         assert!(count > 40, "{count}");

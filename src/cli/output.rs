@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_format_is_found_in_every_spelling() {
+    fn output_flag_accepts_every_spelling() {
         let format = |args: &[&str]| Format::in_args(&args.iter().map(OsString::from).collect::<Vec<_>>());
         assert_eq!(format(&["x", "users", "list"]), Format::Human);
         assert_eq!(format(&["x", "-o", "json", "users"]), Format::Json);
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_have_each_format() {
+    fn errors_render_in_each_format() {
         assert_eq!(error(Format::Human, &Error::said("a: b")), "Error: a: b");
         assert_eq!(error(Format::Json, &Error::said("a: b")), "{\n\t\"error\": \"a: b\"\n}");
         assert_eq!(error(Format::JsonLine, &Error::said("a: b")), "{\"error\":\"a: b\"}");

@@ -156,7 +156,7 @@ mod tests {
     use quorumscale_api::types::AccessChange;
 
     #[test]
-    fn what_changes_is_told_line_by_line() {
+    fn access_changes_print_one_per_line() {
         let change = AccessChange { text: "bob's machines lose *:443".into(), ..AccessChange::default() };
         let found = PolicyComparison { changes: vec![change], more: 2, complete: true, ..PolicyComparison::default() };
         assert_eq!(access_changes(&found), "bob's machines lose *:443\nAnd 2 more changes.\n");

@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_reference_is_what_the_program_takes() {
+    fn reference_docs_are_up_to_date() {
         let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference");
         for (name, text) in pages() {
             let written = std::fs::read_to_string(directory.join(name)).unwrap_or_default();
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn every_example_is_of_a_command() {
+    fn examples_name_existing_commands() {
         let page = commands();
         for example in examples::all() {
             assert!(page.contains(&format!("$ quorumscale {example}\n")), "{example}");

@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_are_as_wide_as_their_widest_line() {
+    fn columns_fit_their_widest_line() {
         let mut table = Table::new(&["ID", "Key", "Owner"]);
         table.row(vec!["1".into(), "abcdef".into(), "alice".into()]);
         table.row(vec!["2".into(), "ü".into(), Cell::list(&["tag:db".into(), "tag:web".into()])]);
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_are_straight_where_letters_are_wider_or_have_no_width() {
+    fn columns_align_wide_and_zero_width_chars() {
         let mut table = Table::new(&["Name", "ID"]);
         for name in ["東京", "🦀 web", "e\u{301}"] {
             table.row(vec![name.into(), "1".into()]);
@@ -134,19 +134,19 @@ mod tests {
     }
 
     #[test]
-    fn a_text_stays_in_its_line_and_gives_no_orders_to_the_terminal() {
+    fn control_characters_are_sanitized() {
         let mut table = Table::new(&["Name", "Result"]);
         table.row(vec!["a\n2 | b".into(), Cell::good("\x1b[2J\u{9b}\u{202e}\t", true)]);
         assert_eq!(table.render(false), "Name    | Result \na�2 | b | �[2J���\n");
     }
 
     #[test]
-    fn an_empty_table_is_its_header() {
+    fn empty_table_prints_only_header() {
         assert_eq!(Table::new(&["ID", "Name"]).render(false), "ID | Name\n");
     }
 
     #[test]
-    fn colours_do_not_change_widths() {
+    fn colors_do_not_change_widths() {
         let mut table = Table::new(&["Connected", "x"]);
         table.row(vec![Cell::good("online", true), "1".into()]);
         let text = table.render(true);

@@ -126,7 +126,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn nesting_is_that_of_yaml_v3() {
+    fn nesting_matches_yaml_v3() {
         let value =
             json!([{ "aB": [], "ip": ["10.0.0.1", "::1"], "key": { "tags": ["tag:web"], "user": { "id": "1" } } }]);
         let text = "- ab: []\n  ip:\n    - 10.0.0.1\n    - ::1\n  key:\n    tags:\n        - tag:web\n    user:\n        id: \"1\"\n";
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn scalars_are_quoted_only_where_they_would_read_as_something_else() {
+    fn only_ambiguous_scalars_are_quoted() {
         let cases = [
             ("alice", "alice"),
             ("Bob B", "Bob B"),
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_things_are_on_one_line() {
+    fn empty_collections_render_inline() {
         assert_eq!(render(&json!([])), "[]\n");
         assert_eq!(render(&json!({})), "{}\n");
         assert_eq!(

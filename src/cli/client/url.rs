@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_without_a_scheme_is_https() {
+    fn scheme_defaults_to_https() {
         let url = parse("head.example.com:50443").unwrap();
         assert_eq!((url.https, url.host.as_str(), url.port), (true, "head.example.com", 50443));
         let url = parse("http://[::1]:8080/").unwrap();
@@ -100,14 +100,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_server_is_refused() {
+    fn invalid_server_url_is_rejected() {
         for address in ["ftp://a", "http://", "https://a b", "http://a?x=1", "http://me@a"] {
             assert!(parse(address).is_err(), "{address}");
         }
     }
 
     #[test]
-    fn segments_stay_one_segment() {
+    fn path_segments_are_escaped() {
         assert_eq!(segment("a/b?c d%"), "a%2Fb%3Fc%20d%25");
         assert_eq!(segment("ü"), "%C3%BC");
         assert_eq!(segment(".."), "%2E%2E");

@@ -175,7 +175,7 @@ mod tests {
     use quorumscale_swarm::Join;
 
     #[test]
-    fn reports_side_by_side_have_a_line_for_each_figure_of_any() {
+    fn comparison_includes_every_figure() {
         let flap = quorumscale_swarm::Flap { returned: 3, latency: Quantiles::default() };
         let flap = Some(Phase { result: flap, ..Phase::default() });
         let reports = [Report { nodes: 10, ..Report::default() }, Report { nodes: 30, flap, ..Report::default() }];
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_run_is_not_shown_and_what_went_wrong_is() {
+    fn table_omits_skipped_phases_and_shows_errors() {
         let join = Join { per_s: 1234.4, failed: 1, latency: Quantiles::default() };
         let join = Phase { wall_s: 1.0, server_cpu_s: Some(0.5), server_rss_mib: None, result: join };
         let complaints = vec!["a node could not register: no".into()];

@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_is_ready_when_it_votes_under_a_leader() {
+    fn replica_is_ready_once_voter_with_leader() {
         assert_eq!(stage(&status(None)), Stage::Waiting);
         assert_eq!(stage(&status(Some("learner"))), Stage::Copying(30, 100));
         assert_eq!(stage(&status(Some("follower"))), Stage::Ready);

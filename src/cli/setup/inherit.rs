@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn the_virtual_ip_is_kept_only_on_its_subnet() {
+    fn virtual_ip_is_kept_only_on_same_subnet() {
         let old = old("http://10.0.0.100:8080", Some(ip(100)));
         let (url, route, text) = restore(&old, "", Route::Direct, true);
         assert_eq!((url.as_str(), route), ("http://10.0.0.100:8080", Route::VirtualIp(ip(100))));
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_without_a_url_names_the_old_addresses() {
+    fn backup_without_url_lists_old_addresses() {
         let (_, _, text) = restore(&old("", None), "", Route::Direct, true);
         assert!(text.contains("reached at 10.0.0.1, 10.0.0.2."), "{text}");
         let (_, _, text) = restore(&old("", None), "", Route::VirtualIp(ip(1)), true);

@@ -50,7 +50,7 @@ fn three(third_is_well: bool) -> ClusterStatus {
 }
 
 #[test]
-fn a_healthy_cluster_says_so_first() {
+fn status_leads_with_healthy_headline() {
     let expected = "\
 healthy: 3 of 3 replicas, leader 1, tolerates 1 failure
 
@@ -83,7 +83,7 @@ fn unstable_cluster_is_not_reported_as_healthy() {
 }
 
 #[test]
-fn the_age_of_the_last_scheduled_backup_is_shown() {
+fn status_shows_last_backup_age() {
     let mut status = three(true);
     let last = LastBackup {
         replica: 2,
@@ -102,7 +102,7 @@ fn the_age_of_the_last_scheduled_backup_is_shown() {
 }
 
 #[test]
-fn a_degraded_cluster_says_what_is_missing_and_still_succeeds() {
+fn degraded_status_explains_and_succeeds() {
     let mut degraded = three(false);
     degraded.warnings.push("replica 2 runs on another base domain".into());
     let ran = call("cluster status").at(&serving(&degraded));
@@ -118,7 +118,7 @@ fn a_degraded_cluster_says_what_is_missing_and_still_succeeds() {
 }
 
 #[test]
-fn what_is_wrong_with_a_machine_shows_beside_it() {
+fn status_shows_problems_per_replica() {
     let mut ill = three(true);
     let text = "its disk has 12 MiB left, less than cluster.disk_reserve (256 MiB): free space there";
     ill.members[1].problems = vec![Problem { kind: ProblemKind::DiskLow, text: text.into() }];
@@ -136,7 +136,7 @@ fn what_is_wrong_with_a_machine_shows_beside_it() {
 }
 
 #[test]
-fn replicas_that_do_not_reach_their_leader_are_ill_but_store_what_is_written() {
+fn cut_off_replicas_count_toward_quorum() {
     let mut cut_off = three(true);
     for member in &mut cut_off.members[1..] {
         member.healthy = false;
@@ -153,7 +153,7 @@ fn replicas_that_do_not_reach_their_leader_are_ill_but_store_what_is_written() {
 }
 
 #[test]
-fn a_cluster_whose_leader_takes_no_writes_says_why_and_fails() {
+fn status_fails_if_leader_rejects_writes() {
     let mut halted = three(true);
     halted.writes_refused = Some("the replicas differ, and no majority of them has the same".into());
     let ran = call("cluster status").at(&serving(&halted));
@@ -164,7 +164,7 @@ fn a_cluster_whose_leader_takes_no_writes_says_why_and_fails() {
 }
 
 #[test]
-fn a_cluster_without_quorum_says_so_and_fails() {
+fn status_fails_without_quorum() {
     let members = vec![member(1, "follower", true), member(2, "follower", false), member(3, "follower", false)];
     let fake = serving(&status(None, 0, members));
     let ran = call("cluster status").at(&fake);
@@ -177,7 +177,7 @@ fn a_cluster_without_quorum_says_so_and_fails() {
 }
 
 #[test]
-fn the_status_in_json_is_the_apis() {
+fn status_json_matches_api() {
     let json: serde_json::Value =
         serde_json::from_str(&call("cluster status -o json").at(&serving(&three(true))).out).unwrap();
     assert_eq!((&json["leader"], &json["failures_tolerated"]), (&1.into(), &1.into()));
@@ -189,7 +189,7 @@ fn the_status_in_json_is_the_apis() {
 }
 
 #[test]
-fn a_learner_that_is_well_can_be_promoted_next() {
+fn status_suggests_promoting_healthy_learner() {
     let mut with_learner = three(true);
     with_learner.members.push(member(4, "learner", true));
     let ran = call("cluster status").at(&serving(&with_learner));
@@ -197,7 +197,7 @@ fn a_learner_that_is_well_can_be_promoted_next() {
 }
 
 #[test]
-fn replicas_are_added_promoted_and_given_the_lead() {
+fn add_promote_and_transfer_leadership() {
     let cases = [
         ("cluster add 4 127.0.0.4:7946", "POST /api/v1/cluster/member {\"address\":\"127.0.0.4:7946\",\"id\":4}"),
         ("cluster promote 4", "POST /api/v1/cluster/member/4/promote {}"),
@@ -217,7 +217,7 @@ fn replicas_are_added_promoted_and_given_the_lead() {
 }
 
 #[test]
-fn removing_a_replica_says_what_is_left_and_asks() {
+fn remove_shows_outcome_and_confirms() {
     let fake = serving(&three(true));
     let ran = call("cluster remove 3").answering("n\n").at(&fake);
     let said = "Without replica 3 there are 2 voters, 2 of them healthy: the cluster tolerates no failure.\nDo you want to \
@@ -234,7 +234,7 @@ fn removing_a_replica_says_what_is_left_and_asks() {
 }
 
 #[test]
-fn a_majority_that_does_not_answer_is_a_lost_quorum_at_once() {
+fn unreachable_majority_means_lost_quorum() {
     // The responding replica keeps reporting its leader for a few seconds.
     let members = vec![member(1, "follower", true), member(2, "leader", false), member(3, "follower", false)];
     let shown = call("cluster status").at(&serving(&status(Some(2), 0, members)));
@@ -243,7 +243,7 @@ fn a_majority_that_does_not_answer_is_a_lost_quorum_at_once() {
 }
 
 #[test]
-fn a_replica_outside_of_the_cluster_says_why_instead_of_how_the_cluster_is() {
+fn status_explains_non_member_replica() {
     let why = "replica 4 waits to be added to the cluster: run \"cluster add 4 127.0.0.4:7946\" on a member";
     let mut waiting = status(None, 0, Vec::new());
     waiting.outside = Some(why.into());
@@ -257,7 +257,7 @@ fn a_replica_outside_of_the_cluster_says_why_instead_of_how_the_cluster_is() {
 }
 
 #[test]
-fn a_running_survivor_is_told_to_stop_as_soon_as_the_majority_is_silent() {
+fn recover_requires_stopping_the_survivor() {
     let dir = tempfile::tempdir().unwrap();
     let recover = |status: &ClusterStatus| {
         call("cluster recover").env("QUORUMSCALE_DATA_DIR", dir.path().display()).at(&serving(status)).err
@@ -274,7 +274,7 @@ fn a_running_survivor_is_told_to_stop_as_soon_as_the_majority_is_silent() {
 }
 
 #[test]
-fn the_members_are_the_statuss_list() {
+fn member_list_comes_from_status() {
     let members = call("cluster members").at(&serving(&three(false)));
     assert_eq!(members.code, 0);
     assert!(members.out.starts_with("ID | ADDRESS        | ROLE     | HEALTH"), "{}", members.out);
@@ -297,7 +297,7 @@ fn verified(id: u64) -> VerifiedReplica {
 }
 
 #[test]
-fn a_verification_succeeds_only_if_all_were_compared_and_are_equal() {
+fn verify_requires_all_replicas_to_match() {
     let all = vec![verified(1), verified(2), verified(3)];
     let mut verification = Verification { index: 99, equal: true, majority: true, replicas: all };
     let expected = "\
@@ -330,7 +330,7 @@ ID | RECORDS | HASH             | MEMORY | DISK
 }
 
 #[test]
-fn the_last_voter_is_not_removed() {
+fn last_voter_cannot_be_removed() {
     let fake = serving(&status(Some(1), 0, vec![member(1, "leader", true), member(2, "learner", true)]));
     let ran = call("cluster remove 1 --force").at(&fake);
     assert_eq!(ran, fails("replica 1 is the only voter, and a cluster needs one: add another first"));
@@ -339,7 +339,7 @@ fn the_last_voter_is_not_removed() {
 }
 
 #[test]
-fn a_secret_that_is_rotated_says_what_is_next() {
+fn secret_rotation_prints_next_step() {
     let fake = Fake::new(|_| (200, r#"{"secret":"0a1b2c3d","pending":[]}"#.into()));
     let ran = call("cluster rotate-secret").at(&fake);
     assert!(ran.out.contains("The secret 0a1b2c3d is in use. Next: on each replica, remove"), "{}", ran.out);
@@ -349,7 +349,7 @@ fn a_secret_that_is_rotated_says_what_is_next() {
 }
 
 #[test]
-fn a_snapshot_needs_a_file_and_a_passphrase_that_is_not_typed_in_the_open() {
+fn snapshot_requires_file_and_passphrase() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).display().to_string();
     assert_eq!(call("cluster snapshot save").run(), fails("missing parameters: the snapshot's FILE"));
@@ -372,7 +372,7 @@ fn a_snapshot_needs_a_file_and_a_passphrase_that_is_not_typed_in_the_open() {
 
 #[test]
 #[ignore = "needs root"]
-fn what_writes_into_a_data_directory_is_refused_to_all_but_its_owner() {
+fn data_dir_writes_require_its_owner() {
     const NOBODY: u32 = 65534;
     let (ours, theirs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     std::os::unix::fs::chown(theirs.path(), Some(NOBODY), None).unwrap();
@@ -389,7 +389,7 @@ fn what_writes_into_a_data_directory_is_refused_to_all_but_its_owner() {
 }
 
 #[test]
-fn an_invitation_is_one_line_on_standard_output_and_its_explanation_is_beside_it() {
+fn invite_prints_only_command_to_stdout() {
     let body = r#"{"id": "7", "token": "qsjoin-x", "expiration": "2027-01-02T03:04:05Z", "replaces": 3}"#;
     let fake = Fake::saying(200, body);
     let ran = call("cluster invite").at(&fake);
@@ -400,7 +400,7 @@ fn an_invitation_is_one_line_on_standard_output_and_its_explanation_is_beside_it
 }
 
 #[test]
-fn a_machine_that_cannot_be_set_up_is_left_as_it_is() {
+fn failed_setup_changes_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let config = dir.path().join("config.yaml");
     let run = |line: &str| call(line).arg("-c").arg(&config.display().to_string()).run();

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_refusal_is_printed_in_the_servers_words() {
+fn api_error_prints_server_message() {
     let fake = Fake::refusing(409, "user already exists");
     assert_eq!(call("users create bob").at(&fake), fails("unexpected response status: user already exists"));
     let json = "{\n\t\"error\": \"unexpected response status: user already exists\"\n}\n";
@@ -14,14 +14,14 @@ fn a_refusal_is_printed_in_the_servers_words() {
 }
 
 #[test]
-fn the_errors_of_a_refusal_follow_its_detail() {
+fn api_error_lists_causes_after_detail() {
     let body = r#"{"title":"Bad Request","status":400,"detail":"parsing policy: x","errors":[{"message":"a"},{"message":"b"}]}"#;
     let ran = call("health").at(&Fake::saying(400, body));
     assert_eq!(ran, fails("unexpected response status: parsing policy: x: a: b"));
 }
 
 #[test]
-fn what_a_refusal_says_twice_is_printed_once() {
+fn api_error_omits_repeated_messages() {
     let refusals = [
         r#"{"title":"Conflict","status":409,"detail":"parsing policy: x","errors":[{"message":"parsing policy: x"}]}"#,
         r#"{"title":"Conflict","status":409,"detail":"parsing policy: x","errors":[{"message":"x"}]}"#,
@@ -33,7 +33,7 @@ fn what_a_refusal_says_twice_is_printed_once() {
 }
 
 #[test]
-fn a_refusal_without_a_detail_is_its_title_or_its_status() {
+fn api_error_falls_back_to_title_or_status() {
     let unauthorized = r#"{"title":"Unauthorized","status":401}"#;
     assert_eq!(call("health").at(&Fake::saying(401, unauthorized)), fails("unexpected response status: Unauthorized"));
     let page = "<html>nginx</html>";
@@ -84,7 +84,7 @@ fn client_errors_omit_the_request_id() {
 }
 
 #[test]
-fn request_id_header_is_used_unless_a_proxy_set_it() {
+fn request_id_header_ignores_proxy_ids() {
     let run = |headers, body: &'static str| call("health").at(&Fake::with_headers(headers, |_| (500, body.into())));
     let message = "unexpected response status: 500 Internal Server Error";
     assert_eq!(run(&[("x-request-id", "0123456789abcdef")], ""), fails(&format!("{message}{REQUEST_ID_LINE}")));
@@ -94,13 +94,13 @@ fn request_id_header_is_used_unless_a_proxy_set_it() {
 }
 
 #[test]
-fn an_answer_that_is_none_of_the_api_is_an_error() {
+fn non_api_response_is_an_error() {
     let ran = call("nodes list").at(&Fake::saying(200, "<html>"));
     assert!(ran.code == 1 && ran.err.starts_with("Error: listing nodes: the server's answer is not"), "{}", ran.err);
 }
 
 #[test]
-fn without_a_server_at_the_socket_the_error_says_where_it_was_looked_for() {
+fn missing_socket_error_includes_path() {
     let dir = tempfile::tempdir().unwrap();
     let socket = dir.path().join("none.sock");
     let ran =
@@ -110,7 +110,7 @@ fn without_a_server_at_the_socket_the_error_says_where_it_was_looked_for() {
 }
 
 #[test]
-fn a_server_that_is_just_starting_is_waited_for() {
+fn client_waits_for_starting_server() {
     let fake = Fake::saying(200, r#"{"nodes":[]}"#);
     let late = fake.path().join("late");
     let (from, to) = (fake.socket(), late.clone());
@@ -124,7 +124,7 @@ fn a_server_that_is_just_starting_is_waited_for() {
 }
 
 #[test]
-fn a_server_that_does_not_answer_is_not_waited_for_for_ever() {
+fn unresponsive_server_times_out() {
     let dir = tempfile::tempdir().unwrap();
     let socket = dir.path().join("s");
     let _listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
@@ -134,7 +134,7 @@ fn a_server_that_does_not_answer_is_not_waited_for_for_ever() {
 }
 
 #[test]
-fn a_change_without_an_answer_may_still_be_done_and_says_so() {
+fn unanswered_write_warns_it_may_apply() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let silent = format!("http://{}", silent.local_addr().unwrap());
     let run = |line: &str, servers: &str| {
@@ -156,7 +156,7 @@ fn a_change_without_an_answer_may_still_be_done_and_says_so() {
 }
 
 #[test]
-fn a_configuration_that_cannot_be_read_is_an_error() {
+fn unreadable_config_is_an_error() {
     let ran = call("nodes list -c no/such.yaml").run();
     let start = "Error: connecting to headscale: loading configuration: reading no/such.yaml: No such file";
     assert!(ran.code == 1 && ran.err.starts_with(start), "{}", ran.err);

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn version_has_four_lines_and_an_empty_one() {
+fn version_prints_expected_lines() {
     let ran = call("version").run();
     let lines: Vec<&str> = ran.out.split('\n').collect();
     assert_eq!(lines.len(), 6, "{lines:?}");
@@ -18,7 +18,7 @@ fn version_has_four_lines_and_an_empty_one() {
 }
 
 #[test]
-fn generated_keys_and_secrets_have_their_form() {
+fn generated_keys_and_secrets_are_well_formed() {
     let key = call("generate private-key").run().out;
     assert!(key.starts_with("privkey:") && key.trim_end().len() == "privkey:".len() + 64, "{key}");
     let secret = call("gen secret").run().out;
@@ -28,7 +28,7 @@ fn generated_keys_and_secrets_have_their_form() {
 }
 
 #[test]
-fn every_shell_has_its_completion() {
+fn completion_supports_every_shell() {
     for shell in ["bash", "zsh", "fish", "powershell"] {
         let ran = call(&format!("completion {shell}")).run();
         assert_eq!(ran.code, 0);
@@ -45,12 +45,12 @@ fn every_shell_has_its_completion() {
 }
 
 #[test]
-fn configtest_says_nothing_when_all_is_well() {
+fn configtest_is_silent_on_success() {
     assert_eq!(call("configtest").run(), prints(""));
 }
 
 #[test]
-fn configtest_warns_of_plain_http_and_fails_on_bad_values() {
+fn configtest_reports_http_and_bad_values() {
     let ran = call("configtest").env("HEADSCALE_SERVER_URL", "http://head.example.com").run();
     assert_eq!((ran.code, ran.out.as_str()), (0, ""));
     assert!(ran.err.starts_with("Warning: server_url \"http://head.example.com\" is plain HTTP"), "{}", ran.err);
@@ -65,7 +65,7 @@ fn configtest_warns_of_plain_http_and_fails_on_bad_values() {
 }
 
 #[test]
-fn configtest_fails_on_files_that_would_stop_the_start() {
+fn configtest_fails_on_fatal_file_errors() {
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str, text: &str| {
         let path = dir.path().join(name);
@@ -97,7 +97,7 @@ fn configtest_fails_on_files_that_would_stop_the_start() {
 
 /// The server can start without these maps, so their problems are only warnings. It can't start without any relay.
 #[test]
-fn configtest_reads_the_relay_maps_in_files_and_says_what_is_wrong_where() {
+fn configtest_validates_derp_map_files() {
     const REGION: &str = "regions: {ID: {nodes: [{name: one, hostname: derp.example.com}]}}";
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str, text: &str| {
@@ -131,7 +131,7 @@ fn configtest_reads_the_relay_maps_in_files_and_says_what_is_wrong_where() {
 }
 
 #[test]
-fn files_may_begin_with_a_byte_order_mark_and_other_encodings_are_named() {
+fn files_allow_bom_and_report_other_encodings() {
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str, bytes: Vec<u8>| {
         let path = dir.path().join(name);
@@ -161,7 +161,7 @@ fn files_may_begin_with_a_byte_order_mark_and_other_encodings_are_named() {
 }
 
 #[test]
-fn configtest_warns_of_extra_records_that_clients_do_not_ask_for() {
+fn configtest_warns_of_unused_extra_records() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("records.json");
     let test = |name: &str| {
@@ -181,7 +181,7 @@ fn configtest_warns_of_extra_records_that_clients_do_not_ask_for() {
 }
 
 #[test]
-fn configtest_warns_of_files_that_a_start_does_without() {
+fn configtest_warns_of_nonfatal_file_errors() {
     let dir = tempfile::tempdir().unwrap();
     let records = dir.path().join("records.json");
     let test = || call("configtest").env("HEADSCALE_DNS_EXTRA_RECORDS_PATH", records.display()).run();
@@ -212,7 +212,7 @@ fn configtest_warns_of_files_that_a_start_does_without() {
 }
 
 #[test]
-fn check_looks_at_one_file_or_at_all_of_them() {
+fn check_validates_one_file_or_all() {
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str, text: &str| {
         let path = dir.path().join(name);
@@ -237,7 +237,7 @@ fn check_looks_at_one_file_or_at_all_of_them() {
 }
 
 #[test]
-fn configtest_fails_where_the_server_could_not_write_or_read_its_secret() {
+fn configtest_fails_on_inaccessible_paths() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("file");
     std::fs::write(&file, "no secret").unwrap();
@@ -248,7 +248,7 @@ fn configtest_fails_where_the_server_could_not_write_or_read_its_secret() {
 }
 
 #[test]
-fn serve_tells_the_defaults_and_passes_the_configuration_on() {
+fn serve_reports_defaults_and_passes_config() {
     let ran = call("serve").env("QUORUMSCALE_CLUSTER_ID", 7).run_with(|config| {
         assert_eq!(config.cluster.id, 7);
         Box::pin(ready(Ok(())))
@@ -260,7 +260,7 @@ fn serve_tells_the_defaults_and_passes_the_configuration_on() {
 }
 
 #[test]
-fn an_unknown_command_is_an_error_and_names_what_was_meant() {
+fn unknown_command_suggests_alternative() {
     assert_eq!(call("nosuch").run(), fails("unknown command \"nosuch\" for \"headscale\""));
     let ran = call("noddes list").run();
     assert_eq!(ran, fails("unknown command \"noddes\" for \"headscale\"\n\nDid you mean this?\n\tnodes\n"));
@@ -270,7 +270,7 @@ fn an_unknown_command_is_an_error_and_names_what_was_meant() {
 }
 
 #[test]
-fn flags_are_refused_in_cobras_words() {
+fn flag_errors_match_cobra() {
     let cases = [
         ("nodes list --nosuch", "unknown flag: --nosuch"),
         ("nodes list -x", "unknown shorthand flag: 'x' in -x"),
@@ -318,12 +318,12 @@ fn flags_are_refused_in_cobras_words() {
 }
 
 #[test]
-fn a_flag_without_its_value_is_refused() {
+fn flag_without_value_is_rejected() {
     assert_eq!(call("users list --name").run(), fails("flag needs an argument: --name"));
 }
 
 #[test]
-fn what_is_not_there_yet_says_so() {
+fn unimplemented_commands_are_reported() {
     for line in ["mockoidc", "dumpConfig"] {
         let ran = call(line).run();
         assert!(ran.code == 1 && ran.err.contains("is not there yet"), "{line}: {}", ran.err);
@@ -335,7 +335,7 @@ fn what_is_not_there_yet_says_so() {
 }
 
 #[test]
-fn a_load_test_names_what_it_lacks_and_stays_on_this_machine_unless_that_is_wished_for() {
+fn swarm_validates_flags_and_remote_targets() {
     let cases = [
         ("--auth-key x --servers http://192.0.2.7:8080", "is not on this machine"),
         ("--auth-key x --servers https://127.0.0.1", "must be an http:// URL"),
@@ -349,7 +349,7 @@ fn a_load_test_names_what_it_lacks_and_stays_on_this_machine_unless_that_is_wish
 }
 
 #[test]
-fn a_group_alone_or_with_an_unknown_command_prints_its_help() {
+fn group_without_valid_command_prints_help() {
     let help = "\
 Manage the nodes of the tailnet
 
@@ -399,7 +399,7 @@ Use \"headscale nodes [command] --help\" for more information about a command.
 }
 
 #[test]
-fn a_command_has_help_with_its_flags_and_their_defaults() {
+fn help_lists_flags_and_defaults() {
     let ran = call("preauthkeys create --help").run();
     assert_eq!(ran.code, 0);
     assert!(ran.out.contains("  headscale preauthkeys create [flags]\n"), "{}", ran.out);
@@ -410,7 +410,7 @@ fn a_command_has_help_with_its_flags_and_their_defaults() {
 }
 
 #[test]
-fn no_command_at_all_prints_the_help() {
+fn no_command_prints_help() {
     let ran = call("").run();
     assert_eq!(ran.code, 0);
     assert!(ran.out.contains("Usage:\n  headscale [command]\n"), "{}", ran.out);
@@ -427,7 +427,7 @@ fn failed_setup(flags: &str, answers: &str) -> String {
 }
 
 #[test]
-fn setup_rejects_flags_that_would_have_no_effect() {
+fn setup_rejects_ineffective_flags() {
     for (flags, error) in [
         ("--load-balancer", "--load-balancer needs --server-url"),
         ("--load-balancer --server-url http://127.0.0.1:8080", "is this machine's own address"),

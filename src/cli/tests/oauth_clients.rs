@@ -5,7 +5,7 @@ use super::*;
 const CLIENT: &str = r#""created":"2026-11-24T07:48:58Z","description":"CI","id":"0123456789ab","invalid":false,"keyType":"client","scopes":["auth_keys","devices:core"],"tags":["tag:ci"]"#;
 
 #[test]
-fn a_client_is_made_listed_and_deleted_in_headscales_words() {
+fn create_list_and_delete_match_headscale() {
     let fake = Fake::new(|asked| match asked.line.split(' ').next() {
         Some("GET") => (200, format!(r#"{{"keys":[{{"id":"1","keyType":"auth"}},{{{CLIENT}}}]}}"#)),
         Some("DELETE") => (200, "{}".into()),
@@ -41,7 +41,7 @@ ID           | Scopes                 | Tags   | Description | Created
 }
 
 #[test]
-fn what_is_missing_or_refused_is_told_in_headscales_words() {
+fn error_messages_match_headscale() {
     let nobody = Fake::saying(500, "");
     let missing = "at least one --scope is required: missing parameters";
     assert_eq!(call("oauth-clients create").at(&nobody), fails(missing));
@@ -52,7 +52,7 @@ fn what_is_missing_or_refused_is_told_in_headscales_words() {
 }
 
 #[test]
-fn a_scope_that_nothing_here_asks_for_is_made_known() {
+fn unused_scope_is_reported() {
     let fake = Fake::saying(200, format!(r#"{{{CLIENT},"key":"x"}}"#));
     let ran = call("oauth create -s auth-keys -s all:read").at(&fake);
     assert_eq!((ran.code, ran.err.as_str()), (0, "Warning: nothing here asks for the scope \"auth-keys\"\n"));

@@ -22,7 +22,7 @@ fn users() -> Fake {
 }
 
 #[test]
-fn users_list_is_headscales_table() {
+fn users_list_matches_headscale() {
     let table = "\
 ID | Name  | Username | Email           | Created            
 1  |       | alice    |                 | 2026-11-24 07:48:58
@@ -46,7 +46,7 @@ ID | Name  | Username | Email           | Created
 }
 
 #[test]
-fn users_list_has_every_format() {
+fn users_list_supports_every_format() {
     let fake = users();
     let json = "[\n\t{\n\t\t\"createdAt\": \"2026-11-24T07:48:59.289779731Z\",\n\t\t\"displayName\": \"Bob B\",\n\t\t\"email\": \
                 \"bob@example.com\",\n\t\t\"id\": \"2\",\n\t\t\"name\": \"bob\",\n\t\t\"profilePicUrl\": \"\",\n\t\t\"provider\": \
@@ -61,7 +61,7 @@ fn users_list_has_every_format() {
 }
 
 #[test]
-fn a_user_is_created_with_all_that_is_said() {
+fn users_create_sends_all_fields() {
     let fake = users();
     let ran = call("users create bob --email bob@example.com -p https://a/b.png --display-name").arg("Bob B").at(&fake);
     assert_eq!(ran, prints("User created\n"));
@@ -76,7 +76,7 @@ fn a_user_is_created_with_all_that_is_said() {
 }
 
 #[test]
-fn a_user_is_renamed_by_id_and_by_name() {
+fn users_rename_accepts_id_or_name() {
     for line in ["users rename -i 2 -r a/b", "users mv --name bob --new-name a/b"] {
         let fake = users();
         assert_eq!(call(line).at(&fake), prints("User renamed\n"), "{line}");
@@ -85,7 +85,7 @@ fn a_user_is_renamed_by_id_and_by_name() {
 }
 
 #[test]
-fn a_user_that_is_not_the_only_one_is_not_touched() {
+fn ambiguous_user_is_not_modified() {
     let fake = users();
     let ambiguous = "multiple users match query, specify an ID";
     assert_eq!(call("users destroy -n both --force").at(&fake), fails(ambiguous));
@@ -95,7 +95,7 @@ fn a_user_that_is_not_the_only_one_is_not_touched() {
 }
 
 #[test]
-fn a_user_is_not_taken_for_another() {
+fn mismatched_user_is_rejected() {
     // The API returns all users for ID 0. Here bob is the only one.
     let fake = Fake::new(|asked| match asked.line.starts_with("GET") {
         true => (200, format!(r#"{{"users":[{BOB}]}}"#)),
@@ -113,7 +113,7 @@ fn a_user_is_not_taken_for_another() {
 /// The expected output was created with `encoding/json` from the structs in `gen/go/headscale/v1`
 /// of v0.29.2.
 #[test]
-fn scripts_for_headscale_0_29_read_the_json_that_they_know() {
+fn legacy_json_matches_headscale_0_29() {
     let node = r#"{"nodes":[{"approvedRoutes":["10.0.0.0/8"],"availableRoutes":[],"createdAt":"2026-11-24T07:48:58.5Z",
         "discoKey":"","expiry":null,"givenName":"web","id":"7","ipAddresses":["100.64.0.7"],
         "lastSeen":"2026-11-24T07:48:58Z","machineKey":"mkey:1","name":"Web","nodeKey":"nodekey:1","online":false,
@@ -142,7 +142,7 @@ fn scripts_for_headscale_0_29_read_the_json_that_they_know() {
 }
 
 #[test]
-fn destroying_a_user_asks_first() {
+fn users_destroy_asks_for_confirmation() {
     let question = "Do you want to remove the user \"bob\" (2) and any associated preauthkeys? [y/n] ";
     let fake = users();
     let ran = call("users destroy -i 2").answering("n\n").at(&fake);
@@ -161,7 +161,7 @@ const KEYS: &str = r#"{"preAuthKeys":[
  {"aclTags":[],"createdAt":"2026-11-24T07:48:59Z","ephemeral":true,"expiration":null,"id":"7","key":"hskey-auth-000000000000-***","reusable":false,"used":true,"user":null}]}"#;
 
 #[test]
-fn preauthkeys_list_is_headscales_table() {
+fn preauthkeys_list_matches_headscale() {
     let table = "\
 ID | Key/Prefix                  | Reusable | Ephemeral | Used  | Expiration          | Created             | Owner  
 1  | hskey-auth-286c69e91969-*** | true     | false     | false | 2026-11-25 07:48:58 | 2026-11-24 07:48:58 | alice  
@@ -177,7 +177,7 @@ ID | Key/Prefix                  | Reusable | Ephemeral | Used  | Expiration    
 }
 
 #[test]
-fn a_key_without_a_user_has_null_where_the_api_has_it() {
+fn key_without_user_preserves_null() {
     let fake = Fake::saying(200, KEYS);
     let json: serde_json::Value = serde_json::from_str(&call("preauthkeys list -o json").at(&fake).out).unwrap();
     assert_eq!(json[1]["user"], serde_json::Value::Null);
@@ -185,7 +185,7 @@ fn a_key_without_a_user_has_null_where_the_api_has_it() {
 }
 
 #[test]
-fn a_key_is_created_for_an_hour_unless_told_otherwise() {
+fn key_expiry_defaults_to_one_hour() {
     let answer =
         r#"{"preAuthKey":{"aclTags":["tag:web"],"id":"3","key":"hskey-auth-1347f854b337-secret","user":null}}"#;
     let fake = Fake::saying(200, answer);
@@ -206,7 +206,7 @@ fn a_key_is_created_for_an_hour_unless_told_otherwise() {
 }
 
 #[test]
-fn a_key_is_for_a_user_by_id_or_by_name() {
+fn key_user_accepts_id_or_name() {
     let fake = Fake::saying(200, r#"{"users": [], "preAuthKey": {"key": "k"}}"#);
     let ran = call("preauthkeys create --user carol").at(&fake);
     assert!(ran.code == 1 && ran.err.contains("there is no such user"), "{}", ran.err);
@@ -218,7 +218,7 @@ fn a_key_is_for_a_user_by_id_or_by_name() {
 }
 
 #[test]
-fn a_policy_is_checked_by_a_server_though_a_flag_wants_none() {
+fn policy_check_ignores_bypass_flag() {
     let fake = Fake::saying(200, "{}");
     let file = tempfile::NamedTempFile::new().unwrap();
     let flag = "--bypass-server-and-access-database-directly";
@@ -228,7 +228,7 @@ fn a_policy_is_checked_by_a_server_though_a_flag_wants_none() {
 }
 
 #[test]
-fn flags_may_stand_before_the_command() {
+fn flags_may_precede_the_command() {
     let fake = Fake::saying(200, r#"{"preAuthKey":{"id":"3","key":"hskey-auth-1347f854b337-secret"}}"#);
     for line in [
         "preauthkeys create --user 1 --reusable",
@@ -302,7 +302,7 @@ const NODES: &str = r#"{"nodes":[
   "subnetRoutes":["10.0.0.0/8"],"tags":["tag:web"],"user":{"name":"tagged-devices","id":"2147455555"}}]}"#;
 
 #[test]
-fn nodes_list_is_headscales_table() {
+fn nodes_list_matches_headscale() {
     let table = "\
 ID | Hostname    | Name        | MachineKey | NodeKey | User           | Tags    | IP addresses      | Ephemeral | Last seen           | Expiration          | Connected | Expired
 1  | pers-000001 | pers-000001 | [OKh9J]    | [B4zT+] | alice          |         | 100.64.0.1        | false     | 2026-11-24 07:49:02 | N/A                 | online    | no     
@@ -324,7 +324,7 @@ ID | Hostname    | Name        | MachineKey | NodeKey | User           | Tags   
 }
 
 #[test]
-fn what_a_machine_calls_itself_neither_reaches_the_terminal_raw_nor_looks_like_another_node() {
+fn nodes_list_sanitizes_hostnames() {
     let node = r#"{"nodes":[{"id":"1","name":"web\u001b[2J\n9 | \u202e\u009b1m","givenName":"web","tags":["tag:a","tag:b"]}]}"#;
     let out = call("nodes list").at(&Fake::saying(200, node)).out;
     assert!(out.contains("\n1  | web\u{fffd}[2J\u{fffd}9 | \u{fffd}\u{fffd}1m | web "), "{out:?}");
@@ -333,7 +333,7 @@ fn what_a_machine_calls_itself_neither_reaches_the_terminal_raw_nor_looks_like_a
 }
 
 #[test]
-fn no_nodes_are_a_header_and_an_empty_list() {
+fn nodes_list_handles_empty_tailnet() {
     let fake = Fake::saying(200, r#"{"nodes":[]}"#);
     let header = "ID | Hostname | Name | MachineKey | NodeKey | User | Tags | IP addresses | Ephemeral | Last seen | \
                   Expiration | Connected | Expired\n\n";
@@ -346,7 +346,7 @@ fn no_nodes_are_a_header_and_an_empty_list() {
 }
 
 #[test]
-fn list_routes_shows_only_nodes_that_have_any() {
+fn list_routes_omits_nodes_without_routes() {
     let table = "\
 ID | Hostname    | Approved   | Available  | Serving (Primary)
 3  | tagd-000000 | 0.0.0.0/0  | 10.0.0.0/8 | 10.0.0.0/8       
@@ -361,7 +361,7 @@ ID | Hostname    | Approved   | Available  | Serving (Primary)
 }
 
 #[test]
-fn nodes_in_yaml_have_headscales_keys() {
+fn nodes_yaml_matches_headscale() {
     let yaml = call("nodes list -o yaml").at(&Fake::saying(200, NODES)).out;
     for part in [
         "- approvedroutes: []\n",
@@ -374,7 +374,7 @@ fn nodes_in_yaml_have_headscales_keys() {
 }
 
 #[test]
-fn each_change_of_a_node_asks_for_it_and_says_it_is_done() {
+fn node_commands_send_request_and_report() {
     let node = r#"{"node":{"id":"1","givenName":"pers"}}"#;
     let cases = [
         (
@@ -429,7 +429,7 @@ fn each_change_of_a_node_asks_for_it_and_says_it_is_done() {
 }
 
 #[test]
-fn the_old_way_to_register_works_and_says_that_it_is_old() {
+fn nodes_register_warns_of_deprecation() {
     let fake = Fake::saying(200, r#"{"node":{"givenName":"pers"}}"#);
     let ran = call("nodes register --user alice --key k").at(&fake);
     let notice =
@@ -442,7 +442,7 @@ fn the_old_way_to_register_works_and_says_that_it_is_old() {
 }
 
 #[test]
-fn deleting_a_node_asks_first() {
+fn nodes_delete_asks_for_confirmation() {
     let fake = Fake::saying(200, r#"{"node":{"id":"3","givenName":"tagd-000000"}}"#);
     let question = "Do you want to remove the node tagd-000000? [y/n] ";
     let ran = call("nodes delete -i 3").at(&fake);
@@ -453,7 +453,7 @@ fn deleting_a_node_asks_first() {
 }
 
 #[test]
-fn backfillips_without_a_yes_does_nothing() {
+fn backfillips_requires_confirmation() {
     let fake = Fake::saying(200, "{}");
     let ran = call("nodes backfillips").at(&fake);
     let question = "Are you sure that you want to assign/remove IPs to/from nodes? [y/n] ";
@@ -462,7 +462,7 @@ fn backfillips_without_a_yes_does_nothing() {
 }
 
 #[test]
-fn a_policy_is_sent_and_printed_as_it_is() {
+fn policy_is_sent_and_printed_verbatim() {
     let text = "// who may do what\n{\"acls\": [],}\n";
     let body = serde_json::json!({ "policy": text, "updatedAt": "2026-11-24T07:49:00Z" }).to_string();
     let fake = Fake::saying(200, body);
@@ -480,7 +480,7 @@ fn a_policy_is_sent_and_printed_as_it_is() {
 }
 
 #[test]
-fn health_is_an_empty_line() {
+fn health_prints_an_empty_line() {
     let fake = Fake::saying(200, r#"{"databaseConnectivity":true}"#);
     assert_eq!(call("health").at(&fake), prints("\n"));
     assert_eq!(call("health -o json").at(&fake), prints("{\n\t\"databaseConnectivity\": true\n}\n"));
@@ -488,13 +488,13 @@ fn health_is_an_empty_line() {
 }
 
 #[test]
-fn an_argument_without_a_use_is_told_and_ignored() {
+fn unused_argument_is_ignored_with_warning() {
     let ran = call("users list alice").at(&users());
     assert_eq!((ran.code, ran.err.as_str()), (0, "Warning: the argument \"alice\" has no effect\n"));
 }
 
 #[test]
-fn the_last_of_several_flags_counts_and_a_value_may_begin_with_a_dash() {
+fn last_flag_wins_and_values_allow_dashes() {
     let fake = users();
     assert_eq!(call("users list -n alice -n -x --name=bob").at(&fake).code, 0);
     assert_eq!(fake.asked_once().line, "GET /api/v1/user?name=bob");
@@ -505,7 +505,7 @@ fn the_last_of_several_flags_counts_and_a_value_may_begin_with_a_dash() {
 }
 
 #[test]
-fn a_keys_role_and_owner_are_sent_only_where_they_are_given() {
+fn key_role_and_owner_are_sent_only_if_set() {
     let fake = api_keys();
     call("apikeys create").at(&fake);
     call("apikeys create --role read-only --owner grafana").at(&fake);
@@ -516,7 +516,7 @@ fn a_keys_role_and_owner_are_sent_only_where_they_are_given() {
 }
 
 #[test]
-fn audit_records_are_a_table_for_people_and_the_apis_list_for_programs() {
+fn audit_log_renders_as_table_or_json() {
     const RECORDS: &str = r#"{"records":[{"action":"node.delete","by":"root on replica 2","detail":"","from":"socket of replica 2","id":"77","subject":"node 3 (web-1)","time":"2026-11-24T08:10:00Z"}]}"#;
     let fake = Fake::saying(200, RECORDS);
     let table = "\

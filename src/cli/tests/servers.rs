@@ -12,7 +12,7 @@ fn nobody() -> String {
 }
 
 #[test]
-fn the_environment_names_server_and_key() {
+fn server_and_key_are_read_from_env() {
     let fake = Fake::saying(200, USERS);
     let by_env = call("users list -o json-line").env("HEADSCALE_CLI_ADDRESS", &fake.url);
     assert_eq!(by_env.env("HEADSCALE_CLI_API_KEY", "k").run(), prints("[]\n"));
@@ -22,7 +22,7 @@ fn the_environment_names_server_and_key() {
 }
 
 #[test]
-fn a_server_without_a_key_is_refused_before_it_is_asked() {
+fn server_url_requires_api_key() {
     let ran = call("users list").env("HEADSCALE_CLI_ADDRESS", "http://127.0.0.1:8080").run();
     assert_eq!(ran, fails("connecting to headscale: HEADSCALE_CLI_API_KEY environment variable needs to be set"));
     let ran = call("users list --server ftp://x --api-key k").run();
@@ -30,14 +30,14 @@ fn a_server_without_a_key_is_refused_before_it_is_asked() {
 }
 
 #[test]
-fn a_bad_key_is_told_in_the_servers_words() {
+fn invalid_key_prints_server_message() {
     let fake = Fake::saying(401, r#"{"title":"Unauthorized","status":401,"detail":"Unauthorized"}"#);
     let ran = call(&format!("users list --server {} --api-key bogus", fake.url)).run();
     assert_eq!(ran, fails("unexpected response status: Unauthorized"));
 }
 
 #[test]
-fn the_next_server_is_asked_when_a_connection_fails() {
+fn fails_over_on_connection_error() {
     let fake = Fake::saying(200, CREATED);
     let servers = format!("{},{}", nobody(), fake.url);
     assert_eq!(call(&format!("users create alice --server {servers} --api-key k")).run(), prints("User created\n"));
@@ -45,7 +45,7 @@ fn the_next_server_is_asked_when_a_connection_fails() {
 }
 
 #[test]
-fn the_next_server_gets_the_same_request_under_the_same_key() {
+fn failover_reuses_idempotency_key() {
     for status in [502, 503, 504] {
         let (ill, well) = (Fake::refusing(status, "no leader"), Fake::saying(200, CREATED));
         let servers = format!("{},{}", ill.url, well.url);
@@ -58,7 +58,7 @@ fn the_next_server_gets_the_same_request_under_the_same_key() {
 }
 
 #[test]
-fn the_next_server_is_asked_when_one_says_nothing() {
+fn fails_over_on_timeout() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let well = Fake::saying(200, CREATED);
     let servers = format!("http://{},{}", silent.local_addr().unwrap(), well.url);
@@ -68,7 +68,7 @@ fn the_next_server_is_asked_when_one_says_nothing() {
 }
 
 #[test]
-fn a_refusal_is_an_answer_and_no_other_server_is_asked() {
+fn rejection_does_not_fail_over() {
     let (first, second) = (Fake::refusing(409, "user already exists"), Fake::saying(200, CREATED));
     let servers = format!("{},{}", first.url, second.url);
     let ran = call(&format!("users create alice --server {servers} --api-key k")).run();
@@ -77,7 +77,7 @@ fn a_refusal_is_an_answer_and_no_other_server_is_asked() {
 }
 
 #[test]
-fn two_commands_have_two_keys() {
+fn idempotency_key_is_unique_per_command() {
     let fake = Fake::saying(200, CREATED);
     for _ in 0..2 {
         call("users create alice").at(&fake);
@@ -87,7 +87,7 @@ fn two_commands_have_two_keys() {
 }
 
 #[test]
-fn servers_are_asked_again_while_there_is_time() {
+fn servers_are_retried_until_timeout() {
     use std::sync::atomic::{AtomicUsize, Ordering};
     let count = AtomicUsize::new(0);
     let electing = Fake::new(move |_| match count.fetch_add(1, Ordering::Relaxed) {
@@ -102,7 +102,7 @@ fn servers_are_asked_again_while_there_is_time() {
 }
 
 #[test]
-fn when_no_server_answers_each_is_named_with_its_reason() {
+fn error_lists_each_unreachable_server() {
     let (a, b) = (nobody(), nobody());
     let ran = call(&format!("users list --server {a},{b} --api-key k")).env("HEADSCALE_CLI_TIMEOUT", "300ms").run();
     assert_eq!(ran.code, 1);
@@ -116,14 +116,14 @@ fn when_no_server_answers_each_is_named_with_its_reason() {
 }
 
 #[test]
-fn headscales_grpc_port_is_explained() {
+fn headscale_grpc_port_is_explained() {
     // This loopback address is not used by any other program.
     let ran = call("users list --server 127.0.83.12:50443 --api-key k").run();
     assert!(ran.code == 1 && ran.err.ends_with("name the server's URL, such as https://127.0.83.12\n"), "{}", ran.err);
 }
 
 #[test]
-fn when_all_servers_lack_a_leader_their_words_are_told() {
+fn leaderless_servers_report_their_errors() {
     let (a, b) = (Fake::refusing(503, "no leader"), Fake::refusing(503, "no leader"));
     let servers = format!("{},{}", a.url, b.url);
     let ran = call(&format!("users list --server {servers} --api-key k")).env("HEADSCALE_CLI_TIMEOUT", "300ms").run();
@@ -161,7 +161,7 @@ fn tls_server() -> (String, String) {
 }
 
 #[test]
-fn certificates_are_checked_unless_told_otherwise() {
+fn certificates_are_verified_by_default() {
     let (address, pem) = tls_server();
     // An address without a scheme means HTTPS.
     let line = format!("users list -o json-line --server {address} --api-key k");
