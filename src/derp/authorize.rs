@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nodes_of_the_tailnet_are_admitted_and_others_are_not() {
+    async fn only_tailnet_nodes_are_admitted() {
         let (cluster, node) = cluster_with_a_node().await;
         let admit = verify_against(&cluster);
         assert!(admit(node, localhost()).await);
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_node_that_another_replica_just_registered_is_admitted() {
+    async fn node_registered_elsewhere_is_admitted() {
         let (elsewhere, node) = cluster_with_a_node().await;
         let here = Arc::new(State::default());
         let admit = verify_with(
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_a_quorum_the_nodes_that_are_known_here_are_admitted() {
+    async fn known_nodes_are_admitted_without_quorum() {
         let (here, node) = cluster_with_a_node().await;
         let admit = verify_with(move || here.view(), || async { Err(Unavailable::NoQuorum) }.boxed());
         assert!(admit(node, localhost()).await);
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_flood_of_unknown_keys_asks_the_leader_a_few_times_only() {
+    async fn unknown_keys_share_leader_queries() {
         let questions = Arc::new(AtomicUsize::new(0));
         let counted = questions.clone();
         let admit = verify_with(
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn verify_allows_the_keys_that_are_admitted() {
+    async fn verify_allows_admitted_keys() {
         let question = |key: NodeKey| format!(r#"{{"NodePublic":"{key}","Source":"192.0.2.1"}}"#);
         assert_eq!(ask(Method::POST, question(KNOWN)).await, (StatusCode::OK, r#"{"Allow":true}"#.into()));
         let other = question(NodeKey([8; 32]));
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn verify_refuses_what_is_no_question() {
+    async fn verify_rejects_malformed_requests() {
         assert_eq!(ask(Method::POST, "{".into()).await.0, StatusCode::BAD_REQUEST);
         assert_eq!(ask(Method::POST, r#"{"NodePublic":"mkey:00"}"#.into()).await.0, StatusCode::BAD_REQUEST);
         assert_eq!(ask(Method::POST, " ".repeat(MAX_BODY + 1)).await.0, StatusCode::PAYLOAD_TOO_LARGE);

@@ -150,7 +150,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     #[tokio::test]
-    async fn a_bulk_transfer_arrives_whole_and_later_packets_are_not_delayed() {
+    async fn bulk_transfer_does_not_delay_later_packets() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut sender = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let mut reader = BatchReader::new(listener.accept().await.unwrap().0);

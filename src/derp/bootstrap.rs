@@ -78,7 +78,7 @@ mod tests {
     use std::net::Ipv4Addr;
 
     #[tokio::test]
-    async fn only_the_login_servers_name_is_answered() {
+    async fn only_login_server_name_is_resolved() {
         let ip = IpAddr::from(Ipv4Addr::new(192, 0, 2, 7));
         let bootstrap = Bootstrap::new("Login.Example.com", move || vec![ip]);
         let found = BTreeMap::from([("login.example.com".to_owned(), vec![ip])]);
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_address_needs_no_lookup() {
+    async fn ip_address_needs_no_lookup() {
         let bootstrap = Bootstrap::new("[::1]", Vec::new);
         assert_eq!(bootstrap.answer(Some("::1")).await["::1"], ["::1".parse::<IpAddr>().unwrap()]);
     }

@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pin_survives_a_restart() {
+    fn pin_survives_restart() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("relay.pem");
         let pin = Certificate::load_or_make(&path, "127.0.0.1").unwrap().cert_sha256().unwrap();
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_for_another_host_is_replaced() {
+    fn certificate_for_other_host_is_replaced() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("relay.pem");
         let mut pins = Vec::new();
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_from_files_has_no_pin() {
+    fn certificate_from_files_has_no_pin() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("both.pem");
         Certificate::load_or_make(&path, "relay.example.com").unwrap();
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_on_a_curve_that_is_not_there_is_named() {
+    fn unsupported_curve_is_reported() {
         let dir = tempfile::tempdir().unwrap();
         let (cert, key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
         Certificate::load_or_make(&cert, "hs.example.com").unwrap();
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_file_is_an_error_and_not_replaced() {
+    fn corrupt_file_fails_and_is_preserved() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("relay.pem");
         std::fs::write(&path, "garbage").unwrap();
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_no_certificate_can_name_is_an_error() {
+    fn invalid_host_is_an_error() {
         let dir = tempfile::tempdir().unwrap();
         let error = Certificate::load_or_make(&dir.path().join("relay.pem"), "not a host").unwrap_err();
         assert!(error.to_string().contains("not a host"), "{error}");

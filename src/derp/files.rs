@@ -73,7 +73,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     #[test]
-    fn a_key_file_is_made_once_and_private() {
+    fn key_file_is_created_once_and_private() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("a/derp.key");
         let made = load_or_make_key(Some(&path)).unwrap();
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_key_file_is_an_error_that_does_not_show_it() {
+    fn corrupt_key_error_omits_contents() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("derp.key");
         fs::write(&path, "privkey:12").unwrap();

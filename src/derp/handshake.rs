@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_clients_descriptions_are_read() {
+    fn parses_go_and_rust_client_info() {
         let go: ClientInfo =
             serde_json::from_str(r#"{"version":2,"CanAckPings":true,"IsProber":true,"AppName":"x"}"#).unwrap();
         let rust: ClientInfo =
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_box_opens_for_its_two_keys_only() {
+    fn box_opens_only_with_matching_keys() {
         let (a, b, c) = (PrivateKey::generate(), PrivateKey::generate(), PrivateKey::generate());
         let public = |key: &PrivateKey| NodeKey(key.public());
         let sealed = seal(&a, &public(&b), b"text");

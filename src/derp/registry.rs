@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_connection_of_a_key_is_active_until_another_speaks() {
+    fn newest_or_last_used_connection_is_active() {
         let registry = Registry::new(10);
         let first = add(&registry, 1).unwrap();
         let second = add(&registry, 1).unwrap();
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_of_too_many_connections_of_a_key_is_closed() {
+    fn per_key_limit_closes_oldest_connection() {
         let registry = Registry::new(10);
         let clients: Vec<_> = (0..=CONNECTIONS_PER_KEY).map(|_| add(&registry, 1).unwrap()).collect();
         assert!(clients[0].close.is_cancelled());
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_relay_refuses_new_keys_but_not_those_that_come_back() {
+    fn full_relay_rejects_only_new_keys() {
         let registry = Registry::new(1);
         let first = add(&registry, 1).unwrap();
         assert!(add(&registry, 2).is_err());
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn peers_are_told_when_the_last_connection_of_a_key_is_gone() {
+    fn last_disconnect_notifies_peers() {
         let registry = Registry::new(10);
         let (old, new) = (add(&registry, 1).unwrap(), add(&registry, 1).unwrap());
         let peer = add(&registry, 2).unwrap();

@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_lane_drops_its_oldest_packets() {
+    fn full_lane_drops_oldest_packets() {
         let outbox = SendQueue::default();
         let dropped: usize = (0..136).map(|n| outbox.push_packet(packet(n, 100))).sum();
         assert_eq!(dropped, 8);
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn large_packets_are_bounded_by_their_bytes() {
+    fn lane_is_bounded_by_bytes() {
         let outbox = SendQueue::default();
         for n in 0..32 {
             outbox.push_packet(packet(n, frame::MAX_PACKET));
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn bulk_traffic_does_not_push_out_discovery() {
+    fn bulk_traffic_does_not_evict_discovery() {
         let outbox = SendQueue::default();
         let disco = frame::frame(kind::RECV_PACKET, &[&[0; 32], "TS💬".as_bytes(), &[0; 56]]);
         outbox.push_packet(disco.clone());

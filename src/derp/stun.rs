@@ -184,13 +184,13 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn crc32_has_its_check_value() {
+    fn crc32_matches_check_value() {
         assert_eq!(crc32(b"123456789"), 0xcbf4_3926);
     }
 
     /// RFC 5769, section 2.1: the fingerprint of a complete message from another implementation.
     #[test]
-    fn the_fingerprint_of_the_rfcs_sample_request_is_the_rfcs() {
+    fn fingerprint_matches_rfc_sample() {
         let sample = "000100582112a442b7e7a701bc34d686fa87dfae802200105354554e207465737420636c69656e74\
                       002400046e0001ff80290008932ff9b151263b36000600096576746a3a68367659202020\
                       000800149aeaa70cbfd8cb56781ef2b5b2d3f249c1b571a280280004e57a3bcf";
@@ -202,7 +202,7 @@ pub(super) mod tests {
 
     /// RFC 5769, sections 2.2 and 2.3: the XOR-MAPPED-ADDRESS attributes.
     #[test]
-    fn addresses_are_encoded_as_in_the_rfcs_sample_responses() {
+    fn address_encoding_matches_rfc_samples() {
         let v4 = response(&RFC_TRANSACTION, "192.0.2.1:32853".parse().unwrap());
         assert_eq!(hex::encode(&v4[HEADER_LEN..]), "002000080001a147e112a643");
         let v6 = response(&RFC_TRANSACTION, "[2001:db8:1234:5678:11:2233:4455:6677]:32853".parse().unwrap());
@@ -211,14 +211,14 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_clients_request_is_recognised() {
+    fn client_request_is_recognized() {
         let packet = client_request(&RFC_TRANSACTION);
         assert_eq!(packet.len(), 40);
         assert_eq!(parse_request(&packet), Some(RFC_TRANSACTION));
     }
 
     #[test]
-    fn anything_else_is_ignored() {
+    fn other_packets_are_ignored() {
         let good = client_request(&RFC_TRANSACTION);
         for cut in 0..good.len() {
             assert_eq!(parse_request(&good[..cut]), None, "cut at {cut}");
@@ -245,7 +245,7 @@ pub(super) mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_learns_its_address() {
+    async fn response_contains_client_address() {
         let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let server = socket.local_addr().unwrap();
         let _serving = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(serve_stun(socket)));
@@ -254,7 +254,7 @@ pub(super) mod tests {
     }
 
     #[tokio::test]
-    async fn an_ipv4_client_of_an_ipv6_socket_learns_its_ipv4_address() {
+    async fn dual_stack_socket_reports_ipv4_address() {
         let Ok(socket) = UdpSocket::bind("[::]:0").await else {
             return eprintln!("skipped: this machine has no IPv6");
         };

@@ -68,7 +68,7 @@ impl Server {
 }
 
 #[tokio::test]
-async fn files_are_merged_over_urls_and_null_removes_a_region() {
+async fn files_override_urls_and_null_removes_region() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(JSON).await;
     let paths = vec![file(&dir, "derp.yaml", YAML)];
@@ -85,7 +85,7 @@ async fn files_are_merged_over_urls_and_null_removes_a_region() {
 }
 
 #[test]
-fn names_may_have_any_case_and_unknown_ones_are_ignored() {
+fn field_names_ignore_case_and_unknown_keys() {
     let json = parse::json(JSON.as_bytes()).unwrap();
     assert_eq!(parse::yaml(JSON).unwrap(), json);
     assert_eq!(parse::json(JSON.to_lowercase().as_bytes()).unwrap().regions.len(), 2);
@@ -99,14 +99,14 @@ fn names_may_have_any_case_and_unknown_ones_are_ignored() {
 }
 
 #[test]
-fn texts_that_look_like_something_else_in_yaml_stay_texts() {
+fn ambiguous_yaml_scalars_stay_strings() {
     let part = parse::yaml("regions: {900: {regioncode: no, nodes: [{name: 900, hostname: h}]}}").unwrap();
     let region = part.regions[&900].as_ref().unwrap();
     assert_eq!((region.region_code.as_str(), region.nodes[0].name.as_str()), ("no", "900"));
 }
 
 #[test]
-fn each_mistake_is_named() {
+fn invalid_maps_have_specific_errors() {
     let node = |more: &str| format!("regions: {{900: {{nodes: [{{name: n, hostname: h, {more}}}]}}}}");
     let cases = [
         ("regions: {0: {}}".to_owned(), r#"region "0": its id must be a number above 0"#),
@@ -135,7 +135,7 @@ fn each_mistake_is_named() {
 }
 
 #[tokio::test]
-async fn two_sources_cannot_give_one_node_name_to_two_regions() {
+async fn node_names_are_unique_across_sources() {
     let dir = tempfile::tempdir().unwrap();
     let one = file(&dir, "one.yaml", "regions: {901: {nodes: [{name: same, hostname: h}]}}");
     let two = file(&dir, "two.yaml", "regions: {902: {nodes: [{name: same, hostname: h}]}}");
@@ -147,7 +147,7 @@ async fn two_sources_cannot_give_one_node_name_to_two_regions() {
 }
 
 #[tokio::test]
-async fn a_source_that_fails_keeps_its_last_good_regions() {
+async fn failed_source_keeps_last_valid_regions() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(JSON).await;
     let path = file(&dir, "derp.yaml", YAML);
@@ -172,7 +172,7 @@ async fn a_source_that_fails_keeps_its_last_good_regions() {
 }
 
 #[tokio::test]
-async fn a_url_that_does_not_answer_at_the_next_start_keeps_its_regions() {
+async fn unreachable_url_uses_cache_after_restart() {
     let dir = tempfile::tempdir().unwrap();
     let kept = dir.path().join("derp-maps.json");
     let server = Server::start(JSON).await;
@@ -193,7 +193,7 @@ async fn a_url_that_does_not_answer_at_the_next_start_keeps_its_regions() {
 }
 
 #[tokio::test]
-async fn the_map_is_read_again_while_the_server_runs() {
+async fn map_is_reloaded_periodically() {
     let server = Server::start(JSON).await;
     let mut loader = MapLoader::new(MapSources { urls: vec![server.url.clone()], paths: vec![] });
     let (publish, mut map) = watch::channel(Arc::new(loader.load().await.map));
@@ -206,7 +206,7 @@ async fn the_map_is_read_again_while_the_server_runs() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_fetched_is_an_error_that_says_why() {
+async fn fetch_errors_include_the_cause() {
     let server = Server::start(JSON).await;
     let http = HttpClient::new(RequestLimits { body: 100, ..FETCH });
     let error = async |url: &str| http.get(url).await.unwrap_err().to_string();
@@ -220,7 +220,7 @@ async fn what_cannot_be_fetched_is_an_error_that_says_why() {
 }
 
 #[tokio::test]
-async fn a_server_with_a_certificate_of_a_known_ca_is_trusted() {
+async fn https_source_with_known_ca_is_trusted() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("cert.pem");
     let certificate = crate::Certificate::load_or_make(&path, "127.0.0.1").unwrap();

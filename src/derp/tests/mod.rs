@@ -31,7 +31,7 @@ async fn until(what: &str, mut condition: impl FnMut() -> bool) {
 }
 
 #[tokio::test]
-async fn packets_go_both_ways() {
+async fn relays_packets_in_both_directions() {
     let server = Server::start(admit_all()).await;
     let (mut a, mut b) = (server.client().await, server.client().await);
     a.send(&b.key, b"to b").await;
@@ -45,7 +45,7 @@ async fn packets_go_both_ways() {
 }
 
 #[tokio::test]
-async fn the_rust_client_can_connect() {
+async fn rust_client_can_connect() {
     let server = Server::start(admit_all()).await;
     // The Rust client uses a different HTTP method and different field names.
     let stream =
@@ -55,7 +55,7 @@ async fn the_rust_client_can_connect() {
 }
 
 #[tokio::test]
-async fn a_browser_can_connect_with_a_websocket() {
+async fn websocket_client_can_connect() {
     let server = Server::start(admit_all()).await;
     let head = "GET /derp HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
         Origin: https://elsewhere.example.com\r\nSec-WebSocket-Version: 13\r\n\
@@ -111,7 +111,7 @@ impl<S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin + Send + 'static> W
 }
 
 #[tokio::test]
-async fn a_client_that_asks_for_a_fast_start_gets_frames_and_no_response() {
+async fn fast_start_skips_http_response() {
     let server = Server::start(admit_all()).await;
     let mut stream = server.dial().await;
     stream.write_all(UPGRADE.replace("Host: x", "Host: x\r\nDerp-Fast-Start: 1").as_bytes()).await.unwrap();
@@ -120,7 +120,7 @@ async fn a_client_that_asks_for_a_fast_start_gets_frames_and_no_response() {
 }
 
 #[tokio::test]
-async fn peers_are_told_when_a_client_is_gone() {
+async fn disconnect_notifies_peers() {
     let server = Server::start(admit_all()).await;
     let (mut a, mut b) = (server.client().await, server.client().await);
     a.send(&b.key, b"hello").await;
@@ -131,7 +131,7 @@ async fn peers_are_told_when_a_client_is_gone() {
 }
 
 #[tokio::test]
-async fn a_client_is_told_seldom_that_a_peer_is_not_here() {
+async fn not_here_notices_are_rate_limited() {
     let server = Server::start(admit_all()).await;
     let mut client = server.client().await;
     let absent = NodeKey([9; 32]);
@@ -153,7 +153,7 @@ async fn a_client_is_told_seldom_that_a_peer_is_not_here() {
 }
 
 #[tokio::test]
-async fn the_newest_connection_of_a_key_gets_its_packets() {
+async fn newest_connection_receives_packets() {
     let server = Server::start(admit_all()).await;
     let key = PrivateKey::generate();
     let mut old = server.client_with(key.clone()).await;
@@ -180,7 +180,7 @@ async fn the_newest_connection_of_a_key_gets_its_packets() {
 }
 
 #[tokio::test]
-async fn a_client_that_does_not_read_does_not_hold_up_others() {
+async fn slow_client_does_not_block_others() {
     let server = Server::start(admit_all()).await;
     let (slow, mut fast, mut sender) = (server.client().await, server.client().await, server.client().await);
     let packet = vec![1; 16 * 1024];
@@ -201,7 +201,7 @@ async fn a_client_that_does_not_read_does_not_hold_up_others() {
 }
 
 #[tokio::test]
-async fn a_client_cannot_take_another_ones_key() {
+async fn client_cannot_impersonate_another_key() {
     let server = Server::start(admit_all()).await;
     let victim = server.client().await;
     let thief = PrivateKey::generate();
@@ -219,7 +219,7 @@ async fn a_client_cannot_take_another_ones_key() {
 }
 
 #[tokio::test]
-async fn a_client_that_is_not_admitted_is_refused() {
+async fn unauthorized_client_is_rejected() {
     let admitted = PrivateKey::generate();
     let known = NodeKey(admitted.public());
     let admit: Authorizer = Arc::new(move |key, addr| {
@@ -233,7 +233,7 @@ async fn a_client_that_is_not_admitted_is_refused() {
 }
 
 #[tokio::test]
-async fn a_frame_that_breaks_the_rules_ends_its_connection_only() {
+async fn invalid_frame_closes_only_its_connection() {
     let server = Server::start(admit_all()).await;
     let mut bystander = server.client().await;
     let too_long = |len: usize| u32::try_from(len).unwrap().to_be_bytes();
@@ -257,7 +257,7 @@ async fn a_frame_that_breaks_the_rules_ends_its_connection_only() {
 }
 
 #[tokio::test]
-async fn frames_of_unknown_types_are_skipped() {
+async fn unknown_frame_types_are_skipped() {
     let server = Server::start(admit_all()).await;
     let mut client = server.client().await;
     client.send_frame(0x77, &vec![0; 100_000]).await;
@@ -267,7 +267,7 @@ async fn frames_of_unknown_types_are_skipped() {
 }
 
 #[tokio::test]
-async fn the_first_frame_has_to_be_the_clients_description() {
+async fn first_frame_must_be_client_info() {
     let server = Server::start(admit_all()).await;
     for bad in [
         frame::frame(kind::PING, &[&[0; 8]]),
@@ -286,7 +286,7 @@ async fn the_first_frame_has_to_be_the_clients_description() {
 }
 
 #[tokio::test]
-async fn clients_are_told_what_is_wrong_with_the_relay() {
+async fn clients_receive_health_problems() {
     let server = Server::start(admit_all()).await;
     let mut early = server.client().await;
     server.relay.set_problem("no quorum");
@@ -298,7 +298,7 @@ async fn clients_are_told_what_is_wrong_with_the_relay() {
 }
 
 #[tokio::test]
-async fn clients_are_told_of_a_restart_before_their_connections_close() {
+async fn shutdown_sends_restart_notice() {
     let server = Server::start(admit_all()).await;
     let mut client = server.client().await;
     server.relay.shutdown().await;
@@ -310,7 +310,7 @@ async fn clients_are_told_of_a_restart_before_their_connections_close() {
 }
 
 #[tokio::test]
-async fn small_answers_are_as_clients_expect() {
+async fn probe_endpoints_match_client_expectations() {
     let server = Server::start(admit_all()).await;
     let get = async |path: &str, headers: &str| {
         server.ask(&format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{headers}\r\n")).await
@@ -333,7 +333,7 @@ async fn small_answers_are_as_clients_expect() {
 }
 
 #[tokio::test]
-async fn the_debug_page_shows_who_is_connected() {
+async fn debug_page_lists_connected_clients() {
     let server = Server::start(admit_all()).await;
     let mut client = server.client().await;
     client.send_frame(kind::NOTE_PREFERRED, &[1]).await;
