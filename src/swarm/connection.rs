@@ -247,7 +247,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     #[tokio::test]
-    async fn of_what_follows_a_head_nothing_is_taken_however_it_comes() {
+    async fn upgrade_does_not_read_past_head() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         for pieces in [&["HTTP/1.1 101 Go\r\n\r\nrest"][..], &["HTTP/1.1 101 Go\r\nA: b\r", "\n\r", "\nrest"]] {
             let mut client = BufReader::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap());

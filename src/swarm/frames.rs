@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_of_several_frames_is_read_whole_however_much_it_grows() {
+    fn decodes_large_multi_frame_message() {
         let parts: Vec<String> = (0..20).map(|n| n.to_string().repeat(100_000)).collect();
         let message: Vec<u8> = parts.iter().flat_map(|part| zstd::encode_all(part.as_bytes(), 3).unwrap()).collect();
         let mut read = Vec::new();

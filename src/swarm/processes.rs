@@ -109,14 +109,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn this_process_uses_something() {
+    fn current_process_has_nonzero_usage() {
         let used = ProcessUsage::by(&[std::process::id(), u32::MAX]);
         assert!(used.usage().unwrap().rss_mib > 1.0, "{used:?}");
         assert_eq!(ProcessUsage::by(&[u32::MAX]).usage(), None);
     }
 
     #[test]
-    fn time_is_that_of_the_processes_that_are_there() {
+    fn cpu_time_counts_only_live_processes() {
         let used = |list: &[(u32, f64)]| {
             ProcessUsage(list.iter().map(|(pid, cpu_s)| (*pid, One { cpu_s: *cpu_s, rss_mib: 1.0 })).collect())
         };
@@ -127,7 +127,7 @@ mod tests {
 
     #[cfg(target_endian = "little")]
     #[test]
-    fn addresses_are_read_as_the_kernel_prints_them() {
+    fn parses_kernel_address_notation() {
         assert_eq!(address("0100007F:1F90"), Some("127.0.0.1:8080".parse().unwrap()));
         let mapped = "0000000000000000FFFF00000100007F:0050";
         assert_eq!(address(mapped), Some("127.0.0.1:80".parse().unwrap()));

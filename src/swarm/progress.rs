@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bar_fills() {
+    fn bar_fills_with_progress() {
         let at = |done, total| line("join", done, total, Duration::from_millis(1240));
         assert_eq!(at(5, 10), format!("join     [{}{}] 5/10  1.2 s ", "#".repeat(15), "-".repeat(15)));
         assert_eq!(at(0, 0), format!("join     [{}] 0/0  1.2 s ", "#".repeat(30)));

@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_are_times_that_were_measured() {
+    fn quantiles_are_measured_values() {
         let of = |ms: &[u64]| Quantiles::of(ms.iter().map(|ms| Duration::from_millis(*ms)).collect());
         assert_eq!(of(&[]), Quantiles::default());
         assert_eq!(of(&[7]), Quantiles { p50_ms: Some(7.0), p99_ms: Some(7.0), max_ms: Some(7.0) });

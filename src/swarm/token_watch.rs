@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_says_whose_it_is_and_who_is_offline() {
+    fn extracts_own_id_and_offline_marks() {
         let json = br#"{"Node":{"ID":42,"StableID":"42"},"PeersChangedPatch":[{"NodeID":7,"Online":false}],
             "OnlineChange":{"3":false,"4":true},"Peers":[{"ID":1,"Online":false}]}"#;
         assert_eq!(own_id(json), Some(42));
