@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_follows_the_host_name_that_it_came_from() {
+    fn derived_name_tracks_hostname() {
         for (given, host, expected) in [
             ("web", "web", true),
             ("web-3", "Web.local", true),

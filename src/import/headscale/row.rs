@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_read_in_every_form_that_headscale_wrote() {
+    fn parses_all_headscale_time_formats() {
         for text in [
             "2026-01-02 03:04:05.678901234+00:00",
             "2026-01-02 05:04:05.678+02:00",

@@ -153,7 +153,7 @@ fn usual() -> String {
 }
 
 #[test]
-fn everything_that_nodes_and_administrators_rely_on_is_carried_over() {
+fn imports_all_essential_data() {
     for release in [Release::V28, Release::Head] {
         let dir = installation(release, &usual(), "policy: { mode: database }\n");
         let found = found(&dir);
@@ -215,7 +215,7 @@ fn everything_that_nodes_and_administrators_rely_on_is_carried_over() {
 }
 
 #[test]
-fn a_database_that_has_all_keys_in_one_table_is_read() {
+fn reads_combined_credentials_table() {
     let dir = installation(Release::Head, &usual(), "policy: { mode: database }\n");
     let before = found(&dir).import;
     let (sum, legacy) = ("5e".repeat(32), "0123456789ab");
@@ -252,7 +252,7 @@ fn a_database_that_has_all_keys_in_one_table_is_read() {
 }
 
 #[test]
-fn what_the_file_of_0_30_does_not_say_has_the_defaults_of_0_30() {
+fn config_from_0_30_uses_its_defaults() {
     let dir = installation(Release::Head, &usual(), "policy: { mode: database }\n");
     let text = "server_url: https://hs.example.com\nprefixes: { v4: 100.64.0.0/16 }\n\
                 noise: { private_key_path: noise_private.key }\ndatabase: { sqlite: { path: db.sqlite } }\n";
@@ -267,7 +267,7 @@ fn what_the_file_of_0_30_does_not_say_has_the_defaults_of_0_30() {
 }
 
 #[test]
-fn a_description_is_one_line_and_no_longer_than_one_that_is_made_here() {
+fn descriptions_are_flattened_and_truncated() {
     let dir = installation(Release::Head, &usual(), "");
     let text = format!("CI\u{1b}[2J\n{}", "x".repeat(99));
     let connection = rusqlite::Connection::open(dir.path().join("db.sqlite")).unwrap();
@@ -278,13 +278,13 @@ fn a_description_is_one_line_and_no_longer_than_one_that_is_made_here() {
 }
 
 #[test]
-fn an_import_that_was_read_twice_is_the_same() {
+fn import_is_deterministic() {
     let dir = installation(Release::Head, &usual(), "");
     assert_eq!(found(&dir).import.fingerprint(), found(&dir).import.fingerprint());
 }
 
 #[test]
-fn reading_leaves_the_files_as_they_are() {
+fn reading_does_not_modify_files() {
     let dir = installation(Release::V28, &usual(), "");
     let path = dir.path().join("db.sqlite");
     let names = || std::fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect::<Vec<_>>();
@@ -294,7 +294,7 @@ fn reading_leaves_the_files_as_they_are() {
 }
 
 #[test]
-fn what_headscale_has_not_written_to_its_file_yet_is_read_too() {
+fn reads_changes_in_write_ahead_log() {
     let dir = installation(Release::V28, &usual(), "");
     let writer = rusqlite::Connection::open(dir.path().join("db.sqlite")).unwrap();
     writer.query_row("PRAGMA journal_mode = wal", [], |_| Ok(())).unwrap();
@@ -305,7 +305,7 @@ fn what_headscale_has_not_written_to_its_file_yet_is_read_too() {
 }
 
 #[test]
-fn names_that_cannot_be_here_become_others_and_are_told() {
+fn invalid_names_are_replaced_and_reported() {
     let rows = format!(
         "INSERT INTO users(id, name, email, provider_identifier) VALUES (1, 'Ann Smith', '', NULL), (2, '', 'b@x.de', 'i/2'),
             (3, 'b@x.de', '', 'i/3');
@@ -325,7 +325,7 @@ fn names_that_cannot_be_here_become_others_and_are_told() {
 }
 
 #[test]
-fn what_would_take_somebodys_place_has_to_be_put_right_first() {
+fn conflicts_block_the_import() {
     let rows = format!(
         "INSERT INTO users(id, name) VALUES (1, 'a');
          INSERT INTO nodes(id, machine_key, node_key, hostname, given_name, user_id, ipv4, tags) VALUES
@@ -354,7 +354,7 @@ fn what_would_take_somebodys_place_has_to_be_put_right_first() {
 }
 
 #[test]
-fn settings_that_only_0_28_has_are_not_lost_without_a_word() {
+fn settings_specific_to_0_28_are_reported() {
     let report = |release: Release, expiry: &str, more: &str| {
         let dir = installation(release, &usual(), "");
         let path = dir.path().join("config.yaml");
@@ -377,7 +377,7 @@ fn settings_that_only_0_28_has_are_not_lost_without_a_word() {
 }
 
 #[test]
-fn an_older_release_and_other_files_are_refused_with_what_to_do() {
+fn unsupported_databases_fail_with_hint() {
     let dir = installation(Release::V28, "ALTER TABLE nodes DROP COLUMN approved_routes", "");
     let error = |dir: &Path| read(dir).unwrap_err().to_string();
     assert!(error(dir.path()).contains("no column nodes.approved_routes"), "{}", error(dir.path()));
@@ -392,7 +392,7 @@ fn an_older_release_and_other_files_are_refused_with_what_to_do() {
 }
 
 #[test]
-fn the_policy_comes_from_where_headscale_has_it() {
+fn policy_is_read_from_configured_source() {
     let policy = |section: &str| {
         let dir = installation(Release::V28, &usual(), section);
         std::fs::write(dir.path().join("acl.hujson"), "{ /* file */ }").unwrap();
