@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_file_that_the_console_loads_is_there() {
+    async fn all_referenced_assets_exist() {
         for (name, text) in FILES {
             let quoted = text.split(['"', '\'']);
             for loaded in quoted.filter(|part| part.ends_with(".js") && !part.contains(' ')) {
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_first_page_is_small_and_runs_only_its_own_files() {
+    async fn first_page_is_small_and_self_contained() {
         let first = [
             "index.html",
             "style.css",
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_qr_code_is_drawn_and_a_long_text_refused() {
+    async fn qr_code_renders_and_limits_length() {
         let (status, _, svg) = answer("/console/qr.svg?text=https://hs.example.com", "").await;
         assert!(status == StatusCode::OK && svg.starts_with("<svg") && svg.contains("h1v1"));
         assert_eq!(answer(&format!("/console/qr.svg?text={}", "a".repeat(513)), "").await.0, StatusCode::BAD_REQUEST);
