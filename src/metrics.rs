@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_counted_is_shown() {
+    async fn recorded_metrics_are_served() {
         let (recorder, handle) = local_handle();
         ::metrics::with_local_recorder(&recorder, || {
             ::metrics::counter!("quorumscale_test_total", "kind" => "a").increment(3);
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_may_debug_finds_the_metrics_under_the_name_that_go_gives_them() {
+    async fn varz_serves_metrics_behind_guard() {
         let (recorder, handle) = local_handle();
         ::metrics::with_local_recorder(&recorder, || ::metrics::counter!("quorumscale_test_total").increment(3));
         let open = router(handle.clone(), vec![], |pages| pages);
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_numbers_by_name_without_the_parts_of_histograms() {
+    fn values_omit_histogram_buckets() {
         let recorder = builder().unwrap().build_recorder();
         ::metrics::with_local_recorder(&recorder, || {
             ::metrics::counter!("quorumscale_test_total", "kind" => "a b").increment(3);
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn times_and_counts_are_histograms_that_can_be_added_up() {
+    fn durations_and_counts_are_histograms() {
         let recorder = builder().unwrap().build_recorder();
         ::metrics::with_local_recorder(&recorder, || {
             ::metrics::histogram!("quorumscale_test_seconds").record(0.03);
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_index_names_the_pages_and_they_are_there() {
+    async fn index_lists_served_pages() {
         let (_recorder, handle) = local_handle();
         let page = || Page { path: "thing", title: "A thing", handler: get(async || "inside\n") };
         let router = router(handle, vec![page()], |pages| pages);
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_page_with_a_slash_at_its_end_answers_for_all_below_it() {
+    async fn trailing_slash_page_matches_subpaths() {
         let (_recorder, handle) = local_handle();
         let handler = get(async |below: Option<Path<String>>| below.map_or("itself".into(), |Path(below)| below));
         let router = router(handle, vec![Page { path: "folder/", title: "", handler }], |pages| pages);
