@@ -87,7 +87,7 @@ mod tests {
     use futures::FutureExt;
 
     #[tokio::test]
-    async fn a_check_keeps_its_turn_when_nobody_waits_for_it_any_more() {
+    async fn canceled_check_keeps_its_permit() {
         static ONE: Semaphore = Semaphore::const_new(1);
         let (end, ended) = std::sync::mpsc::channel::<()>();
         assert!(in_turn(&ONE, move || ended.recv().is_ok()).now_or_never().is_none());
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn headscales_hash_of_a_key_is_understood() {
+    fn verifies_headscale_key_hashes() {
         let secret = "0123456789abcdef".repeat(4);
         for slow in [GO_BCRYPT, GO_ARGON2ID, SHA256] {
             let slow: SlowHash = slow.parse().unwrap();

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_newest_that_is_whole_counts_and_only_this_clusters_scheduled_backups_are_deleted() {
+    async fn finds_newest_valid_and_rotates_own_backups() {
         let dir = tempfile::tempdir().unwrap();
         let mut own = BackupDirectory::new(dir.path().join("backups"), BackupNames::new("0123456789abcdef"));
         assert_eq!(own.newest(&key(1)).unwrap(), None, "there is no directory yet");

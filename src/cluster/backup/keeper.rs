@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_clears_when_another_replica_saves_a_backup() {
+    fn failure_clears_when_peer_saves_backup() {
         let mut destination = Destination::default();
         destination.attempted(Err(BackupError::NotReady), Time(20));
         destination.scanned(saved_at(10));
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outage_keeps_the_last_backup_and_clears_when_it_ends() {
+    fn outage_keeps_last_backup_then_clears() {
         let mut destination = Destination::default();
         destination.scanned(saved_at(10));
         destination.attempted(Err(BackupError::NotReady), Time(20));

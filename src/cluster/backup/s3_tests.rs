@@ -117,7 +117,7 @@ fn name(cluster: &str, hour: u64) -> String {
 }
 
 #[tokio::test]
-async fn retention_deletes_only_this_clusters_old_backups() {
+async fn retention_spares_other_clusters() {
     let s3 = Fixture::start().await;
     for (cluster, hour) in [("aaaa", 1), ("aaaa", 2), ("aaaa", 3), ("bbbb", 0)] {
         s3.store(cluster, hour).await.unwrap();
@@ -129,7 +129,7 @@ async fn retention_deletes_only_this_clusters_old_backups() {
 }
 
 #[tokio::test]
-async fn a_restore_takes_the_newest_backup_of_any_cluster() {
+async fn restore_picks_newest_of_any_cluster() {
     let s3 = Fixture::start().await;
     let nothing = RemoteBackup::find(&s3.location).await.unwrap().read(&key(1), |_| {}).await;
     assert!(matches!(nothing, Err(BackupError::NoneFound(_))));
@@ -144,7 +144,7 @@ async fn a_restore_takes_the_newest_backup_of_any_cluster() {
 }
 
 #[tokio::test]
-async fn an_upload_that_does_not_read_back_is_deleted() {
+async fn unverifiable_upload_is_deleted() {
     let s3 = Fixture::start().await;
     s3.store("aaaa", 1).await.unwrap();
     s3.set_fault(Fault::TruncatesUploads);
@@ -153,7 +153,7 @@ async fn an_upload_that_does_not_read_back_is_deleted() {
 }
 
 #[tokio::test]
-async fn a_failing_storage_is_not_mistaken_for_a_damaged_backup() {
+async fn storage_failure_is_not_corruption() {
     let s3 = Fixture::start().await;
     s3.store("aaaa", 1).await.unwrap();
     let mut bucket = s3.bucket("aaaa");

@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_saves_when_the_interval_is_over_and_the_same_one_goes_on() {
+    fn same_follower_saves_each_interval() {
         assert_eq!(next(&three([None; 3]), NOW), Some(2), "the first one is due at once");
         let three_has = three([None, Some(NOW - 2 * HOUR), Some(NOW - HOUR)]);
         assert_eq!(next(&three_has, NOW - Duration::from_secs(1)), None);
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn never_two_at_once_and_one_that_fails_gives_way_to_the_next() {
+    fn one_backup_at_a_time_with_failover() {
         let mut answers = three([None; 3]);
         answers.insert(ReplicaId(3), answer(Some(wire::Backups { busy: true, ..backups(None) })));
         assert_eq!(next(&answers, NOW), None);
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_backup_is_retried_as_soon_as_its_cause_is_gone() {
+    fn failed_backup_retries_once_cause_clears() {
         let report = |problem: &str| {
             let backups = wire::Backups { problem: problem.into(), ..backups(None) };
             PeerAnswers::from([(ReplicaId(1), answer(Some(backups)))])
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_lost_replica_had_counts_until_it_is_known_to_be_lost() {
+    fn silent_replica_backups_count_during_grace() {
         let begun = Instant::now();
         let mut answers = three([None, Some(NOW), None]);
         let mut planner = Planner::new(ReplicaId(1));
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_with_a_problem_saves_only_if_no_other_can() {
+    fn unhealthy_replica_is_last_resort() {
         let mut answers = three([None; 3]);
         let ill = wire::Problem { kind: "disk-slow".into(), text: String::new() };
         for id in [2, 3] {
@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn the_status_has_the_newest_and_warns_when_it_is_old() {
+    fn status_shows_newest_and_warns_if_stale() {
         let shown = status(&three([Some(NOW - HOUR), Some(NOW - 5 * HOUR), None]), NOW).unwrap();
         let last = shown.last.as_ref().unwrap();
         assert_eq!((last.replica, last.age_seconds, shown.interval_seconds), (1, 3600, 3600));

@@ -32,7 +32,7 @@ pub async fn save(path: &Path, lock: EncryptionKey, users: usize) -> (Cluster, C
 }
 
 #[tokio::test]
-async fn a_backup_is_a_private_file_that_says_what_it_holds() {
+async fn backup_is_private_and_lists_contents() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("backup");
@@ -47,7 +47,7 @@ async fn a_backup_is_a_private_file_that_says_what_it_holds() {
 }
 
 #[tokio::test]
-async fn a_wrong_passphrase_and_a_wrong_key_are_told_apart_from_damage() {
+async fn wrong_key_is_distinct_from_corruption() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("backup");
     save(&path, passphrase("correct horse"), 1).await;
@@ -60,7 +60,7 @@ async fn a_wrong_passphrase_and_a_wrong_key_are_told_apart_from_damage() {
 }
 
 #[tokio::test]
-async fn a_passphrase_that_was_saved_with_a_byte_order_mark_still_opens_its_backups() {
+async fn passphrase_with_bom_still_decrypts() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("backup");
     save(&path, passphrase("\u{feff}correct horse"), 1).await;
@@ -69,7 +69,7 @@ async fn a_passphrase_that_was_saved_with_a_byte_order_mark_still_opens_its_back
 }
 
 #[tokio::test]
-async fn a_byte_that_is_flipped_or_missing_anywhere_is_found() {
+async fn detects_flipped_or_missing_bytes() {
     let dir = tempfile::tempdir().unwrap();
     let (path, damaged) = (dir.path().join("backup"), dir.path().join("spoiled"));
     // The records are random enough to need several chunks after the compression.
@@ -92,7 +92,7 @@ async fn a_byte_that_is_flipped_or_missing_anywhere_is_found() {
 }
 
 #[tokio::test]
-async fn only_an_older_backup_is_replaced() {
+async fn overwrites_only_backup_files() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("backup");
     std::fs::write(&path, "precious").unwrap();
@@ -106,7 +106,7 @@ async fn only_an_older_backup_is_replaced() {
 }
 
 #[tokio::test]
-async fn a_backup_that_was_not_finished_leaves_the_one_before() {
+async fn unfinished_backup_keeps_previous_file() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("backup");
     let (_, first) = save(&path, key(1), 3).await;
@@ -121,7 +121,7 @@ async fn a_backup_that_was_not_finished_leaves_the_one_before() {
 }
 
 #[tokio::test]
-async fn a_directory_with_data_is_not_restored_into() {
+async fn restore_rejects_nonempty_directory() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("backup");
     save(&path, key(1), 3).await;

@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_waits_for_an_index_gets_the_state_at_that_index_or_hears_that_it_is_too_late() {
+    async fn waiter_gets_exact_index_or_none() {
         let feed = Arc::new(Feed::new(State::default(), 3, BTreeSet::new()));
         assert!(feed.at(3).await.is_none(), "it was passed");
         let waits = |index| {
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_changes_nothing_is_applied_without_a_batch() {
+    fn no_op_entry_sends_no_batch() {
         let feed = Feed::new(State::default(), 3, BTreeSet::new());
         let mut receiver = feed.subscribers().subscribe();
         feed.publish(4, Arc::default(), Vec::new(), &BTreeSet::new());

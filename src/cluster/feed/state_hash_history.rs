@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_indexes_are_remembered_and_a_snapshot_begins_anew() {
+    fn keeps_recent_indexes_until_snapshot() {
         let history = StateHashHistory::new(5, StateHash::default());
         let mut state_hash = StateHash::default();
         for index in 6..6 + KEPT as u64 {

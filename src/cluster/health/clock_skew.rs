@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_clock_that_jumps_is_held_near_the_middle_of_the_replicas_clocks() {
+    async fn clock_jump_is_clamped_near_median() {
         assert_eq!(error(&clocks(HOUR, &[0, 0])), 5, "a jump forward");
         assert_eq!(error(&clocks(-HOUR, &[0, 0])), -5, "a jump back");
         assert_eq!(error(&clocks(0, &[HOUR, 0])), 0, "somebody else's jump");
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_clock_that_is_off_is_reported_by_how_much() {
+    async fn reports_clock_offset() {
         let problem = clocks(HOUR, &[0, 0]).problem().unwrap();
         assert!(problem.contains("3600 s ahead of") || problem.contains("3599 s ahead of"), "{problem}");
         assert!(clocks(-HOUR, &[0, 0]).problem().unwrap().contains("s behind"));
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_heard_long_ago_says_nothing() {
+    async fn ignores_stale_samples() {
         let clocks = clocks(HOUR, &[0, 0]);
         clocks.peers().values_mut().for_each(|heard| heard.at = heard.at.checked_sub(RECENT).unwrap());
         assert_eq!(error(&clocks), HOUR / 1000);

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_is_slow_when_most_of_the_last_syncs_were_and_not_for_one_of_them() {
+    fn disk_is_slow_only_if_most_syncs_are() {
         let (fast, now) = syncs(&[2, 3, 1900, 2, 4]);
         assert_eq!(fast.slow_at(now), None);
         let (slow, now) = syncs(&[2, 700, 900, 800, 3, 1000]);
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sync_that_does_not_end_shows_while_it_lasts() {
+    fn detects_stuck_sync_in_progress() {
         let (syncs, now) = syncs(&[2, 3]);
         syncs.seen().under_way = Some(now);
         assert_eq!(syncs.slow_at(now + Duration::from_secs(1)), None);

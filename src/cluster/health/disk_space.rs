@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_low_below_the_reserve_and_well_again_a_tenth_above_it() {
+    fn low_space_clears_with_hysteresis() {
         let space = DiskSpace::new(100 << 20);
         space.update(100 << 20);
         assert!(space.refusal(ReplicaId(1)).is_none());
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_real_directory_has_room() {
+    fn real_directory_has_free_space() {
         assert!(free(tempfile::tempdir().unwrap().path()).unwrap() > 0);
     }
 }

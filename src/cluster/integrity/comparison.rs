@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_differs_from_the_majority_of_all_voters_is_wrong() {
+    fn minority_replica_is_wrong() {
         let v = |users| replica(users, true, "a");
         assert_eq!(judged(3, &[v(1), v(1), v(1)]), (vec![], true));
         assert_eq!(judged(3, &[v(1), v(2), v(1)]), (vec![2], true));
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_majority_of_all_voters_nobody_is_right() {
+    fn all_are_wrong_without_majority() {
         let v = |users| replica(users, true, "a");
         assert_eq!(judged(3, &[v(1), v(2), v(3)]), (vec![1, 2, 3], false));
         assert_eq!(judged(2, &[v(1), v(2)]), (vec![1, 2], false));
@@ -235,14 +235,14 @@ mod tests {
     }
 
     #[test]
-    fn who_gave_no_answer_is_not_called_wrong() {
+    fn silent_replica_is_not_wrong() {
         let v = |users| replica(users, true, "a");
         assert_eq!(judged(3, &[v(1), v(1)]), (vec![], true));
         assert_eq!(judged(5, &[v(1), v(1)]), (vec![], false), "too few to call anything right");
     }
 
     #[test]
-    fn records_of_another_form_are_not_compared_with_each_other() {
+    fn different_formats_are_not_compared() {
         let of = |users, form| replica(users, true, form);
         assert_eq!(judged(3, &[of(1, "a"), of(1, "a"), of(2, "b")]), (vec![], true));
         assert_eq!(judged(3, &[of(1, "a"), of(2, "b"), of(3, "c")]), (vec![], false));

@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn the_replica_and_the_kind_of_record_that_differ_are_named() {
+    fn reports_differing_replica_and_kind() {
         let equal = summary(vec![answer(5, &[]), answer(5, &[]), answer(5, &[])]);
         assert!(equal.equal && equal.majority, "{equal:?}");
         let found = summary(vec![answer(5, &[]), answer(6, &[]), answer(5, &["users"])]);
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_majority_nobody_is_called_right_and_a_missing_answer_is_no_equality() {
+    fn handles_no_majority_and_missing_response() {
         let split = summary(vec![answer(5, &[]), answer(6, &[])]);
         assert!(!split.equal && !split.majority, "{split:?}");
         assert!(split.replicas.iter().all(|replica| replica.differs == ["users"]));

@@ -61,7 +61,7 @@ impl TestReplicas {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machines_join_a_single_replica_while_it_runs_and_vote() {
+async fn new_replicas_join_live_and_become_voters() {
     let mut replicas = TestReplicas::new(3, 1);
     replicas.start_all(&[1]).await;
     create(replicas.at(1), "alice").await;
@@ -83,7 +83,7 @@ async fn machines_join_a_single_replica_while_it_runs_and_vote() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_machine_takes_the_place_of_a_dead_one_also_at_its_address() {
+async fn replaces_dead_replica_at_same_address() {
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3]).await;
     replicas.leader_of(&[1, 2, 3]).await;
@@ -101,7 +101,7 @@ async fn a_new_machine_takes_the_place_of_a_dead_one_also_at_its_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_reason_why_a_machine_cannot_join_is_named_and_spends_nothing() {
+async fn rejection_gives_reason_and_keeps_token() {
     let mut replicas = TestReplicas::new(3, 1);
     replicas.start_all(&[1]).await;
     let token = replicas.invite(1).await;
@@ -134,7 +134,7 @@ async fn each_reason_why_a_machine_cannot_join_is_named_and_spends_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn secret_is_not_repeated_after_removal() {
+async fn secret_is_not_resent_after_removal() {
     let mut replicas = TestReplicas::new(2, 1);
     replicas.start_all(&[1]).await;
     let token = replicas.invite(1).await;
@@ -162,7 +162,7 @@ async fn secret_is_not_repeated_after_removal() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invitation_is_good_for_an_hour() {
+async fn invitation_expires_after_an_hour() {
     let mut replicas = TestReplicas::new(2, 1);
     replicas.start_all(&[1]).await;
     let token = replicas.invite(1).await;
@@ -177,7 +177,7 @@ async fn an_invitation_is_good_for_an_hour() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_says_why_no_member_answers() {
+async fn applicant_explains_unreachable_members() {
     let mut replicas = TestReplicas::new(3, 1);
     let closed = Token { members: vec![replicas.address(1)], pin: [7; 32], id: [0; 4], key: Sensitive::new([0; 16]) };
     let why = async |replicas: &TestReplicas, token: &Token| {
@@ -206,7 +206,7 @@ async fn a_machine_says_why_no_member_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_listens_to_nobody_says_what_to_do_first() {
+async fn invite_without_peer_port_gives_remedy() {
     let replicas = TestReplicas::new(1, 1);
     let options = crate::Options { listen_addr: None, peers: Vec::new(), ..replicas.options(1) };
     let cluster = replicas.try_start(options).await.unwrap();
@@ -217,7 +217,7 @@ async fn a_replica_that_listens_to_nobody_says_what_to_do_first() {
 }
 
 #[test]
-fn what_answers_at_a_new_machine_does_not_give_its_number_away() {
+fn proof_does_not_reveal_applicant_number() {
     let number = Sensitive::new("0123456789abcdef".to_owned());
     assert!(!proof(&number).contains(&*number) && proof(&number).len() == 64);
 }

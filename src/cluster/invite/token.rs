@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_one_word_that_can_be_read_again() {
+    fn token_round_trips_as_one_word() {
         let text = token().to_string();
         assert!(text.starts_with(PREFIX) && !text.contains(char::is_whitespace), "{text}");
         assert_eq!(text.parse(), Ok(token()));
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_that_was_cut_or_mistyped_is_told_from_one_of_a_newer_release() {
+    fn distinguishes_corrupt_from_newer_token() {
         let text = token().to_string();
         let other = if text[20..].starts_with('A') { "B" } else { "A" };
         let mistyped = format!("{}{other}{}", &text[..20], &text[21..]);

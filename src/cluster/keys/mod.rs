@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_open_with_the_secret_that_sealed_them_and_no_other() {
+    fn keys_open_only_with_sealing_secret() {
         let secret = Secret::random_for_tests();
         let (made, sealed) = Keyring::generate(&secret, None);
         let (opened, which) = Keyring::open(&secret.clone().into(), &sealed).unwrap();
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_data_key_that_is_wrapped_anew_opens_with_the_new_secret_alone() {
+    fn rewrapped_key_needs_new_secret() {
         let (old, new) = (Secret::random_for_tests(), Secret::random_for_tests());
         let (ring, mut keys) = Keyring::generate(&old, None);
         keys.wrapped_data_key = ring.wrap(&new, &keys.cluster_id);
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_with_a_new_name_is_the_same_server_to_clients() {
+    fn new_cluster_id_keeps_server_identity() {
         let (old, new) = (Secret::random_for_tests(), Secret::random_for_tests());
         let (ring, keys) = Keyring::generate(&old, None);
         let renewed = ring.renew(&new, &keys).unwrap();
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn an_imported_noise_key_changes_nothing_else() {
+    fn noise_key_import_keeps_other_keys() {
         let secret = Secret::random_for_tests();
         let (ring, mut keys) = Keyring::generate(&secret, None);
         let noise = PrivateKey::generate();
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_one_cluster_do_not_open_as_anothers() {
+    fn keys_are_bound_to_their_cluster() {
         let secret = Secret::random_for_tests();
         let (_, mut sealed) = Keyring::generate(&secret, None);
         sealed.cluster_id = "another".into();
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn what_state_keeps_sealed_opens_for_its_purpose_also_in_a_cluster_with_a_new_name() {
+    fn sealed_data_survives_new_cluster_id() {
         let (old, new) = (Secret::random_for_tests(), Secret::random_for_tests());
         let (ring, keys) = Keyring::generate(&old, None);
         let sealed = ring.seal("a purpose", b"secret");
@@ -278,14 +278,14 @@ mod tests {
     }
 
     #[test]
-    fn derived_bytes_differ_by_label_and_input_however_they_are_cut() {
+    fn derivation_separates_label_and_input() {
         let (ring, _) = Keyring::generate(&Secret::random_for_tests(), None);
         assert_ne!(ring.derive("ab", b"c"), ring.derive("a", b"bc"));
         assert_ne!(ring.derive("a", b"b"), ring.derive("a", b"c"));
     }
 
     #[test]
-    fn headscales_key_file_becomes_the_noise_key() {
+    fn imports_headscale_noise_key() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("noise_private.key");
         assert!(import_noise_key(&path).unwrap().is_none());

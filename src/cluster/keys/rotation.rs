@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_shut_out_by_a_new_secret() {
+    fn rotation_locks_out_no_replica() {
         let all =
             PeerAnswers::from([(ReplicaId(1), accepts(&["new", "old"])), (ReplicaId(2), accepts(&["new", "old"]))]);
         assert_eq!(check_all_accept("new", &all), Ok(()));

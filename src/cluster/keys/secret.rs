@@ -226,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_start_makes_a_private_file_and_the_second_reads_it() {
+    fn creates_private_file_then_reloads_it() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("new/secret");
         let first = Secret::load_or_create(&path).unwrap();
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_holds_something_else_is_refused_by_name_and_kept() {
+    fn invalid_file_is_rejected_and_kept() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("secret");
         fs::write(&path, "hunter2\n").unwrap();
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_that_is_shorter_than_32_bytes_is_refused() {
+    fn rejects_secret_under_32_bytes() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("secret");
         for short in ["", "00", &"5".repeat(62), &"5".repeat(63), &"5".repeat(66)] {
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn two_secrets_must_both_be_there_and_differ() {
+    fn both_secrets_must_exist_and_differ() {
         let dir = tempfile::tempdir().unwrap();
         let (new, old) = (dir.path().join("new"), dir.path().join("old"));
         Secret::load_or_create(&old).unwrap();
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_prints_as_redacted() {
+    fn secret_prints_as_redacted() {
         let secret = Secret::random_for_tests();
         assert!(!format!("{secret:?}").contains(&hex::encode(*secret.bytes)));
     }

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dead_voter_goes_only_when_a_replacement_makes_the_cluster_whole() {
+    fn dead_voter_is_removed_only_once_replaced() {
         let z = Duration::ZERO;
         assert_eq!(removed(&servers(&[z, z, DAY]), 3), None, "two would be left");
         assert_eq!(removed(&servers(&[z, z, DAY, z]), 3), Some(3));
@@ -165,13 +165,13 @@ mod tests {
     }
 
     #[test]
-    fn nobody_goes_while_those_who_stay_are_no_majority() {
+    fn no_removal_without_live_majority() {
         let (z, minute) = (Duration::ZERO, Duration::from_secs(60));
         assert_eq!(removed(&servers(&[z, z, minute, minute, DAY]), 3), None);
     }
 
     #[test]
-    fn a_dead_learner_goes_whatever_the_others_do() {
+    fn dead_learner_is_always_removed() {
         let mut three = servers(&[Duration::ZERO, Duration::ZERO, DAY, DAY]);
         three[3].voter = false;
         assert_eq!(removed(&three, 3), Some(4));

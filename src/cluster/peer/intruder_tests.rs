@@ -72,7 +72,7 @@ fn load(dir: &Path, current: &str, previous: Option<&str>) -> Secrets {
 }
 
 #[tokio::test]
-async fn a_peer_port_says_nothing_beyond_the_handshake_to_who_has_not_the_secret() {
+async fn peer_port_sends_nothing_without_secret() {
     let secret = Secrets::from(Secret::random_for_tests());
     let server = PeerTls::new(&secret, ReplicaId(2)).unwrap();
     let other_cluster = PeerTls::new(&Secret::random_for_tests().into(), ReplicaId(1)).unwrap();
@@ -91,7 +91,7 @@ async fn a_peer_port_says_nothing_beyond_the_handshake_to_who_has_not_the_secret
 }
 
 #[tokio::test]
-async fn an_old_secret_is_refused_after_the_rotation() {
+async fn old_secret_is_rejected_after_rotation() {
     let dir = tempfile::tempdir().unwrap();
     let old = PeerTls::new(&load(dir.path(), "old", None), ReplicaId(1)).unwrap();
     drop(load(dir.path(), "new", None));
@@ -129,7 +129,7 @@ fn checker(secret: &Secret) -> (Checker, String) {
 }
 
 #[test]
-fn a_call_is_refused_from_another_replicas_identity_for_another_replica_or_cluster() {
+fn rejects_wrong_source_target_or_cluster() {
     let secret = Secret::random_for_tests();
     let (mut checker, cluster_id) = checker(&secret);
     let mut call = |certificate_of: u64, source: &str, target: &str, cluster: Option<&str>| {

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn estimate_ignores_outliers_and_follows_changes() {
+    fn estimate_tracks_changes_not_outliers() {
         let (trips, peer) = (RoundTrips::default(), ReplicaId(2));
         let record = |millis: &[u64]| millis.iter().for_each(|ms| trips.record(peer, Duration::from_millis(*ms)));
         assert_eq!(trips.to(peer), Duration::ZERO);

@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn replicas_with_one_secret_know_each_other_by_number() {
+    async fn shared_secret_authenticates_replica_ids() {
         let secret = Secrets::from(Secret::random_for_tests());
         let (one, two) = (PeerTls::new(&secret, ReplicaId(1)).unwrap(), PeerTls::new(&secret, ReplicaId(2)).unwrap());
         let (accepted, connected) = handshake(&two, &one, ReplicaId(2)).await;
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn another_secret_is_told_apart_from_other_failures() {
+    async fn detects_secret_mismatch() {
         let one = PeerTls::new(&Secret::random_for_tests().into(), ReplicaId(1)).unwrap();
         let two = PeerTls::new(&Secret::random_for_tests().into(), ReplicaId(2)).unwrap();
         let (accepted, connected) = handshake(&two, &one, ReplicaId(2)).await;
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn at_each_step_of_a_change_of_secret_all_replicas_reach_each_other() {
+    async fn replicas_connect_throughout_rotation() {
         let dir = tempfile::tempdir().unwrap();
         let path = |name: &str| dir.path().join(name);
         let tls = |current: &str, previous: Option<&str>, id| {

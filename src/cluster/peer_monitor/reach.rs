@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn who_reaches_a_majority_without_the_leader_is_told_from_who_reaches_nobody() {
+    fn classifies_unreachable_leader_vs_cut_off() {
         let classify = |reached: &[u64]| classify(ReplicaId(3), &ids(&[1, 2, 3]), &ids(reached));
         assert_eq!(classify(&[1, 3]), None);
         assert_eq!(classify(&[1, 2]), Some(ProblemKind::LeaderUnreachable));
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_is_missed_when_most_of_the_others_could_follow_another() {
+    fn detects_leader_unreachable_by_majority() {
         let answer = |kind: Option<ProblemKind>| {
             let problems = kind.map(|kind| Problem { kind, text: String::new() }.into()).into_iter().collect();
             Ok(StatusResponse { problems, ..StatusResponse::default() })

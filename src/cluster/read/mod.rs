@@ -193,7 +193,7 @@ mod tests {
     use wire::read_index_response::Result::{Index, NotLeader};
 
     #[test]
-    fn a_leader_that_names_an_index_alone_is_understood() {
+    fn accepts_index_only_response() {
         let id = wire::LogId { term: 3, replica: 2, index: 7 };
         let answer = |result, log_id| ReadPosition::of(&wire::ReadIndexResponse { result: Some(result), log_id });
         assert_eq!(answer(Index(7), Some(id)), Some(ReadPosition::Id((&id).into())));
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_read_waits_for_the_entry_of_its_leader_and_not_for_another_at_that_index() {
+    async fn read_waits_for_matching_log_id() {
         let mut replicas = TestReplicas::new(1, 1);
         replicas.start_all(&[1]).await;
         create(replicas.at(1), "alice").await;

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_survivor_may_go_on_and_keeps_what_is_uncertain() {
+    fn last_survivor_keeps_uncommitted_entries() {
         let plan = plan(&held(&[1, 2, 3], 4, 100, 97), vec![gone(2), gone(3)]);
         assert_eq!(plan.refusal(), None);
         assert_eq!((plan.uncertain, plan.best, plan.has_quorum), (3, 1, false));
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn with_a_quorum_it_is_refused_and_who_answered_is_named() {
+    fn rejects_recovery_with_quorum() {
         let refusal = plan(&held(&[1, 2, 3], 4, 100, 97), vec![has(2, 4, 90), gone(3)]).refusal().unwrap();
         assert!(refusal.contains("replica 2 (m2:7946) answers"), "{refusal}");
         let refusal = plan(&held(&[1], 4, 100, 97), vec![]).refusal().unwrap();
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn the_survivor_with_the_longest_log_is_the_one_by_term_first() {
+    fn best_survivor_is_chosen_by_term_first() {
         let five = held(&[1, 2, 3, 4, 5], 4, 100, 97);
         let behind = vec![has(2, 3, 500), gone(3), gone(4), gone(5)];
         assert_eq!(plan(&five, behind).refusal(), None);
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_that_lost_its_data_is_no_quorum() {
+    fn wiped_replica_does_not_count_for_quorum() {
         let lost = (ReplicaId(2), Ok(wire::StatusResponse { id: 2, ..wire::StatusResponse::default() }));
         let plan = plan(&held(&[1, 2, 3], 4, 100, 97), vec![lost, gone(3)]);
         assert_eq!(plan.refusal(), None);
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_with_a_quorum_elsewhere_is_enough_to_refuse() {
+    fn rejects_recovery_if_leader_has_quorum() {
         // The answer that a replica gets that was down while the membership changed.
         let (id, answer) = has(2, 9, 400);
         let leads = (id, answer.map(|answer| wire::StatusResponse { quorum_age_ms: Some(20), ..answer }));

@@ -47,7 +47,7 @@ mod tests {
     use prost::Message;
 
     #[test]
-    fn any_changed_byte_of_a_sealed_record_is_found_and_older_readers_skip_the_seal() {
+    fn checksum_detects_damage_and_is_skippable() {
         let vote = wire::Vote { term: 7, replica: 2, committed: true };
         let sealed = seal(vote.encode_to_vec());
         assert_eq!(open("the vote", &sealed).unwrap(), vote.encode_to_vec());
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_without_a_seal_is_taken_as_it_is() {
+    fn accepts_record_without_checksum() {
         for record in [&b""[..], b"short", br#"{"format":1,"command":{"Tick":{}}}}}}}}}}}"#] {
             assert_eq!(open("it", record).unwrap(), record);
         }

@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_is_the_end_of_the_log_or_nothing() {
+    fn reads_log_tail_or_nothing() {
         let recent = LogCache::default();
         assert_eq!(indexes(recent.read(0, u64::MAX, 1000)), None);
         recent.append((5..10).map(|index| entry(index, 100)).collect());
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_log_no_longer_has_is_gone() {
+    fn drops_truncated_and_purged_entries() {
         let recent = LogCache::default();
         recent.append((5..10).map(|index| entry(index, 100)).collect());
         recent.truncate(8);
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_bounded() {
+    fn cache_size_is_bounded() {
         let recent = LogCache::default();
         for index in 0..100 {
             recent.append(vec![entry(index, LIMIT / 10)]);

@@ -70,7 +70,7 @@ fn apply(machine: &mut StateMachine, index: u64) {
 }
 
 #[test]
-fn without_any_unsynced_page_a_store_goes_back_to_a_consistent_point_and_without_a_synced_one_it_is_refused() {
+fn recovers_unless_synced_page_is_lost() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, feed) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 20);
@@ -115,7 +115,7 @@ fn without_any_unsynced_page_a_store_goes_back_to_a_consistent_point_and_without
 
 /// RocksDB takes zeros between two records for unused space, and continues after them.
 #[test]
-fn a_missing_page_that_begins_with_a_record_is_a_gap_too() {
+fn detects_gap_at_record_boundary() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::open(&dir.path().join("store")).unwrap();
     let wal = wal_of(dir.path());

@@ -29,7 +29,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn a_setting_of_the_machine_is_not_taken_for_damage() {
+    fn host_setting_is_not_corruption() {
         for (number, remedy) in [
             (libc::ENFILE, "fs.file-max"),
             (libc::EMFILE, "LimitNOFILE"),

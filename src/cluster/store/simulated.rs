@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_power_failure_leaves_what_was_synced_and_a_prefix_of_the_rest() {
+    fn power_failure_keeps_synced_and_prefix() {
         let disk = SimDisk::default();
         disk.write(put("a"));
         disk.sync();
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn its_faults_lose_what_a_right_disk_keeps() {
+    fn injected_faults_lose_durable_data() {
         let disk = SimDisk::new(Fault::NoSync);
         disk.write(put("a"));
         disk.sync();

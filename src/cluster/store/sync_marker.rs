@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_mark_says_what_was_synced_and_a_torn_one_says_nothing() {
+    fn marker_round_trips_and_ignores_torn_write() {
         let dir = tempfile::tempdir().unwrap();
         let (mark, nothing) = SyncMarker::open(dir.path()).unwrap();
         assert_eq!(nothing, None);

@@ -30,7 +30,7 @@ impl StoreBuilder<TypeConfig, RaftLog, StateMachine, Guard> for Builder {
 }
 
 #[test]
-fn the_store_passes_openrafts_suite() {
+fn store_passes_openraft_suite() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(Suite::test_all(Builder)).unwrap();
 }
@@ -48,13 +48,13 @@ impl StoreBuilder<TypeConfig, RaftLog, StateMachine, Guard> for Simulated {
 }
 
 #[test]
-fn a_simulated_disk_is_as_good_as_a_real_one() {
+fn simulated_disk_passes_openraft_suite() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(Suite::test_all(Simulated)).unwrap();
 }
 
 #[test]
-fn a_directory_of_another_replica_or_of_a_newer_release_is_refused_by_name() {
+fn rejects_foreign_or_newer_directory() {
     let dir = tempfile::tempdir().unwrap();
     let (store, machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     drop(machine);
@@ -72,7 +72,7 @@ fn a_directory_of_another_replica_or_of_a_newer_release_is_refused_by_name() {
 }
 
 #[test]
-fn rocksdbs_own_log_is_bounded() {
+fn rocksdb_info_log_is_bounded() {
     let dir = tempfile::tempdir().unwrap();
     drop(Disk::open(dir.path()).unwrap());
     let log = std::fs::read_to_string(dir.path().join("LOG")).unwrap();
@@ -85,7 +85,7 @@ fn rocksdbs_own_log_is_bounded() {
 }
 
 #[test]
-fn a_store_that_another_one_is_about_to_close_is_waited_for() {
+fn open_waits_for_closing_store() {
     let dir = tempfile::tempdir().unwrap();
     let (store, machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     let next = std::thread::spawn({
@@ -141,7 +141,7 @@ fn snapshot_of(machine: &mut StateMachine) -> SnapshotFile {
 }
 
 #[test]
-fn an_installation_that_was_cut_short_is_finished_at_the_next_start() {
+fn interrupted_install_resumes_on_start() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, feed) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 5);
@@ -166,7 +166,7 @@ fn an_installation_that_was_cut_short_is_finished_at_the_next_start() {
 }
 
 #[test]
-fn a_snapshot_holds_the_whole_state_and_a_damaged_one_is_refused_before_anything_changes() {
+fn snapshot_round_trips_and_rejects_damage() {
     let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (store, mut machine, feed) = Store::open(from.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 50);
@@ -199,7 +199,7 @@ fn a_snapshot_holds_the_whole_state_and_a_damaged_one_is_refused_before_anything
 }
 
 #[test]
-fn a_command_of_a_newer_release_stops_the_replica_and_is_not_skipped() {
+fn unknown_command_stops_replica() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, feed) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 1);
@@ -216,7 +216,7 @@ fn a_command_of_a_newer_release_stops_the_replica_and_is_not_skipped() {
 }
 
 #[test]
-fn a_record_on_disk_that_is_not_the_one_in_memory_is_found_by_its_kind() {
+fn detects_disk_memory_mismatch_by_kind() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, _feed) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 3);
@@ -261,7 +261,7 @@ pub fn inject_fault(feed: &Feed, state: &mut State, entry: Entry) -> Entry {
 }
 
 #[test]
-fn one_changed_byte_in_a_stored_record_is_found_at_the_next_start_by_its_kind() {
+fn corrupt_record_is_detected_on_start() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 3);
@@ -286,7 +286,7 @@ fn one_changed_byte_in_a_stored_record_is_found_at_the_next_start_by_its_kind() 
 }
 
 #[test]
-fn records_in_the_form_of_another_release_are_read_and_written_anew() {
+fn rewrites_records_from_other_release() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, feed) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 3);
@@ -329,7 +329,7 @@ fn with_log(dir: &Path, last: u64) -> (Store, StateMachine) {
 }
 
 #[test]
-fn a_damaged_log_entry_is_found_at_the_start_and_when_it_is_read() {
+fn corrupt_log_entry_fails_start_and_read() {
     use openraft::storage::{RaftLogReader, RaftLogStorage};
     let dir = tempfile::tempdir().unwrap();
     let (store, machine) = with_log(dir.path(), 5);
@@ -357,7 +357,7 @@ fn a_damaged_log_entry_is_found_at_the_start_and_when_it_is_read() {
 }
 
 #[test]
-fn a_missing_log_entry_and_a_damaged_vote_end_the_start() {
+fn missing_entry_or_corrupt_vote_fails_start() {
     use openraft::storage::RaftLogStorage;
     let dir = tempfile::tempdir().unwrap();
     let (store, machine) = with_log(dir.path(), 5);
@@ -405,7 +405,7 @@ pub fn crashed_copy(from: &Path) -> (TempDir, std::path::PathBuf) {
 }
 
 #[test]
-fn a_write_ahead_log_that_was_cut_before_what_was_synced_is_refused_and_else_a_prefix_is_there() {
+fn truncated_wal_must_contain_synced_data() {
     let dir = tempfile::tempdir().unwrap();
     let (store, machine) = with_log(dir.path(), 30);
     let whole = crashed_copy(dir.path()).1.metadata().unwrap().len();
@@ -443,7 +443,7 @@ fn a_write_ahead_log_that_was_cut_before_what_was_synced_is_refused_and_else_a_p
 }
 
 #[test]
-fn what_was_being_written_when_the_process_died_may_be_torn() {
+fn tolerates_torn_final_write() {
     use std::io::Write;
     let dir = tempfile::tempdir().unwrap();
     let (store, machine) = with_log(dir.path(), 10);
@@ -459,7 +459,7 @@ fn what_was_being_written_when_the_process_died_may_be_torn() {
 }
 
 #[test]
-fn a_full_disk_is_no_reason_to_replace_the_replica() {
+fn full_disk_does_not_advise_replacement() {
     let path = std::path::Path::new("/data");
     let rocksdb = "IO error: No space left on device: While appending to file: /data/store/000008.sst";
     let system = std::io::Error::from_raw_os_error(rustix::io::Errno::NOSPC.raw_os_error());
@@ -470,7 +470,7 @@ fn a_full_disk_is_no_reason_to_replace_the_replica() {
 }
 
 #[test]
-fn a_changed_byte_in_the_middle_of_the_write_ahead_log_ends_the_start() {
+fn corrupt_wal_fails_start() {
     let dir = tempfile::tempdir().unwrap();
     let (store, machine) = with_log(dir.path(), 30);
     for (part, marked) in [(3, true), (2, true), (2, false)] {
@@ -491,7 +491,7 @@ fn a_changed_byte_in_the_middle_of_the_write_ahead_log_ends_the_start() {
 }
 
 #[test]
-fn a_changed_byte_in_a_table_on_disk_is_found_while_the_replica_runs_and_at_the_next_start() {
+fn corrupt_table_fails_scrub_and_start() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 2000);
@@ -522,7 +522,7 @@ fn a_changed_byte_in_a_table_on_disk_is_found_while_the_replica_runs_and_at_the_
 }
 
 #[test]
-fn a_snapshot_that_was_damaged_on_disk_is_not_taken_for_one() {
+fn corrupt_snapshot_file_is_not_used() {
     let dir = tempfile::tempdir().unwrap();
     let (store, mut machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     filled(&mut machine, 50);

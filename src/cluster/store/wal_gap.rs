@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_between_records_and_between_files_is_marked_where_it_begins() {
+    fn marks_gaps_between_records_and_files() {
         let whole = [record(1, 2, 100), record(3, 0, 100), record(3, 1, 100)].concat();
         assert_eq!(damaged_at(&[("000004.log", whole.clone()), ("000009.log", record(4, 1, 50))]), []);
         assert_eq!(

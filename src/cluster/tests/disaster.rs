@@ -59,7 +59,7 @@ async fn lose_everything(replicas: &mut TestReplicas) -> RestoreTarget {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_becomes_a_new_cluster_with_another_secret_that_is_the_same_server() {
+async fn restore_with_new_secret_keeps_server_keys() {
     let mut replicas = TestReplicas::three().await;
     for n in 0..80 {
         create(replicas.at(n % 3 + 1), &format!("user{n}")).await;
@@ -103,7 +103,7 @@ async fn a_backup_becomes_a_new_cluster_with_another_secret_that_is_the_same_ser
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn restore_forgets_the_files_of_the_old_replicas() {
+async fn restore_drops_old_replicas_files() {
     use quorumscale_state::{Command, FileSetting};
     let mut replicas = TestReplicas::three().await;
     for id in [1, 2] {
@@ -131,7 +131,7 @@ async fn backup_of_another(replicas: &TestReplicas, asked: u64, than: u64) -> La
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn scheduled_backups_survive_the_replica_that_saved_them_and_the_loss_of_all() {
+async fn scheduled_backups_survive_replica_loss() {
     let mut replicas = TestReplicas::new(3, 3);
     let key_path = replicas.dir.path().join("backup.key");
     std::fs::write(&key_path, "07".repeat(32) + "\n").unwrap();
@@ -173,7 +173,7 @@ async fn scheduled_backups_survive_the_replica_that_saved_them_and_the_loss_of_a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_survivor_goes_on_with_everything_that_was_acknowledged() {
+async fn recovery_keeps_acknowledged_writes() {
     let mut replicas = TestReplicas::new(5, 3);
     replicas.start_all(&[1, 2, 3]).await;
     for n in 0..120 {
@@ -218,7 +218,7 @@ async fn a_survivor_goes_on_with_everything_that_was_acknowledged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_secret_is_changed_while_three_replicas_run_and_write() {
+async fn secret_rotates_under_write_load() {
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     let refused = replicas.at(1).rotate_secret().await.unwrap_err().to_string();
@@ -265,7 +265,7 @@ async fn the_secret_is_changed_while_three_replicas_run_and_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_autopilot_removes_a_dead_replica_once_another_has_taken_its_place() {
+async fn autopilot_removes_replaced_dead_replica() {
     let mut replicas = TestReplicas::new(4, 3);
     let options = |replicas: &TestReplicas, id| Options {
         autopilot: Autopilot {
@@ -298,7 +298,7 @@ async fn the_autopilot_removes_a_dead_replica_once_another_has_taken_its_place()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_only_voter_is_not_removed() {
+async fn only_voter_cannot_be_removed() {
     let mut replicas = TestReplicas::new(1, 1);
     replicas.start_all(&[1]).await;
     let error = replicas.at(1).remove(ReplicaId(1)).await.unwrap_err().to_string();
@@ -308,7 +308,7 @@ async fn the_only_voter_is_not_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_first_replica_that_lost_its_data_begins_no_other_cluster() {
+async fn wiped_first_replica_does_not_bootstrap() {
     let mut replicas = TestReplicas::new(1, 1);
     let options = |replicas: &TestReplicas| Options { initial_state: InitialState::Existing, ..replicas.options(1) };
     let new_cluster = replicas.data_dir(1).join(NEW_CLUSTER);

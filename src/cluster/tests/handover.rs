@@ -13,7 +13,7 @@ fn running(replicas: &TestReplicas, id: u64) -> Arc<Replica> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_planned_transfer_holds_writes_up_for_moments_only() {
+async fn planned_transfer_delays_writes_briefly() {
     // Other processes on this machine only make the times longer, so a result that is too long is
     // measured again.
     let mut usual = held_up().await;
@@ -92,7 +92,7 @@ async fn held_up() -> Duration {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn when_a_chosen_successor_does_not_take_the_lead_the_next_one_does() {
+async fn transfer_falls_back_to_next_successor() {
     let mut replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let (dead, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
@@ -109,7 +109,7 @@ async fn when_a_chosen_successor_does_not_take_the_lead_the_next_one_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_leaves_says_so_and_leads_no_more() {
+async fn leaving_replica_announces_and_steps_down() {
     let replicas = TestReplicas::three().await;
     replicas.announce().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
@@ -129,7 +129,7 @@ async fn a_replica_that_leaves_says_so_and_leads_no_more() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_hands_over_to_none_that_is_about_to_go() {
+async fn transfer_skips_leaving_replicas() {
     let replicas = TestReplicas::three().await;
     replicas.announce().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
@@ -159,7 +159,7 @@ async fn a_leader_hands_over_to_none_that_is_about_to_go() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_replica_says_so_and_stays_removed_after_a_restart() {
+async fn removal_is_reported_and_survives_restart() {
     let mut replicas = TestReplicas::three().await;
     replicas.announce().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
@@ -192,7 +192,7 @@ async fn a_removed_replica_says_so_and_stays_removed_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_was_down_while_it_was_removed_is_told_when_it_starts() {
+async fn offline_replica_learns_of_removal_on_start() {
     let mut replicas = TestReplicas::three().await;
     replicas.announce().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
@@ -206,7 +206,7 @@ async fn a_replica_that_was_down_while_it_was_removed_is_told_when_it_starts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_at_the_address_of_one_that_was_removed_is_not_taken_for_it() {
+async fn reused_address_is_not_the_removed_replica() {
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3]).await;
     replicas.at(1).remove(ReplicaId(3)).await.unwrap();
@@ -226,7 +226,7 @@ async fn a_replica_at_the_address_of_one_that_was_removed_is_not_taken_for_it() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_member_does_not_know_is_refused_by_name_until_it_is_upgraded() {
+async fn new_command_is_rejected_until_upgrade() {
     let replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let old = leader % 3 + 1;
@@ -269,7 +269,7 @@ async fn what_a_member_does_not_know_is_refused_by_name_until_it_is_upgraded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn during_a_rolling_upgrade_writes_go_on_without_a_record_and_with_one_after_it() {
+async fn writes_are_audited_only_after_upgrade() {
     let replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let (old, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);

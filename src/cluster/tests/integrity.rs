@@ -45,7 +45,7 @@ async fn refused(cluster: &Cluster, part: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_differs_from_the_majority_is_named_and_stops_and_stays_stopped() {
+async fn diverged_replica_stops_permanently() {
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[1, 2, 3], "alice").await;
@@ -79,7 +79,7 @@ async fn a_replica_that_differs_from_the_majority_is_named_and_stops_and_stays_s
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_differs_from_the_majority_stops_too() {
+async fn diverged_leader_stops() {
     let replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     replicas.inject_fault(leader, InjectedFault::Apply("bobby".into()));
@@ -91,7 +91,7 @@ async fn a_leader_that_differs_from_the_majority_stops_too() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_no_majority_is_equal_writes_stop_everywhere_and_reads_go_on_until_somebody_decides() {
+async fn no_majority_halts_writes_but_not_reads() {
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[1, 2, 3], "alice").await;
@@ -125,7 +125,7 @@ async fn where_no_majority_is_equal_writes_stop_everywhere_and_reads_go_on_until
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_byte_in_memory_is_found_and_the_disk_has_the_right_one() {
+async fn memory_corruption_leaves_disk_intact() {
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[1, 2, 3], "alice").await;
@@ -150,7 +150,7 @@ async fn a_changed_byte_in_memory_is_found_and_the_disk_has_the_right_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_byte_on_disk_is_found_while_the_replica_runs_and_at_every_start_after_it() {
+async fn disk_corruption_fails_scrub_and_restarts() {
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[2], "alice").await;
@@ -168,7 +168,7 @@ async fn a_changed_byte_on_disk_is_found_while_the_replica_runs_and_at_every_sta
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_record_of_what_is_applied_is_found_while_the_replica_runs_and_at_every_start_after_it() {
+async fn corrupt_applied_position_is_fatal() {
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[1, 2, 3], "alice").await;
@@ -195,7 +195,7 @@ async fn a_changed_record_of_what_is_applied_is_found_while_the_replica_runs_and
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_of_what_is_applied_that_is_an_earlier_one_is_found_while_the_replica_runs() {
+async fn scrub_detects_stale_applied_position() {
     let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[1, 2, 3], "alice").await;
@@ -213,7 +213,7 @@ async fn a_record_of_what_is_applied_that_is_an_earlier_one_is_found_while_the_r
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_snapshot_is_found_while_the_replica_runs_and_made_anew() {
+async fn scrub_rebuilds_corrupt_snapshot() {
     let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.have(&[2], "alice").await;
@@ -243,7 +243,7 @@ async fn a_damaged_snapshot_is_found_while_the_replica_runs_and_made_anew() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_was_away_or_gets_a_snapshot_is_no_difference() {
+async fn catching_up_is_not_divergence() {
     let mut replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let away = replicas.others(leader)[0];
@@ -278,7 +278,7 @@ fn has_problem(status: &ClusterStatus, id: u64) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_disk_is_nearly_full_leaves_the_lead_and_comes_back_with_space() {
+async fn low_disk_leader_steps_down_and_recovers() {
     let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
@@ -305,7 +305,7 @@ async fn a_leader_whose_disk_is_nearly_full_leaves_the_lead_and_comes_back_with_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_whose_data_directory_is_gone_ends_and_the_only_one_stays_to_be_saved() {
+async fn lost_data_dir_is_fatal_unless_only_voter() {
     let mut replicas = TestReplicas::three().await;
     // The directory is moved and not deleted, so that the databases can be closed.
     let elsewhere = replicas.dir.path().join("elsewhere");
@@ -332,7 +332,7 @@ async fn a_replica_whose_data_directory_is_gone_ends_and_the_only_one_stays_to_b
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_disk_is_slow_leaves_the_lead() {
+async fn slow_disk_leader_steps_down() {
     let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
@@ -347,7 +347,7 @@ async fn a_leader_whose_disk_is_slow_leaves_the_lead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leaders_clock_that_jumps_moves_the_clusters_by_a_few_seconds_at_most() {
+async fn leader_clock_jump_is_bounded() {
     const HOUR: i64 = 3_600_000;
     let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
@@ -373,7 +373,7 @@ async fn a_leaders_clock_that_jumps_moves_the_clusters_by_a_few_seconds_at_most(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_data_of_another_cluster_is_refused_with_the_names_of_both() {
+async fn foreign_data_error_names_both_clusters() {
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3]).await;
     create(replicas.at(1), "alice").await;
@@ -399,7 +399,7 @@ async fn the_data_of_another_cluster_is_refused_with_the_names_of_both() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_of_a_replica_that_runs_does_not_take_its_address_and_ends() {
+async fn clone_of_running_replica_exits() {
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3]).await;
     replicas.stop(3).await;
@@ -424,7 +424,7 @@ async fn a_copy_of_a_replica_that_runs_does_not_take_its_address_and_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wiped_member_that_is_not_among_the_first_peers_is_not_filled_by_the_leader_either() {
+async fn wiped_added_member_is_not_refilled() {
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3, 4]).await;
     replicas.at(1).add(ReplicaId(4), replicas.address(4)).await.unwrap();

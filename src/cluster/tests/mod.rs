@@ -20,7 +20,7 @@ impl TestReplicas {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_one_keeps_everything_over_a_restart() {
+async fn single_replica_survives_restart() {
     let mut replicas = TestReplicas::new(1, 1);
     replicas.start_all(&[1]).await;
     assert!(*replicas.at(1).quorum().borrow(), "it is its own quorum when the start returns");
@@ -38,7 +38,7 @@ async fn a_cluster_of_one_keeps_everything_over_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_one_that_has_nothing_to_do_stays_in_touch_with_itself() {
+async fn idle_single_replica_keeps_quorum() {
     let mut replicas = TestReplicas::new(1, 1);
     replicas.start_all(&[1]).await;
     let cluster = replicas.at(1);
@@ -51,7 +51,7 @@ async fn a_cluster_of_one_that_has_nothing_to_do_stays_in_touch_with_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_through_any_replica_is_seen_there_at_once_and_by_linearizable_reads_everywhere() {
+async fn writes_are_visible_to_linearizable_reads() {
     let replicas = TestReplicas::three().await;
     for id in [1, 2, 3] {
         let name = format!("user{id}");
@@ -75,7 +75,7 @@ async fn a_write_through_any_replica_is_seen_there_at_once_and_by_linearizable_r
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn many_writers_through_all_replicas_have_each_write_applied_once() {
+async fn concurrent_writes_apply_exactly_once() {
     let replicas = TestReplicas::three().await;
     let writes = (0..300).map(|n| {
         let cluster = replicas.at(n % 3 + 1).clone();
@@ -94,7 +94,7 @@ async fn many_writers_through_all_replicas_have_each_write_applied_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn when_the_leader_stops_another_takes_over_and_nothing_acknowledged_is_lost() {
+async fn failover_keeps_acknowledged_writes() {
     let mut replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let others: Vec<u64> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
@@ -124,7 +124,7 @@ async fn when_the_leader_stops_another_takes_over_and_nothing_acknowledged_is_lo
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_quorum_a_write_and_a_read_are_refused_in_time_and_stale_views_stay() {
+async fn quorum_loss_fails_fast_and_keeps_views() {
     let mut replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     replicas.stop(2).await;
@@ -147,7 +147,7 @@ async fn without_a_quorum_a_write_and_a_read_are_refused_in_time_and_stale_views
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_is_there_after_all_replicas_stopped_and_started() {
+async fn state_survives_full_cluster_restart() {
     let mut replicas = TestReplicas::three().await;
     for n in 0..120 {
         create(replicas.at(n % 3 + 1), &format!("user{n}")).await;
@@ -166,7 +166,7 @@ async fn everything_is_there_after_all_replicas_stopped_and_started() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_replica_gets_a_snapshot_when_the_log_is_purged_and_replaces_the_leader() {
+async fn new_replica_catches_up_by_snapshot() {
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3]).await;
     for n in 0..150 {
@@ -205,7 +205,7 @@ async fn a_new_replica_gets_a_snapshot_when_the_log_is_purged_and_replaces_the_l
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_replica_loses_touch_though_it_reaches_the_leader() {
+async fn removed_replica_loses_quorum() {
     let replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let removed = leader % 3 + 1;
@@ -218,7 +218,7 @@ async fn a_removed_replica_loses_touch_though_it_reaches_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_is_in_no_cluster_yet_says_what_it_waits_for() {
+async fn unjoined_replica_reports_why_it_waits() {
     let mut replicas = TestReplicas::new(3, 3);
     replicas.start_all(&[1]).await;
     let outside = replicas.at(1).status().await.outside.unwrap_or_default();
@@ -241,7 +241,7 @@ async fn a_replica_that_is_in_no_cluster_yet_says_what_it_waits_for() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_same_request_proposed_twice_is_applied_once_with_one_outcome() {
+async fn duplicate_request_applies_once() {
     let replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let running = replicas.replica(leader);
@@ -268,7 +268,7 @@ async fn the_same_request_proposed_twice_is_applied_once_with_one_outcome() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_moved_is_reached_at_its_new_address() {
+async fn moved_member_is_reached_at_new_address() {
     let mut replicas = TestReplicas::new(4, 3);
     replicas.start_all(&[1, 2, 3]).await;
     replicas.stop(3).await;
@@ -284,7 +284,7 @@ async fn a_member_that_moved_is_reached_at_its_new_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leadership_goes_where_an_administrator_wants_it() {
+async fn transfers_leadership_to_chosen_replica() {
     let replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let to = leader % 3 + 1;
@@ -302,7 +302,7 @@ async fn leadership_goes_where_an_administrator_wants_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dead_replicas_port_is_seen_to_refuse() {
+async fn detects_refused_port_of_dead_replica() {
     let mut replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let dead = leader % 3 + 1;
@@ -319,7 +319,7 @@ async fn a_dead_replicas_port_is_seen_to_refuse() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_with_another_secret_is_refused_and_named() {
+async fn reports_replica_with_wrong_secret() {
     let mut replicas = TestReplicas::three().await;
     replicas.stop(3).await;
     std::fs::remove_dir_all(replicas.data_dir(3)).unwrap();
@@ -341,7 +341,7 @@ async fn a_replica_with_another_secret_is_refused_and_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_lost_its_data_does_not_come_back_under_its_number() {
+async fn wiped_replica_cannot_reuse_its_id() {
     let mut replicas = TestReplicas::three().await;
     let up = replica(3, replicas.at(3).incarnation());
     replicas.at(3).write(Command::ReplicaUp(up)).await.unwrap();
@@ -355,7 +355,7 @@ async fn a_replica_that_lost_its_data_does_not_come_back_under_its_number() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replicas_that_lost_their_disks_begin_no_cluster_beside_the_one_that_has_everything() {
+async fn wiped_majority_does_not_bootstrap() {
     let mut replicas = TestReplicas::three().await;
     for id in [1, 2] {
         replicas.at(id).write(Command::ReplicaUp(replica(id, replicas.at(id).incarnation()))).await.unwrap();
@@ -380,7 +380,7 @@ async fn replicas_that_lost_their_disks_begin_no_cluster_beside_the_one_that_has
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_directory_with_another_clusters_secret_does_not_start() {
+async fn wrong_secret_fails_start() {
     let mut replicas = TestReplicas::new(1, 1);
     replicas.start_all(&[1]).await;
     replicas.stop(1).await;
@@ -390,7 +390,7 @@ async fn a_directory_with_another_clusters_secret_does_not_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_no_peer_can_reach_adds_none() {
+async fn replica_without_peer_port_cannot_add() {
     let mut replicas = TestReplicas::new(2, 1);
     let alone = Options { listen_addr: None, ..replicas.options(1) };
     replicas.running[0] = Some(replicas.try_start(alone).await.unwrap());
@@ -402,7 +402,7 @@ async fn a_replica_that_no_peer_can_reach_adds_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_address_of_another_replica_is_noticed() {
+async fn detects_address_of_another_replica() {
     let mut replicas = TestReplicas::new(3, 2);
     replicas.start_all(&[1, 2]).await;
     // The same address in a different notation.
@@ -412,7 +412,7 @@ async fn the_address_of_another_replica_is_noticed() {
 }
 
 #[tokio::test]
-async fn in_memory_a_write_is_in_the_view_and_in_the_batches() {
+async fn in_memory_write_reaches_view_and_feed() {
     let cluster = Cluster::in_memory(settings());
     let mut batches = cluster.changes();
     let before = cluster.view();
@@ -425,7 +425,7 @@ async fn in_memory_a_write_is_in_the_view_and_in_the_batches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replicas_are_compared_at_one_index_while_they_write_and_one_changed_byte_is_found() {
+async fn verify_finds_changed_byte_under_load() {
     let replicas = TestReplicas::three().await;
     create(replicas.at(1), "alice").await;
     let idle = replicas.at(2).verify().await.unwrap();

@@ -45,7 +45,7 @@ mod tests {
     const DUPLICATE: &str = "replica 3 runs at 192.0.2.1:7946 already: two processes have its data";
 
     #[test]
-    fn an_error_is_known_by_its_code_whatever_its_text_says() {
+    fn code_takes_precedence_over_text() {
         let status = ErrorCode::OtherCluster.refuse("anything");
         assert_eq!((ErrorCode::of(&status), status.message()), (ErrorCode::OtherCluster, "anything"));
         assert_eq!(ErrorCode::read(ErrorCode::DuplicateReplica.into(), OTHER_CLUSTER), ErrorCode::DuplicateReplica);
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_of_a_release_without_codes_is_known_by_its_text() {
+    fn falls_back_to_text_without_code() {
         assert_eq!(ErrorCode::of(&Status::failed_precondition(OTHER_CLUSTER)), ErrorCode::OtherCluster);
         assert_eq!(ErrorCode::read(0, DUPLICATE), ErrorCode::DuplicateReplica);
     }

@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_of_entry_comes_back_as_it_was() {
+    fn every_entry_kind_round_trips() {
         let nodes = BTreeMap::from([(1, openraft::BasicNode::new("a:1")), (2, openraft::BasicNode::new("b:2"))]);
         let membership = types::Membership::new(vec![BTreeSet::from([1])], nodes).unwrap();
         let payloads = [
@@ -310,14 +310,14 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_of_an_unknown_kind_is_refused_and_not_skipped() {
+    fn rejects_unknown_entry_kind() {
         let entry = Entry { id: to_wire(Some(&id(7))), kind: 99, payload: Vec::new() };
         let error = entry.decode_entry().unwrap_err().to_string();
         assert!(error.contains("log entry 7") && error.contains("kind 99"), "{error}");
     }
 
     #[test]
-    fn a_matching_of_nothing_is_not_an_absent_answer() {
+    fn empty_match_differs_from_missing_result() {
         let appended: AppendResult = Ok(None);
         let message = AppendResponse::decode(AppendResponse::from(&appended).encode_to_vec().as_slice()).unwrap();
         assert_eq!(AppendResult::try_from(&message).unwrap(), Ok(None));
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_without_its_vote_is_refused() {
+    fn rejects_message_without_vote() {
         assert!(openraft::raft::VoteRequest::try_from(&VoteRequest::default()).is_err());
         assert!(AppendEntriesRequest::try_from(AppendRequest::default()).is_err());
     }

@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_write_is_decided_anew_when_the_policy_has_changed() {
+    async fn retries_when_policy_changes() {
         for others in [0, 1, MAX_ATTEMPTS - 1] {
             let (outcome, decided) = write_among(others).await;
             assert!(matches!(outcome, Ok(Done::PolicyVersion(_))), "{outcome:?}");
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_is_written_when_the_decision_is_not_to() {
+    async fn declined_decision_writes_nothing() {
         let cluster = cluster();
         let decided = cluster.write_optimistic(&RequestContext::default(), |_| Err(Unavailable::NoQuorum)).await;
         assert!(matches!(decided, Err(Unavailable::NoQuorum)), "{decided:?}");

@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_is_acknowledged_when_all_before_it_have_their_answers() {
+    fn acknowledges_requests_in_order() {
         let requests = RequestIds::new(7);
         let first = requests.begin();
         let second = requests.begin();

@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_error_code_of_a_response_is_shown() {
+    fn shows_only_response_error_code() {
         let shown = |body: &str| Cause::refused(StatusCode::FORBIDDEN, body).to_string();
         let wrong_secret =
             "<Error><Code>SignatureDoesNotMatch</Code><SignatureProvided>abc</SignatureProvided></Error>";

@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_url_names_a_bucket_and_a_prefix() {
+    fn parses_bucket_and_prefix() {
         let key = |url: &str| url.parse::<S3Url>().map(|url| url.join("a").key().to_owned());
         assert_eq!(key("s3://backups").unwrap(), "a");
         assert_eq!(key("s3://backups/").unwrap(), "a");
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_endpoints_and_regions_are_rejected() {
+    fn rejects_invalid_endpoints_and_regions() {
         for endpoint in ["minio:9000", "ftp://minio", "http://", "http://minio?x", "http://minio:port"] {
             assert_eq!(endpoint.parse::<S3Endpoint>(), Err(Endpoint), "{endpoint}");
         }
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn only_amazon_buckets_have_their_own_host() {
+    fn only_amazon_uses_virtual_hosted_urls() {
         let base = |url: &str, endpoint: Option<&str>| {
             let location = S3Location {
                 url: url.parse().unwrap(),
