@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_relay_on_one_address_is_pinned_and_never_looked_up() {
+    fn single_address_relay_skips_dns() {
         let relay = Relay {
             region_id: 902,
             region_code: "r2".into(),

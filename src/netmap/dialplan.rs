@@ -74,7 +74,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn clients_spread_evenly_over_replicas_and_over_what_is_left_of_them() {
+    fn clients_spread_evenly_over_replicas() {
         let mut orders = BTreeMap::new();
         for node in 1..=600 {
             *orders.entry(permutation(node, vec!['a', 'b', 'c'])).or_insert(0) += 1;
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_replica_that_stops_or_is_lost_is_dialled_last_and_one_that_was_removed_never() {
+    async fn dials_lost_replicas_last_and_omits_removed() {
         let cluster = Cluster::in_memory(Settings {
             prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
             prefix_v6: None,

@@ -84,12 +84,12 @@ mod tests {
     }
 
     #[test]
-    fn a_plain_frame_is_a_little_endian_length_and_the_json() {
+    fn plain_frame_is_length_then_json() {
         assert_eq!(&frame(b"{}", false)[..], b"\x02\0\0\0{}");
     }
 
     #[test]
-    fn a_compressed_frame_is_one_zstd_frame() {
+    fn compressed_frame_is_one_zstd_frame() {
         let json = format!("{{\"Domain\":\"{}\"}}", "x".repeat(3_000_000));
         let frame = frame(json.as_bytes(), true);
         assert!(frame.len() < 10_000);
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn the_keep_alive_is_always_the_same_bytes() {
+    fn keep_alive_bytes_are_constant() {
         assert_eq!(body(&keep_alive(false)), KEEP_ALIVE);
         assert_eq!(zstd::decode_all(body(&keep_alive(true))).unwrap(), KEEP_ALIVE);
         let elsewhere = std::thread::spawn(|| frame(KEEP_ALIVE, true)).join().unwrap();

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn in_a_storm_a_client_waits_no_longer_than_its_delay() {
+    async fn storm_delay_is_bounded() {
         let limiter = limiter();
         limiter.storm.simulate(Duration::from_secs(3600));
         assert!(limiter.try_acquire().is_none());
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn permits_are_given_in_order_also_when_clients_do_not_read() {
+    async fn permits_are_fifo_despite_stalled_clients() {
         let limiter = limiter();
         let permits = all(&limiter);
         let _unread: Vec<_> =
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_answer_to_the_ping_after_a_map_frees_its_permit() {
+    async fn ping_response_releases_permit() {
         let (limiter, activity) = (limiter(), ClientActivity::default());
         let mut permits = all(&limiter);
         let transfer = permits.remove(0).start(3600 * MIN_SPEED, activity.clone());
@@ -202,7 +202,7 @@ mod tests {
 
     /// A client whose HTTP/2 window is closed from the beginning is never asked for its map.
     #[tokio::test]
-    async fn clients_that_never_start_keep_no_permits() {
+    async fn unstarted_transfers_release_permits() {
         let limiter = limiter();
         let permits = all(&limiter);
         let begun = Instant::now();

@@ -150,7 +150,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn it_is_a_set(runs in proptest::collection::vec((0u64..300, proptest::bool::ANY), 0..300)) {
+        fn behaves_like_a_set(runs in proptest::collection::vec((0u64..300, proptest::bool::ANY), 0..300)) {
             let (mut set, mut model) = (IdSet::default(), BTreeSet::new());
             for (id, is_in) in runs {
                 let id = if id > 290 { u64::MAX - id } else { id };

@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_of_one_node_become_one() {
+    fn merges_changes_to_one_node() {
         let mailbox = mailbox();
         for _ in 0..1000 {
             mailbox.add(10, |changes| changes.add_node(NodeId(7), ONLINE));
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mailbox_that_nobody_empties_stays_small() {
+    fn undrained_mailbox_stays_bounded() {
         let mailbox = mailbox();
         for id in 0..1_000_000 {
             mailbox.add(100, |changes| changes.add_node(NodeId(id), ONLINE));
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_that_a_full_map_had_are_not_added_again() {
+    fn skips_changes_covered_by_full_map() {
         let mailbox = mailbox();
         let add = |index| {
             let timer = PropagationTimer::start();
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_end_wakes_the_stream_and_its_first_reason_counts() {
+    async fn end_wakes_stream_and_keeps_first_reason() {
         let mailbox = mailbox();
         mailbox.end(StreamEnd::NodeGone);
         mailbox.end(StreamEnd::Replaced);

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_runs_until_the_last_stream_sent_the_change_and_ignores_streams_that_ended() {
+    fn measures_until_last_live_stream_sends() {
         let timer = PropagationTimer::start();
         let (first, ended) = (timer.clone(), timer.clone());
         assert_eq!(timer.elapsed(), None);

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_connecting_until_none_did_for_a_while() {
+    fn connecting_ends_after_a_gap() {
         let (mut connects, now) = after(CLIENTS, MS);
         assert_eq!(connects.end(now), Some(now + GAP));
         assert_eq!(connects.end(now + GAP), None);
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_storm_that_gets_slower_is_still_one() {
+    fn slowing_storm_continues() {
         let (mut connects, mut now) = after(CLIENTS, MS);
         for _ in 0..CLIENTS {
             now += GAP - MS;
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn few_clients_are_no_storm() {
+    fn few_clients_are_not_a_storm() {
         for (clients, apart) in [(CLIENTS - 1, MS), (10 * CLIENTS, WINDOW / (CLIENTS as u32 - 1) + MS)] {
             let (connects, now) = after(clients, apart);
             assert_eq!(connects.end(now), None);
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_storm_lasts_until_its_last_client_has_its_map() {
+    fn storm_lasts_until_last_full_map() {
         let storm = StormDetector::default();
         assert_eq!((storm.is_storm(), storm.recent_connects()), (false, 0));
         (0..3).for_each(|_| storm.connected());

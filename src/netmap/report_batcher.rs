@@ -94,7 +94,7 @@ mod tests {
     use quorumscale_tailcfg::{CapVer, Hostinfo, NodeKey};
 
     #[test]
-    fn a_report_is_not_larger_in_the_log_than_it_counts() {
+    fn size_estimate_is_an_upper_bound() {
         let json = serde_json::json!({ "Hostname": "a\"b", "App": "\"".repeat(10_000) }).to_string();
         let hostinfo = Hostinfo { json, hostname: "a\"b".into(), ..Hostinfo::default() };
         let update = NodeUpdate {

@@ -126,14 +126,14 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_repeats_distances_reads_the_same_wherever_it_is() {
+    fn repeat_offsets_are_position_independent() {
         // Each begins with repetitions at the offsets that a decoder has at the beginning of a frame.
         let repeats = |step: usize| (0..400).map(|n| if n % 7 == 0 { (n / step) as u8 } else { b'a' }).collect();
         check(&[repeats(1), repeats(4), repeats(8), b"aaaaaaaaaaaaaaaa".to_vec(), b"abcdabcdabcdabcdabcd".to_vec()]);
     }
 
     #[test]
-    fn parts_of_any_kind_of_block_are_spliced() {
+    fn splices_every_block_type() {
         let random = (0..300_000u32).map(|n| (n.wrapping_mul(2_654_435_761) >> 13) as u8).collect();
         check(&[vec![b'x'], vec![b' '; 1_000_000], random, br#"{"ID":1,"Name":"a"}"#.repeat(50_000)]);
         check(&[vec![b'y'; 128 << 10], vec![b'z'; 256 << 10]]);
@@ -141,7 +141,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn whatever_is_spliced_reads_as_what_it_was(texts in vec(vec(proptest::num::u8::ANY.prop_map(|n| b"abc,{}:1"[usize::from(n % 8)]), 1..3000), 1..6)) {
+        fn spliced_parts_round_trip(texts in vec(vec(proptest::num::u8::ANY.prop_map(|n| b"abc,{}:1"[usize::from(n % 8)]), 1..3000), 1..6)) {
             check(&texts);
         }
     }

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn streams_are_woken_together_when_all_mailboxes_have_the_change() {
+    async fn streams_wake_together_after_distribution() {
         let updates = scheduler();
         let mailboxes = [(); 2].map(|()| Arc::new(Mailbox::new(updates.clone())));
         let changes = async {
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_few_clients_delay_changes_only_where_rounds_are_long() {
+    async fn few_clients_delay_only_long_rounds() {
         let updates = scheduler();
         tokio::time::sleep(LONG_ROUND).await;
         let end_round = |took| {
@@ -202,13 +202,13 @@ mod tests {
     }
 
     #[test]
-    fn without_a_storm_no_change_waits() {
+    fn changes_are_immediate_without_storm() {
         let mut round = round();
         (0..3).for_each(|_| assert_eq!(round.begin_next(1100 * MS, false), Ok(())));
     }
 
     #[test]
-    fn in_a_storm_most_of_the_time_is_left_for_full_maps() {
+    fn storm_reserves_time_for_full_maps() {
         let mut round = round();
         assert_eq!(round.begin_next(1101 * MS, true), Err(1400 * MS));
         // The last round goes on until a stream that was late has rendered its message.

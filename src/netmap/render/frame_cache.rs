@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_map_in_blocks_reads_as_one_message() {
+    fn blocks_decode_as_one_message() {
         for zstd in [false, true] {
             let blocks = [0..4, 4..9, 9..10].map(|ids| Arc::new(PeerBlock::new(peers(ids))));
             for (count, last) in [(3, 10), (2, 9), (1, 4)] {
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_of_many_streams_is_framed_once() {
+    fn shared_message_is_framed_once() {
         let frames = FrameCache::default();
         let change = |id| MessageDraft::of_change(&Message { removed: vec![id], ..Message::default() });
         let first = frames.frame(change(1), true);

@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_is_made_once_for_the_same_renderings() {
+    fn reuses_block_for_same_renderings() {
         let (mut blocks, rendered) = (PeerBlockCache::default(), peers(&["a", "b"]));
         let first = blocks.get(3, rendered.clone());
         assert!(Arc::ptr_eq(&first, &blocks.get(3, rendered.clone())));
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn the_most_recently_used_versions_of_a_block_are_kept() {
+    fn keeps_most_recently_used_versions() {
         let (mut blocks, used) = (PeerBlockCache::default(), peers(&["used"]));
         let first = blocks.get(0, used.clone());
         for n in 0..100 {

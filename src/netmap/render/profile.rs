@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_user_is_shown_by_mail_else_name_and_a_broken_picture_is_left_out() {
+    fn prefers_email_and_omits_invalid_picture() {
         let mut user = tagged_devices();
         (user.id, user.name, user.display_name) = (UserId(3), "bob".into(), String::new());
         user.profile_pic_url = "not a url".into();

@@ -45,7 +45,7 @@ async fn node_without_access_gets_an_empty_map() {
 }
 
 #[tokio::test]
-async fn jailed_peers_have_users_of_their_own() {
+async fn jailed_peers_get_separate_users() {
     let tailnet = Tailnet::new(LONG).await;
     let laptop = tailnet.node("laptop").await;
     let peer = |(number, jailed): (u8, bool)| WireguardPeer {

@@ -13,7 +13,7 @@ async fn asked(client: &mut Client) -> String {
 }
 
 #[tokio::test]
-async fn an_answer_counts_once_and_from_the_machine_that_was_asked_only() {
+async fn ping_accepts_one_response_from_its_target() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     assert_eq!(tailnet.hub.ping(a, LONG).await, None, "it has no stream");
@@ -34,7 +34,7 @@ async fn an_answer_counts_once_and_from_the_machine_that_was_asked_only() {
 }
 
 #[tokio::test]
-async fn who_does_not_answer_in_time_is_too_late_and_hears_the_last_question_only() {
+async fn ping_times_out_and_only_latest_is_sent() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (mut client, _) = tailnet.join(a).await;

@@ -5,7 +5,7 @@ use quorumscale_cluster::{Unavailable, WriteError};
 use serde_json::json;
 
 #[tokio::test]
-async fn a_node_is_online_from_its_first_message_until_the_grace_after_its_stream() {
+async fn online_from_first_message_until_grace_ends() {
     let tailnet = Tailnet::new(Duration::from_millis(1)).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut of_a, _) = tailnet.join(a).await;
@@ -20,7 +20,7 @@ async fn a_node_is_online_from_its_first_message_until_the_grace_after_its_strea
 }
 
 #[tokio::test]
-async fn nobody_sees_a_quick_reconnect() {
+async fn quick_reconnect_is_invisible_to_peers() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (of_b, _) = tailnet.join(b).await;
@@ -34,7 +34,7 @@ async fn nobody_sees_a_quick_reconnect() {
 }
 
 #[tokio::test]
-async fn a_second_stream_replaces_the_first_once_it_has_its_first_message() {
+async fn new_stream_replaces_old_after_first_message() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (mut first, _) = tailnet.join(a).await;
@@ -51,7 +51,7 @@ async fn a_second_stream_replaces_the_first_once_it_has_its_first_message() {
 }
 
 #[tokio::test]
-async fn a_session_that_the_cluster_closed_by_mistake_is_opened_anew() {
+async fn wrongly_closed_session_is_reopened() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (_client, _) = tailnet.join(a).await;
@@ -63,7 +63,7 @@ async fn a_session_that_the_cluster_closed_by_mistake_is_opened_anew() {
 }
 
 #[tokio::test]
-async fn a_session_that_was_opened_anew_closes_with_its_stream() {
+async fn reopened_session_closes_with_stream() {
     let tailnet = Tailnet::new(Duration::from_millis(1)).await;
     let a = tailnet.node("a").await;
     let (client, _) = tailnet.join(a).await;
@@ -76,7 +76,7 @@ async fn a_session_that_was_opened_anew_closes_with_its_stream() {
 }
 
 #[tokio::test]
-async fn a_poll_with_another_key_is_refused_and_leaves_nothing() {
+async fn poll_with_wrong_key_leaves_no_trace() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let update = NodeUpdate { node_key: NodeKey(bytes(9, 9)), ..tailnet.update(a) };
@@ -88,7 +88,7 @@ async fn a_poll_with_another_key_is_refused_and_leaves_nothing() {
 }
 
 #[tokio::test]
-async fn many_streams_that_open_at_once_are_one_command() {
+async fn concurrent_opens_share_one_command() {
     let tailnet = Tailnet::new(LONG).await;
     let mut nodes = Vec::new();
     for n in 0..50 {
@@ -103,7 +103,7 @@ async fn many_streams_that_open_at_once_are_one_command() {
 }
 
 #[tokio::test]
-async fn without_a_quorum_all_streams_end_and_none_opens() {
+async fn quorum_loss_ends_and_rejects_streams() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (mut client, _) = tailnet.join(a).await;
@@ -121,7 +121,7 @@ async fn without_a_quorum_all_streams_end_and_none_opens() {
 }
 
 #[tokio::test]
-async fn time_without_a_quorum_is_not_part_of_the_grace() {
+async fn grace_excludes_time_without_quorum() {
     let grace = Duration::from_secs(2);
     let tailnet = Tailnet::new(grace).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
@@ -139,7 +139,7 @@ async fn time_without_a_quorum_is_not_part_of_the_grace() {
 }
 
 #[tokio::test]
-async fn a_drained_hub_ends_all_streams_and_takes_no_more() {
+async fn drain_ends_and_rejects_streams() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut of_a, _) = tailnet.join(a).await;
@@ -157,7 +157,7 @@ async fn a_drained_hub_ends_all_streams_and_takes_no_more() {
 }
 
 #[tokio::test]
-async fn a_thousand_streams_end_in_a_spread_of_two_seconds() {
+async fn drain_spreads_streams_over_two_seconds() {
     const STREAMS: usize = 1000;
     let tailnet = Tailnet::new(LONG).await;
     let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: true };
@@ -185,7 +185,7 @@ async fn a_thousand_streams_end_in_a_spread_of_two_seconds() {
 }
 
 #[tokio::test]
-async fn a_lite_update_is_answered_when_applied_and_does_not_disturb_its_stream() {
+async fn lite_update_applies_and_keeps_stream() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (mut client, _) = tailnet.join(a).await;
@@ -201,7 +201,7 @@ async fn a_lite_update_is_answered_when_applied_and_does_not_disturb_its_stream(
 }
 
 #[tokio::test]
-async fn a_lite_update_that_was_cancelled_is_not_applied() {
+async fn canceled_lite_update_is_not_applied() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let cancelled = NodeUpdate { disco_key: Some(disco(1)), ..tailnet.update(a) };
@@ -214,7 +214,7 @@ async fn a_lite_update_that_was_cancelled_is_not_applied() {
 }
 
 #[tokio::test]
-async fn a_replica_that_restarts_serves_streams_once_the_cluster_knows_of_it() {
+async fn restarted_replica_serves_once_announced() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let now = replica(tailnet.cluster.id().0, &tailnet.cluster);

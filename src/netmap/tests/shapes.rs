@@ -10,7 +10,7 @@ fn online(id: NodeId) -> Value {
 }
 
 #[tokio::test]
-async fn the_first_message_is_complete() {
+async fn first_message_is_complete() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let bob = tailnet.user("bob").await;
@@ -64,7 +64,7 @@ async fn the_first_message_is_complete() {
 }
 
 #[tokio::test]
-async fn new_clients_keep_their_map_for_a_restart_without_a_server_unless_the_policy_says_no() {
+async fn new_clients_cache_maps_unless_disabled() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let ephemeral = tailnet.register(Owner::User(UserId(1)), "runner", true).await;
@@ -83,7 +83,7 @@ async fn new_clients_keep_their_map_for_a_restart_without_a_server_unless_the_po
 }
 
 #[tokio::test]
-async fn the_only_node_gets_no_list_of_peers() {
+async fn only_node_gets_no_peer_list() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (_, first) = tailnet.join(a).await;
@@ -92,7 +92,7 @@ async fn the_only_node_gets_no_list_of_peers() {
 }
 
 #[tokio::test]
-async fn a_client_without_compression_gets_plain_json() {
+async fn uncompressed_client_gets_plain_json() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let options = StreamOptions { cap_ver: CapVer(130), zstd: false, keep_alive: true, omit_peers: false };
@@ -105,7 +105,7 @@ async fn a_client_without_compression_gets_plain_json() {
 }
 
 #[tokio::test]
-async fn a_node_that_joins_is_one_new_peer_and_its_owner_and_then_a_patch() {
+async fn new_node_sends_peer_and_owner_then_patch() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (mut client, _) = tailnet.join(a).await;
@@ -154,7 +154,7 @@ async fn endpoints_home_and_keys_are_patches() {
 }
 
 #[tokio::test]
-async fn a_discovery_key_never_goes_with_an_offline_which_clients_would_drop() {
+async fn disco_key_is_not_sent_with_offline_patch() {
     let tailnet = Tailnet::new(Duration::ZERO).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut client, _) = tailnet.join(a).await;
@@ -172,7 +172,7 @@ async fn a_discovery_key_never_goes_with_an_offline_which_clients_would_drop() {
 }
 
 #[tokio::test]
-async fn a_rename_is_a_whole_peer_for_others_and_a_whole_node_for_itself() {
+async fn rename_sends_full_node_to_peers_and_self() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut of_a, _) = tailnet.join(a).await;
@@ -188,7 +188,7 @@ async fn a_rename_is_a_whole_peer_for_others_and_a_whole_node_for_itself() {
 }
 
 #[tokio::test]
-async fn tags_change_the_owner_and_bring_its_profile() {
+async fn tagging_changes_owner_and_sends_profile() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut of_a, _) = tailnet.join(a).await;
@@ -206,7 +206,7 @@ async fn tags_change_the_owner_and_bring_its_profile() {
 }
 
 #[tokio::test]
-async fn a_deleted_node_is_removed_and_told_that_its_key_is_dead() {
+async fn deleted_node_is_removed_and_expired() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut of_a, _) = tailnet.join(a).await;
@@ -224,7 +224,7 @@ async fn a_deleted_node_is_removed_and_told_that_its_key_is_dead() {
 }
 
 #[tokio::test]
-async fn an_expired_node_is_shown_as_expired_until_it_is_renewed() {
+async fn node_shows_expired_until_renewed() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut of_a, _) = tailnet.join(a).await;
@@ -255,7 +255,7 @@ async fn an_expired_node_is_shown_as_expired_until_it_is_renewed() {
 }
 
 #[tokio::test]
-async fn an_approved_subnet_route_goes_through_its_router() {
+async fn approved_route_uses_its_router() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut of_a, _) = tailnet.join(a).await;
@@ -287,7 +287,7 @@ async fn an_approved_subnet_route_goes_through_its_router() {
 /// Clients with `--exit-node=auto:any` choose another exit node only when a message makes them rebuild their whole map,
 /// as one with the DNS configuration does. Without it they stay with an exit node that does not let them out any more.
 #[tokio::test]
-async fn a_change_of_the_exit_nodes_makes_clients_choose_anew() {
+async fn exit_node_change_forces_reselection() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let exit: ipnet::IpNet = "0.0.0.0/0".parse().unwrap();
@@ -320,7 +320,7 @@ async fn a_change_of_the_exit_nodes_makes_clients_choose_anew() {
 
 /// With `dns-subdomain-resolve`, peers of `a` have to resolve `x.a`, too.
 #[tokio::test]
-async fn attributes_that_clients_read_on_their_peers_are_told_to_those_and_taken_back() {
+async fn peer_attributes_are_sent_and_revoked() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b, c) = (tailnet.node("a").await, tailnet.node("b").await, tailnet.node("c").await);
     let resolve = json!({ "dns-subdomain-resolve": [] });
@@ -340,7 +340,7 @@ async fn attributes_that_clients_read_on_their_peers_are_told_to_those_and_taken
 }
 
 #[tokio::test]
-async fn a_renamed_user_is_a_new_profile_for_those_who_know_it() {
+async fn renamed_user_updates_known_profiles() {
     let tailnet = Tailnet::new(LONG).await;
     let bob = tailnet.user("bob").await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
@@ -355,7 +355,7 @@ async fn a_renamed_user_is_a_new_profile_for_those_who_know_it() {
 }
 
 #[tokio::test]
-async fn a_new_user_costs_no_stream_anything() {
+async fn new_user_sends_no_message() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let _client = tailnet.join(a).await;
@@ -368,7 +368,7 @@ async fn a_new_user_costs_no_stream_anything() {
 }
 
 #[tokio::test]
-async fn new_dns_settings_reach_everyone() {
+async fn dns_settings_reach_all_clients() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (mut client, first) = tailnet.join(a).await;
@@ -382,7 +382,7 @@ async fn new_dns_settings_reach_everyone() {
 }
 
 #[tokio::test]
-async fn a_node_is_told_for_which_name_it_can_have_certificates() {
+async fn node_receives_its_cert_domain() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (mut client, first) = tailnet.join(a).await;
@@ -443,7 +443,7 @@ async fn replicas_are_relays_and_dial_candidates() {
 }
 
 #[tokio::test]
-async fn a_map_of_many_blocks_has_every_peer_once_in_order_compressed_or_not() {
+async fn multi_block_map_lists_peers_once_in_order() {
     let tailnet = Tailnet::new(LONG).await;
     let mut nodes = Vec::new();
     for n in 0..200 {
@@ -466,7 +466,7 @@ async fn a_map_of_many_blocks_has_every_peer_once_in_order_compressed_or_not() {
 
 /// Clients that find none ask Tailscale's servers.
 #[tokio::test]
-async fn clients_look_for_captive_portals_only_where_a_relay_answers_them() {
+async fn portal_detection_requires_capable_relay() {
     const ATTRIBUTE: &str = "disable-captive-portal-detection";
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
@@ -484,7 +484,7 @@ async fn clients_look_for_captive_portals_only_where_a_relay_answers_them() {
 }
 
 #[tokio::test]
-async fn peers_are_told_of_a_machine_only_what_they_use() {
+async fn peers_get_minimal_hostinfo() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let said = r#"{"Hostname":"b","OS":"android","PushDeviceToken":"secret","BackendLogID":"00","TPM":{"Vendor":"v"}}"#;

@@ -4,7 +4,7 @@ use super::*;
 use serde_json::json;
 
 #[tokio::test]
-async fn what_changes_while_a_stream_opens_is_in_its_first_message_or_after_it() {
+async fn changes_during_open_are_not_lost() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let mut client = tailnet.open(a).await;
@@ -16,7 +16,7 @@ async fn what_changes_while_a_stream_opens_is_in_its_first_message_or_after_it()
 }
 
 #[tokio::test]
-async fn in_a_reconnect_storm_a_client_gets_keep_alives_until_its_full_map_which_has_all_changes() {
+async fn storm_sends_keep_alives_then_full_map() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     // The full map waits up to a millisecond for each of them.
@@ -34,7 +34,7 @@ async fn in_a_reconnect_storm_a_client_gets_keep_alives_until_its_full_map_which
 }
 
 #[tokio::test]
-async fn a_client_that_does_not_read_does_not_delay_the_full_maps_of_others() {
+async fn stalled_client_does_not_delay_others() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     tailnet.hub.inner.storm.simulate(LONG);
@@ -45,7 +45,7 @@ async fn a_client_that_does_not_read_does_not_delay_the_full_maps_of_others() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_deleted_before_its_map_comes_has_no_stream() {
+async fn deletion_before_full_map_ends_stream() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     tailnet.hub.inner.storm.simulate(LONG);
@@ -55,7 +55,7 @@ async fn a_node_that_is_deleted_before_its_map_comes_has_no_stream() {
 }
 
 #[tokio::test]
-async fn a_stream_that_stalls_gets_the_newest_state_in_one_message() {
+async fn stalled_stream_catches_up_in_one_message() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut client, _) = tailnet.join(a).await;
@@ -72,7 +72,7 @@ async fn a_stream_that_stalls_gets_the_newest_state_in_one_message() {
 }
 
 #[tokio::test]
-async fn a_node_that_came_and_went_meanwhile_is_not_mentioned() {
+async fn short_lived_node_is_never_sent() {
     let tailnet = Tailnet::new(LONG).await;
     let a = tailnet.node("a").await;
     let (mut client, _) = tailnet.join(a).await;
@@ -82,7 +82,7 @@ async fn a_node_that_came_and_went_meanwhile_is_not_mentioned() {
 }
 
 #[tokio::test]
-async fn a_hub_that_lost_count_sends_everything_again() {
+async fn lagging_hub_resends_full_maps() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b, c) = (tailnet.node("a").await, tailnet.node("b").await, tailnet.node("c").await);
     let (mut client, _) = tailnet.join(a).await;
@@ -99,7 +99,7 @@ async fn a_hub_that_lost_count_sends_everything_again() {
 }
 
 #[tokio::test]
-async fn two_viewers_of_one_change_get_the_same_bytes_but_the_time() {
+async fn viewers_share_bytes_except_timestamp() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b, c) = (tailnet.node("a").await, tailnet.node("b").await, tailnet.node("c").await);
     let (mut of_a, _) = tailnet.join(a).await;
@@ -112,7 +112,7 @@ async fn two_viewers_of_one_change_get_the_same_bytes_but_the_time() {
 }
 
 #[tokio::test]
-async fn a_stream_without_peers_hears_of_none() {
+async fn omit_peers_stream_gets_no_peers() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: true };
@@ -124,7 +124,7 @@ async fn a_stream_without_peers_hears_of_none() {
 }
 
 #[tokio::test]
-async fn a_stream_without_news_is_kept_alive_if_its_client_wants_that() {
+async fn idle_stream_gets_requested_keep_alives() {
     let tailnet = Tailnet::with_keep_alive(LONG, Duration::from_millis(1)).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let options = StreamOptions { cap_ver: CapVer(142), zstd: false, keep_alive: true, omit_peers: false };
@@ -140,7 +140,7 @@ async fn a_stream_without_news_is_kept_alive_if_its_client_wants_that() {
 }
 
 #[tokio::test]
-async fn a_policy_that_opens_brings_all_peers_into_sight_with_its_rules() {
+async fn looser_policy_adds_peers_and_rules() {
     let cluster = cluster();
     let set = |text: &str| Command::SetPolicy { text: text.into(), author: "test".into(), expected_version: None };
     // It could be of a newer release, so no node sees another one.
@@ -163,7 +163,7 @@ async fn a_policy_that_opens_brings_all_peers_into_sight_with_its_rules() {
 }
 
 #[tokio::test]
-async fn a_policy_that_closes_takes_away_who_is_hidden_and_tells_nobody_else_of_it() {
+async fn stricter_policy_removes_only_hidden_peers() {
     let tailnet = Tailnet::on(cluster(), LONG, LONG).await;
     let (a, b, c) = (tailnet.node("a").await, tailnet.node("b").await, tailnet.node("c").await);
     let ip = |node: NodeId| tailnet.cluster.view().node(node).unwrap().ipv4.unwrap().to_string();

@@ -243,7 +243,7 @@ struct Candidate {
 }
 
 #[test]
-fn the_checker_finds_what_the_rust_client_stops_at() {
+fn checker_rejects_what_rust_client_rejects() {
     let breaks = [
         r#"{"Domain":null}"#,
         r#"{"Domain":"a\"b"}"#,

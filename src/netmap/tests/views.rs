@@ -144,7 +144,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_a_client_was_told_in_parts_is_what_a_new_map_tells(
+    fn deltas_add_up_to_full_map(
         draws in proptest::collection::vec((0u8..11, 0u8..42, 0u8..6), 1..16),
         is_sparse in proptest::bool::ANY,
     ) {
@@ -188,7 +188,7 @@ proptest! {
 }
 
 #[tokio::test]
-async fn a_block_that_sparse_maps_share_follows_its_peers() {
+async fn shared_sparse_block_tracks_peer_changes() {
     let tailnet = Tailnet::new(LONG).await;
     let bob = tailnet.user("bob").await;
     tailnet.write(Command::SetPolicy { text: policy(4), author: String::new(), expected_version: None }).await;
@@ -222,7 +222,7 @@ async fn a_block_that_sparse_maps_share_follows_its_peers() {
 }
 
 #[tokio::test]
-async fn long_lists_of_sources_are_in_their_places_in_full_maps_and_in_changes() {
+async fn long_source_lists_are_spliced_correctly() {
     let tailnet = Tailnet::new(LONG).await;
     let bob = tailnet.user("bob").await;
     let rules = |port: u16| {
@@ -258,7 +258,7 @@ async fn long_lists_of_sources_are_in_their_places_in_full_maps_and_in_changes()
 }
 
 #[tokio::test]
-async fn a_policy_that_changes_for_some_is_news_for_nobody_else() {
+async fn policy_change_skips_unaffected_clients() {
     let tailnet = Tailnet::new(LONG).await;
     let (bob, carol) = (tailnet.user("bob").await, tailnet.user("carol").await);
     let rules = |rest: &str| Command::SetPolicy {
