@@ -1,4 +1,4 @@
-//! Rendering without streams, for `benches/hot.rs`.
+//! Exposes map rendering without streams, for `benches/hot.rs`.
 
 use super::mailbox::PendingChanges;
 use super::render::{Delta, Renderer, SentState};
@@ -17,7 +17,7 @@ pub struct RenderBench {
 }
 
 impl RenderBench {
-    /// After the stream's full map.
+    /// Creates a renderer for a stream that has already sent its full map.
     pub fn new(policies: Arc<CompiledPolicies>, state: &State, viewer: NodeId, options: StreamOptions) -> Self {
         let (derp_map, dns) = (watch::Sender::new(Arc::default()), watch::Sender::new(Arc::default()));
         let renderer = Renderer::of(policies, derp_map.subscribe(), dns.subscribe(), "example.net".into());
@@ -25,14 +25,14 @@ impl RenderBench {
         Self { renderer, viewer, options, sent }
     }
 
-    /// The number of bytes of a full map.
+    /// Renders a full map and returns its size in bytes.
     pub fn full_map(&self, state: &State) -> usize {
         let map = self.renderer.full_map(state, self.viewer, self.options);
         let parts = map.map(|(draft, _)| self.renderer.frame(draft, self.options.zstd));
         parts.iter().flatten().map(bytes::Bytes::len).sum()
     }
 
-    /// The number of bytes of a message about a node's new endpoints.
+    /// Renders an endpoint change for a node and returns the message size in bytes.
     pub fn endpoint_change(&mut self, state: &State, node: NodeId) -> usize {
         let mut changes = PendingChanges::default();
         changes.add_node(node, NodeChange { endpoints: true, ..NodeChange::default() });
@@ -43,7 +43,7 @@ impl RenderBench {
     }
 }
 
-/// The length of a message's zstd frame.
+/// Returns the length of a message's zstd frame.
 pub fn compressed_len(json: &[u8]) -> usize {
     frame::compress(json).len()
 }

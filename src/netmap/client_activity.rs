@@ -1,14 +1,14 @@
-//! Tells when a client sends something, and makes it do so.
+//! Detects activity from a client, and prompts it with HTTP/2 pings.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-/// How often to look: a notification for each record would cost every connection more than this costs the few whose
-/// activity is waited for.
+/// The polling interval. Few connections are ever waited on, so polling them is cheaper than sending a notification for
+/// every record on every connection.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Counts what comes from one client on its connection.
+/// Counts the records received on one client's connection.
 #[derive(Clone, Debug, Default)]
 pub struct ClientActivity(Arc<Activity>);
 
@@ -18,7 +18,7 @@ struct Activity {
     wants_ping: AtomicBool,
 }
 
-/// A ping that the client has to answer.
+/// A ping that is awaiting the client's response.
 #[derive(Debug)]
 pub(super) struct RequestedPing {
     activity: Arc<Activity>,
@@ -26,17 +26,17 @@ pub(super) struct RequestedPing {
 }
 
 impl ClientActivity {
-    /// The client sent something.
+    /// Records that the client sent data.
     pub fn record(&self) {
         self.0.received.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Returns whether the connection has to send a ping, once for each request.
+    /// Returns true if the connection should send a ping, and clears the request.
     pub fn take_ping_request(&self) -> bool {
         self.0.wants_ping.swap(false, Ordering::Relaxed)
     }
 
-    /// Requests an HTTP/2 ping. This wakes nobody, so it is only for a response that the connection is polling.
+    /// Requests an HTTP/2 ping. This wakes no task, so call it only from a response that the connection is polling.
     pub(super) fn request_ping(&self) -> RequestedPing {
         self.0.wants_ping.store(true, Ordering::Relaxed);
         RequestedPing { activity: self.0.clone(), received_before: self.0.received.load(Ordering::Relaxed) }

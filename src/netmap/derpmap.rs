@@ -1,4 +1,5 @@
-//! The relays in clients' maps: the configured ones and the replicas' own (docs/contributing/protocol.md, "DERP map").
+//! Builds the DERP map from the configured relays and the replicas' built-in ones
+//! (docs/contributing/protocol.md, "DERP map").
 
 use super::lock;
 use super::render::{Json, to_json};
@@ -7,7 +8,7 @@ use quorumscale_tailcfg::{DerpMap, DerpNode, DerpRegion};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
-/// Renders the DERP map, and keeps its JSON until something in it changes.
+/// Renders the DERP map and caches its JSON until it changes.
 pub(super) struct DerpMapCache {
     configured: watch::Receiver<Arc<DerpMap>>,
     last: Mutex<Option<CachedDerpMap>>,
@@ -21,17 +22,17 @@ struct CachedDerpMap {
 }
 
 impl DerpMapCache {
-    /// `configured` comes from files and URLs.
+    /// Creates a cache. `configured` provides the map loaded from files and URLs.
     pub fn new(configured: watch::Receiver<Arc<DerpMap>>) -> Self {
         Self { configured, last: Mutex::default() }
     }
 
-    /// The DERP map in this state. A replica's own relay replaces a configured region with the same number.
+    /// Returns the DERP map for `state`. A replica's built-in relay replaces a configured region with the same ID.
     pub fn get(&self, state: &State) -> Json {
         self.with(state, |cached| cached.json.clone())
     }
 
-    /// [`DerpMap::detects_portals`] of the map in this state.
+    /// Returns [`DerpMap::detects_portals`] for the map in `state`.
     pub fn detects_portals(&self, state: &State) -> bool {
         self.with(state, |cached| cached.detects_portals)
     }
@@ -56,10 +57,10 @@ impl DerpMapCache {
     }
 }
 
-/// The region of one replica's relay.
+/// Builds the region for a replica's relay.
 fn region(relay: &Relay) -> DerpRegion {
-    // With "none" a client does not ask DNS for addresses of a family that the relay does not have. A relay without any
-    // address is found by its name.
+    // "none" stops clients from looking up an address family that the relay doesn't have. A relay with no addresses at
+    // all is resolved by name.
     let by_name = relay.ipv4.is_none() && relay.ipv6.is_none();
     let address = |ip: Option<String>| ip.unwrap_or_else(|| if by_name { String::new() } else { "none".into() });
     let node = DerpNode {

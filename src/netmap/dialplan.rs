@@ -1,22 +1,23 @@
-//! The addresses that a client dials when it has lost its replica (docs/contributing/protocol.md, "Dial plan").
+//! Builds the list of addresses that a client dials after losing its replica
+//! (docs/contributing/protocol.md, "Dial plan").
 
 use quorumscale_state::{NodeId, Replica, Standing, State};
 use quorumscale_tailcfg::{ControlDialPlan, ControlIpCandidate};
 use std::net::IpAddr;
 
-/// The delay between two replicas. One that has not finished the upgrade by then is probably dead.
+/// The delay between dialing two replicas. A replica that hasn't completed the HTTP upgrade by then is probably down.
 const STEP_SECONDS: f64 = 0.3;
 /// The delay between the addresses of one replica. Only a client without a route to the first needs the second.
 const STEP_WITHIN_SECONDS: f64 = 0.1;
 /// Long enough for a slow network. Other candidates do not wait for it.
 const TIMEOUT_SECONDS: f64 = 10.0;
 
-/// The plan for one client, from the addresses of all members. `None`: there are fewer than two addresses.
+/// Returns a client's dial plan, or `None` if the replicas have fewer than two addresses in total.
 ///
-/// The order of the replicas depends on the client's node id only, so every replica gives a client the same plan at all
-/// times. The replica that the client is connected to is not put first, since a client dials only when it has lost that
-/// one. So the clients of a dead replica are spread evenly over the others, and return over time when it is back. A
-/// replica that stops, or that the leader has lost, comes last: a client may still be able to reach it.
+/// The order depends only on the client's node ID, so every replica gives a client the same plan. The current replica
+/// is not listed first, because a client dials only after losing it. As a result, a failed replica's clients spread
+/// evenly over the others and gradually return once it is back. Replicas that are shutting down or out of contact with
+/// the leader are listed last, since a client may still be able to reach them.
 pub(super) fn dial_plan(state: &State, node: NodeId) -> Option<ControlDialPlan> {
     let replicas: Vec<&Replica> =
         state.replicas().map(|r| &**r).filter(|replica| !replica.client_addresses.is_empty()).collect();
@@ -42,7 +43,7 @@ pub(super) fn dial_plan(state: &State, node: NodeId) -> Option<ControlDialPlan> 
         .enumerate()
         .map(|(n, (ip, delay))| ControlIpCandidate {
             ip,
-            // Exact tenths, so that the JSON is short.
+            // Round to tenths to keep the JSON short.
             dial_start_delay_sec: (delay * 10.0).round() / 10.0,
             dial_timeout_sec: TIMEOUT_SECONDS,
             priority: u32::try_from(total - n).unwrap_or(u32::MAX),
@@ -51,8 +52,8 @@ pub(super) fn dial_plan(state: &State, node: NodeId) -> Option<ControlDialPlan> 
     Some(ControlDialPlan { candidates })
 }
 
-/// Permutation number `n` of `items`. Any `items.len()!` successive numbers give each order once, so clients with
-/// successive ids are spread evenly.
+/// Returns the `n`th permutation of `items`. Any `items.len()!` consecutive values of `n` yield each order once, so
+/// clients with consecutive IDs are spread evenly.
 fn permutation<T>(n: u64, mut items: Vec<T>) -> Vec<T> {
     let mut rest = n;
     let mut out = Vec::with_capacity(items.len());
@@ -83,7 +84,7 @@ mod tests {
         assert!(orders.values().all(|&clients| clients == 100), "{orders:?}");
     }
 
-    /// The last octets of the plan's addresses, in its order.
+    /// Returns the last octet of each address in the plan, in order.
     fn order(cluster: &Cluster, node: u64) -> Vec<u8> {
         let plan = dial_plan(&cluster.view(), NodeId(node)).unwrap();
         assert!(plan.candidates.is_sorted_by_key(|candidate| candidate.dial_start_delay_sec));

@@ -1,4 +1,4 @@
-//! Follows what is applied, and adds it to the mailboxes of the streams whose clients see it.
+//! Follows applied changes and adds each one to the mailboxes of the streams it affects.
 
 use super::Inner;
 use super::mailbox::{Mailbox, PendingChanges, RECORD, StreamEnd, union};
@@ -12,10 +12,10 @@ use quorumscale_state::{Batch, Change, NodeChange, NodeId, SessionId, State, Use
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Mailboxes that are filled before other tasks may run.
+/// The number of mailboxes to fill before yielding to other tasks.
 const MAILBOXES_PER_YIELD: usize = 256;
 
-/// The state whose changes are in the mailboxes, and its policy.
+/// The latest state whose changes have been distributed, with its policy.
 struct Distributed {
     view: Arc<State>,
     policy: Arc<PolicyView>,
@@ -27,7 +27,7 @@ impl Distributed {
     }
 }
 
-/// Runs until the cluster stops.
+/// Distributes changes until the cluster stops.
 pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription) {
     let mut last = Distributed::of(&inner, inner.cluster.view());
     loop {
@@ -46,7 +46,8 @@ pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription) {
     }
 }
 
-/// A batch and, in a reconnect storm, those that follow it until the next round. `None`: some were lost.
+/// Collects a batch and, during a reconnect storm, the batches that follow it until the next round. Returns `None` if
+/// any were lost.
 async fn collect(inner: &Inner, first: Arc<Batch>, batches: &mut Subscription) -> Option<Vec<ChangeSet>> {
     let mut collected = vec![ChangeSet::new(inner, first)];
     while inner.updates.collect().await {
@@ -57,11 +58,11 @@ async fn collect(inner: &Inner, first: Arc<Batch>, batches: &mut Subscription) -
                 }
                 (Some(FeedEvent::Batch(next)), _) => collected.push(ChangeSet::new(inner, next)),
                 (Some(FeedEvent::Resync), _) => return None,
-                // If it is closed, the next call of `recv` says so.
+                // If the channel is closed, the next `recv` reports it.
                 (None, _) => break,
             }
         }
-        // Other changes do not wait: the older a state is, the more it costs to apply the policy to it.
+        // Don't delay other changes: applying the policy to a state gets more expensive as the state gets older.
         if !inner.updates.is_pausing() || !collected.iter().all(|changes| can_be_merged(&changes.batch)) {
             break;
         }
@@ -69,14 +70,14 @@ async fn collect(inner: &Inner, first: Arc<Batch>, batches: &mut Subscription) -
     Some(collected)
 }
 
-/// Whether a batch only has what clients report of themselves, and who is online. That does not change who sees whom,
-/// so it can be added to mailboxes together with other batches. Between two changes of who sees whom, each stream has
-/// to be compared with the policy before and after.
+/// Returns true if a batch contains only client-reported data and online status. Those don't affect peer visibility, so
+/// the batch can be merged with others. Batches that do affect it can't be, because each stream has to be compared
+/// against the policy before and after each of them.
 fn can_be_merged(batch: &Arc<Batch>) -> bool {
     batch.changes.iter().all(|change| matches!(change, Change::NodeChanged { what, .. } if !what.record && !what.key))
 }
 
-/// Batches were lost, so it is not known what changed: every client gets its full map.
+/// Sends every client a full map. Used when batches were lost and the changes are unknown.
 async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
     METERS.changes_lost.increment(1);
     let view = inner.cluster.view();
@@ -87,10 +88,11 @@ async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
     Distributed::of(inner, view)
 }
 
-/// Adds successive batches to the mailboxes.
+/// Adds consecutive batches to the mailboxes.
 async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distributed) -> Distributed {
     let (batch, timer) = (&changes.batch, PropagationTimer::start());
-    // A changed profile wakes all streams. A new user's is sent with the first node, and a role or a group is in no profile.
+    // A profile change wakes every stream, so skip it where possible. A new user's profile is sent with their first
+    // node, and profiles don't include roles or groups.
     changes.users.retain(|user| {
         profile(&before.view, *user).zip(profile(&batch.view, *user)).is_some_and(|(old, new)| old != new)
     });
@@ -106,7 +108,7 @@ async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distribu
         let audience = if changes.concerns_everyone() { None } else { diff.audience(inner.registry.count()) };
         match audience {
             None if diff.is_other_policy() => {
-                // Every stream has to check whether something changed for it. Most find nothing, and come second.
+                // Every stream has to check for changes. Most will find none, so the urgent ones go first.
                 let streams = existing_streams(inner, &batch.view).into_iter();
                 let (urgent, rest) = streams.partition(|(stream, _)| diff.plan(stream.node).is_urgent);
                 add_to_each(inner, urgent, add).await;
@@ -116,7 +118,7 @@ async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distribu
             Some(viewers) => add_to_each(inner, inner.registry.streams_of(viewers), add).await,
         }
     }
-    // After the others have the change in their mailboxes.
+    // Do this after the other streams have the change in their mailboxes.
     for node in changes.removed {
         for stream in inner.registry.of(node) {
             inner.end(stream, StreamEnd::NodeGone);
@@ -133,7 +135,7 @@ async fn add_to_all(inner: &Inner, view: &State, add: impl Fn(NodeId, &Arc<Mailb
     add_to_each(inner, existing_streams(inner, view), add).await;
 }
 
-/// Returns the streams whose nodes exist, by node: lookups in that order find most of their paths in the cache.
+/// Returns the streams whose nodes exist, sorted by node so that consecutive lookups mostly hit the CPU cache.
 fn existing_streams(inner: &Inner, view: &State) -> Vec<(StreamId, Arc<Mailbox>)> {
     let mut streams = inner.registry.all();
     streams.sort_unstable_by_key(|(stream, _)| stream.node);
@@ -151,11 +153,11 @@ async fn add_to_each(inner: &Inner, streams: Vec<(StreamId, Arc<Mailbox>)>, add:
     inner.updates.request_round();
 }
 
-/// The changes of some batches, by what they mean to streams.
+/// The changes in one or more batches, grouped by their effect on streams.
 struct ChangeSet {
-    /// The last of them.
+    /// The last batch.
     batch: Arc<Batch>,
-    /// With the log index of the last change of each.
+    /// The changed nodes, each with the log index of its latest change.
     nodes: BTreeMap<NodeId, (NodeChange, u64)>,
     users: Vec<UserId>,
     replicas: bool,
@@ -194,7 +196,7 @@ impl ChangeSet {
                     self.removed.push(*node);
                 }
                 Change::UserChanged(user) => self.users.push(*user),
-                // Its effect is in the diff of who sees whom.
+                // Already covered by the visibility diff.
                 Change::PolicyChanged => {}
                 // Names and addresses of all nodes depend on the settings.
                 Change::SettingsChanged => self.everything = true,
@@ -205,7 +207,7 @@ impl ChangeSet {
                         self.closed.push(*session);
                     }
                 }
-                // The hub is told about the settings that concern clients.
+                // Settings that affect clients are passed to the hub separately.
                 Change::StoredSettingsChanged | Change::LoginDecided(_) => {}
             }
         }
@@ -217,17 +219,17 @@ impl ChangeSet {
         (*known, *last) = (union(*known, change), index);
     }
 
-    /// Whether some client may have to be told.
+    /// Returns true if any client may be affected.
     fn concerns_clients(&self) -> bool {
         !self.nodes.is_empty() || self.concerns_everyone()
     }
 
-    /// Whether every client may have to be told.
+    /// Returns true if every client may be affected.
     fn concerns_everyone(&self) -> bool {
         !self.users.is_empty() || self.replicas || self.dns || self.everything
     }
 
-    /// Adds what concerns one viewer, whose last full map had everything up to `full_map_index`.
+    /// Adds the changes that affect one viewer, whose last full map covered the log up to `full_map_index`.
     fn add_to(&self, pending: &mut PendingChanges, full_map_index: u64, diff: &ViewDiff, viewer: NodeId) {
         let plan = diff.plan(viewer);
         let change =

@@ -1,4 +1,5 @@
-//! Frames messages: a length, then JSON or one zstd frame of it (docs/contributing/protocol.md, "Framing").
+//! Frames messages as a length followed by either plain JSON or a single zstd frame
+//! (docs/contributing/protocol.md, "Framing").
 
 use super::meters::METERS;
 use super::splice::{self, CompressedPart, WINDOW_LOG};
@@ -8,11 +9,11 @@ use std::sync::LazyLock;
 use zstd::bulk::Compressor;
 use zstd::zstd_safe::CParameter;
 
-/// Messages are mostly keys in hexadecimal digits, in which higher levels find short repetitions. That takes more bytes
-/// than it saves, and clients a third more time to decompress.
+/// Messages consist mostly of hex-encoded keys. Higher levels find short matches in them that cost more bytes than they
+/// save, and make decompression a third slower for clients.
 const LEVEL: i32 = 1;
-/// Messages up to this length are not compressed: to read a compressor's table takes each client longer than the
-/// bytes that it saves, and they fit into one packet anyway.
+/// Messages up to this length are not compressed. They fit in one packet anyway, and reading the compression tables
+/// would cost each client more time than the smaller size saves.
 const SMALL: usize = 1024;
 
 /// Clients compare a message with these bytes before they decode it.
@@ -21,7 +22,7 @@ const KEEP_ALIVE: &[u8] = b"{\"KeepAlive\":true}";
 static KEEP_ALIVE_PLAIN: LazyLock<Bytes> = LazyLock::new(|| frame(KEEP_ALIVE, false));
 static KEEP_ALIVE_ZSTD: LazyLock<Bytes> = LazyLock::new(|| frame(KEEP_ALIVE, true));
 
-/// One framed message.
+/// Frames a message.
 pub(super) fn frame(json: &[u8], zstd: bool) -> Bytes {
     match zstd {
         true if json.len() <= SMALL => framed(&[&splice::head(json.len())[..], &splice::last(json)].concat()),
@@ -30,12 +31,12 @@ pub(super) fn frame(json: &[u8], zstd: bool) -> Bytes {
     }
 }
 
-/// The framed keep-alive message: always the same bytes.
+/// Returns the framed keep-alive message, whose bytes never change.
 pub(super) fn keep_alive(zstd: bool) -> Bytes {
     if zstd { KEEP_ALIVE_ZSTD.clone() } else { KEEP_ALIVE_PLAIN.clone() }
 }
 
-/// The length of a message, and the beginning of its body, which has `rest` bytes more than `body`.
+/// Returns the length prefix followed by `body`, for a message that continues for another `rest` bytes.
 pub(super) fn begin(body: &[u8], rest: usize) -> Bytes {
     let length = u32::try_from(body.len() + rest).expect("a map message is far smaller than 4 GiB");
     let mut out = Vec::with_capacity(4 + body.len());
@@ -49,7 +50,7 @@ fn framed(body: &[u8]) -> Bytes {
 }
 
 thread_local! {
-    /// A compressor has some hundred KiB of tables, so there is one for each thread.
+    /// A compressor holds a few hundred KiB of tables, so each thread reuses one.
     static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::new(compressor());
 }
 
@@ -61,12 +62,12 @@ fn compressor() -> Compressor<'static> {
     compressor
 }
 
-/// A part of a message, which can stand between others in a zstd frame.
+/// Compresses part of a message so that it can be spliced into a zstd frame.
 pub(super) fn compress_part(json: &[u8]) -> CompressedPart {
     if json.len() <= SMALL { CompressedPart::raw(json) } else { CompressedPart::new(compress(json), json.len()) }
 }
 
-/// One zstd frame.
+/// Compresses `json` into a single zstd frame.
 pub(super) fn compress(json: &[u8]) -> Vec<u8> {
     let frame = COMPRESSOR.with_borrow_mut(|c| c.compress(json)).expect("the buffer has room for the worst case");
     METERS.compressed_bytes.increment(frame.len() as u64);

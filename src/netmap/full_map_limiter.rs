@@ -1,4 +1,4 @@
-//! Limits how many clients are sent their full map at a time.
+//! Limits the number of full maps being sent concurrently.
 
 use super::client_activity::{ClientActivity, RequestedPing};
 use super::reconnect_storm::StormDetector;
@@ -7,29 +7,29 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// Full maps in flight at a time: the clients that came first have theirs early, instead of all of them late. All maps
-/// together may have gigabytes, which a machine that runs many of the clients cannot take at once.
+/// The maximum number of full maps in flight. With a limit, early clients get their maps early instead of all clients
+/// getting them late. The maps can also total gigabytes, which a host running many clients can't absorb at once.
 const IN_FLIGHT: usize = 16;
 
-/// How long a client waits at most for the end of a storm, for each node that there is, and in all. The more nodes
-/// there are, the longer a full map takes, and the longer it takes to tell all others of a client.
+/// The longest a client waits for a storm to end, per node in the tailnet and overall. The delay scales because larger
+/// tailnets take longer both to render a full map and to announce a client to its peers.
 const DELAY_PER_NODE: Duration = Duration::from_millis(1);
 const MAX_DELAY: Duration = Duration::from_secs(10);
 
-/// How long a client may take until its connection asks for the map. One whose HTTP/2 window is closed never does.
+/// The timeout for a client's connection to start polling for the map. It never does if its HTTP/2 window is closed.
 const START_TIMEOUT: Duration = Duration::from_secs(1);
-/// A map is in flight until its client has read it, but no longer than it takes at this speed, in bytes a second: a
-/// slow client delays only itself.
+/// A map counts as in flight until the client has read it, but no longer than it would take at this rate in bytes per
+/// second. This keeps a slow client from delaying others.
 const MIN_SPEED: u64 = 1_000_000;
-/// A map of so many bytes is followed by a ping, whose answer shows that the client has read it. Window updates would not:
-/// some clients send none for the end of a map.
+/// Maps of this size or larger are followed by a ping, whose response proves that the client has read the map. Window
+/// updates can't prove that, because some clients send none for the end of a map.
 const ACKNOWLEDGED: u64 = 16 * 1024;
 
-/// Shared by all streams of a replica.
+/// Schedules the full maps of all streams on a replica.
 ///
-/// A full map that is made while thousands of clients connect is outdated at once, and has to be followed by a message
-/// for each few of them. So in a reconnect storm a client has its session at once, and its map when the others have
-/// connected, too. Until then it uses the map that it had before, and gets keep-alives.
+/// A full map rendered while thousands of clients are connecting is stale immediately, and has to be followed by an
+/// update for every few clients. During a reconnect storm, a client therefore gets its session right away but its map
+/// only after the others have connected. In the meantime, it keeps using its previous map and receives keep-alives.
 #[derive(Debug)]
 pub(super) struct FullMapLimiter {
     storm: Arc<StormDetector>,
@@ -38,7 +38,7 @@ pub(super) struct FullMapLimiter {
     in_flight: Arc<Semaphore>,
 }
 
-/// Allows to make and send one full map.
+/// Permission to render and send one full map.
 #[derive(Debug)]
 pub(super) struct FullMapPermit(oneshot::Sender<StartedTransfer>);
 
@@ -53,17 +53,16 @@ pub(super) struct MapTransfer {
 #[derive(Debug)]
 struct StartedTransfer {
     bytes: u64,
-    /// Ends with the [`MapTransfer`].
+    /// Resolves when the [`MapTransfer`] finishes or is dropped.
     taken: oneshot::Receiver<RequestedPing>,
 }
 
 impl FullMapLimiter {
-    /// No map is in flight.
     pub fn new(storm: Arc<StormDetector>) -> Self {
         Self { storm, head: Semaphore::new(1), in_flight: Arc::new(Semaphore::new(IN_FLIGHT)) }
     }
 
-    /// A permit, if there is one without waiting.
+    /// Returns a permit if one is available immediately.
     pub fn try_acquire(&self) -> Option<FullMapPermit> {
         let _head = self.head.try_acquire().ok()?;
         if self.storm.connecting_until().is_some() {
@@ -72,8 +71,8 @@ impl FullMapLimiter {
         self.in_flight.clone().try_acquire_owned().ok().map(FullMapPermit::new)
     }
 
-    /// Waits for a permit, in the order in which this was called, for a client that connected at `connected`, in a
-    /// tailnet with so many nodes.
+    /// Waits for a permit, in FIFO order. `connected` is when the client connected, and `nodes` is the size of the
+    /// tailnet.
     pub async fn acquire(&self, connected: Instant, nodes: usize) -> FullMapPermit {
         const NEVER_CLOSED: &str = "the semaphore is never closed";
         let _waiting = self.storm.wait();
@@ -94,7 +93,7 @@ impl FullMapPermit {
     fn new(permit: OwnedSemaphorePermit) -> Self {
         let (start, started) = oneshot::channel::<StartedTransfer>();
         tokio::spawn(async move {
-            // An error: the stream has ended.
+            // An error means that the stream has ended.
             if let Ok(Ok(transfer)) = timeout(START_TIMEOUT, started).await {
                 transfer.wait().await;
             }
@@ -103,35 +102,36 @@ impl FullMapPermit {
         Self(start)
     }
 
-    /// The map is made, and has so many bytes. The next client gets the permit when this one has read it.
+    /// Starts the transfer of a rendered map of size `bytes`. The permit passes to the next client once this one has
+    /// read the map.
     pub fn start(self, bytes: u64, activity: ClientActivity) -> MapTransfer {
         let (transfer, taken) = oneshot::channel();
-        // An error: the client was too late, and another one has the permit. Its map is made all the same.
+        // An error means that the permit timed out and went to another client. The map is sent anyway.
         let _ = self.0.send(StartedTransfer { bytes, taken });
         MapTransfer { bytes, activity, taken: transfer }
     }
 }
 
 impl MapTransfer {
-    /// The client's connection has taken all of the map.
+    /// Records that the connection has consumed the whole map.
     pub fn finish(self) {
         if self.bytes >= ACKNOWLEDGED {
-            // An error: the client was too slow, and another one has the permit.
+            // An error means that the client was too slow and the permit went to another client.
             let _ = self.taken.send(self.activity.request_ping());
         }
     }
 }
 
 impl StartedTransfer {
-    /// Waits until the client has read the map, or is too slow.
+    /// Waits until the client has read the map or has run out of time.
     async fn wait(self) {
         let read = async {
-            // An error: the map is small, or its stream has ended.
+            // An error means that the map is small or its stream has ended.
             if let Ok(ping) = self.taken.await {
                 ping.answered().await;
             }
         };
-        // It does not matter which of the two it was.
+        // The permit is released either way.
         let _ = timeout(Duration::from_micros(self.bytes * 1_000_000 / MIN_SPEED), read).await;
     }
 }
@@ -145,7 +145,7 @@ mod tests {
         FullMapLimiter::new(Arc::default())
     }
 
-    /// All permits that there are.
+    /// Acquires every permit.
     fn all(limiter: &FullMapLimiter) -> Vec<FullMapPermit> {
         let permits: Vec<_> = std::iter::from_fn(|| limiter.try_acquire()).collect();
         assert_eq!(permits.len(), IN_FLIGHT);
@@ -160,7 +160,7 @@ mod tests {
         let begun = Instant::now();
         limiter.acquire(begun, 50).await;
         assert!(begun.elapsed() >= max_delay(50));
-        // Another one has waited as long already.
+        // Another client that has already waited this long doesn't wait again.
         limiter.acquire(begun, 50).await;
         assert_eq!(max_delay(1_000_000), MAX_DELAY);
     }
@@ -200,7 +200,7 @@ mod tests {
         assert!(next(Duration::from_secs(60)).await.is_ok());
     }
 
-    /// A client whose HTTP/2 window is closed from the beginning is never asked for its map.
+    /// If a client's HTTP/2 window is closed from the start, its connection never polls for the map.
     #[tokio::test]
     async fn unstarted_transfers_release_permits() {
         let limiter = limiter();
@@ -208,7 +208,7 @@ mod tests {
         let begun = Instant::now();
         let next = limiter.acquire(begun, 10).await;
         assert!(begun.elapsed() >= START_TIMEOUT / 2);
-        // The late ones have their maps sent all the same.
+        // Late clients still get their maps.
         permits.into_iter().for_each(|late| drop(late.start(1, ClientActivity::default())));
         drop(next);
     }

@@ -1,11 +1,11 @@
-//! A set of ids that takes little memory if they are few, or if most of them are successive.
+//! A set of IDs that is compact when the IDs are few or mostly consecutive.
 
-/// The most ids that are kept as a list.
+/// The maximum number of IDs stored as a list.
 const MAX_LISTED: usize = 1024;
 
 #[derive(Clone, Debug)]
 pub(super) enum IdSet {
-    /// Ascending. Scattered ids would take eight times as much memory as runs.
+    /// Sorted in ascending order. Storing scattered IDs as runs would take eight times as much memory.
     List(Vec<u32>),
     Runs(IdRuns),
 }
@@ -24,7 +24,7 @@ impl IdSet {
         }
     }
 
-    /// Whether the id was not in the set.
+    /// Inserts `id`, and returns true if it was not already present.
     pub fn insert(&mut self, id: u64) -> bool {
         match (&mut *self, u32::try_from(id)) {
             (Self::List(list), Ok(id)) if list.len() < MAX_LISTED => {
@@ -36,7 +36,7 @@ impl IdSet {
         }
     }
 
-    /// Whether the id was in the set.
+    /// Removes `id`, and returns true if it was present.
     pub fn remove(&mut self, id: u64) -> bool {
         match self {
             Self::List(list) => {
@@ -46,12 +46,12 @@ impl IdSet {
         }
     }
 
-    /// Inserts or removes.
+    /// Inserts or removes `id`, depending on `is_in`.
     pub fn set(&mut self, id: u64, is_in: bool) {
         _ = if is_in { self.insert(id) } else { self.remove(id) };
     }
 
-    /// Replaces the 64 ids from `64 * high` on: a bit for each.
+    /// Replaces the 64 IDs starting at `64 * high` with the bitmap `word`.
     pub fn set_word(&mut self, high: u64, word: u64) {
         self.edit_runs(|runs| runs.set_word(high, word));
     }
@@ -64,7 +64,7 @@ impl IdSet {
         }
     }
 
-    /// Ascending.
+    /// Iterates over the IDs in ascending order.
     pub fn iter(&self) -> Box<dyn Iterator<Item = u64> + '_> {
         match self {
             Self::List(list) => Box::new(list.iter().copied().map(u64::from)),
@@ -84,12 +84,12 @@ impl IdSet {
     }
 }
 
-/// Node ids are successive, and most streams have sent nearly all of them: the ids of 10,000 peers take some hundred
-/// bytes.
+/// A run-length encoded bitmap. Node IDs are consecutive and most streams have sent nearly all of them, so 10,000 peers
+/// take a few hundred bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct IdRuns {
-    /// Runs of equal words. A word has a bit for each of 64 ids; a run begins at an id divided by 64. Ascending;
-    /// neighbours differ, and the last word is 0.
+    /// Runs of identical words, in ascending order. Each word is a bitmap of 64 IDs, and each run starts at an ID
+    /// divided by 64. Adjacent runs differ, and the last word is 0.
     runs: Vec<(u64, u64)>,
 }
 
@@ -98,21 +98,21 @@ impl IdRuns {
         self.word(id / 64) & bit(id) != 0
     }
 
-    /// Whether the id was not in the set.
+    /// Inserts `id`, and returns true if it was not already present.
     pub fn insert(&mut self, id: u64) -> bool {
         let word = self.word(id / 64);
         self.set_word(id / 64, word | bit(id));
         word & bit(id) == 0
     }
 
-    /// Whether the id was in the set.
+    /// Removes `id`, and returns true if it was present.
     pub fn remove(&mut self, id: u64) -> bool {
         let word = self.word(id / 64);
         self.set_word(id / 64, word & !bit(id));
         word & bit(id) != 0
     }
 
-    /// Replaces the 64 ids from `64 * high` on: a bit for each.
+    /// Replaces the 64 IDs starting at `64 * high` with the bitmap `word`.
     pub fn set_word(&mut self, high: u64, word: u64) {
         if self.word(high) == word {
             return;
@@ -126,7 +126,7 @@ impl IdRuns {
         self.runs.splice(begin..end, here.into_iter().chain(next));
     }
 
-    /// Ascending.
+    /// Iterates over the IDs in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = u64> + '_ {
         let words = self.runs.windows(2).filter(|pair| pair[0].1 != 0);
         let words = words.flat_map(|pair| (pair[0].0..pair[1].0).map(|high| (high, pair[0].1)));
@@ -168,7 +168,7 @@ mod tests {
             assert!(set.runs.last().is_none_or(|last| last.1 == 0));
         }
 
-        /// A stream has sent all peers but a few.
+        /// Models a stream that has sent all but a few peers.
         #[test]
         fn long_runs_are_small(gaps in proptest::collection::btree_set(0u64..10_000, 0..5)) {
             let mut set = IdRuns::default();

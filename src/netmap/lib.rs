@@ -1,17 +1,17 @@
 //! Network maps: sends changes to the open map streams of this replica.
 //!
-//! Other crates use [`Hub`]. A change takes this path: `distribute` follows the cluster and adds the change to
-//! the `mailbox` of each stream whose client sees it; the `update_scheduler` wakes these streams together; each
-//! `stream` takes its changes when its client reads, has the newest state rendered (`render`), and frames it (`frame`).
+//! Other crates use [`Hub`]. `distribute` follows the cluster and adds each change to the `mailbox` of every affected
+//! stream, and the `update_scheduler` wakes those streams together. When its client is ready to read, each `stream`
+//! takes its changes, renders the latest state (`render`), and frames the message (`frame`).
 //!
-//! | Module | Contents |
+//! | Module | Responsibility |
 //! |---|---|
-//! | `registry`, `session` | the streams of this replica; a node is online while it has a session |
-//! | `report_batcher` | batches client reports into commands |
-//! | `reconnect_storm` | whether many clients connect at about the same time |
-//! | `full_map_limiter` | how many full maps are sent at a time, and when |
-//! | `propagation_timer`, `meters` | metrics |
-//! | `derpmap`, `dialplan` | the relay map, and the addresses at which clients reach the replicas |
+//! | `registry`, `session` | Tracks this replica's streams. A node is online while it has a session |
+//! | `report_batcher` | Batches client reports into commands |
+//! | `reconnect_storm` | Detects when many clients connect at once |
+//! | `full_map_limiter` | Limits and schedules the full maps in flight |
+//! | `propagation_timer`, `meters` | Records metrics |
+//! | `derpmap`, `dialplan` | Builds the relay map and the list of addresses that clients dial |
 
 #![forbid(unsafe_code)]
 
@@ -73,14 +73,14 @@ use update_scheduler::UpdateScheduler;
 #[doc(hidden)]
 pub use self::{ClientActivity as Heard, PingOutcome as Pinged, coalesce as shared_moment};
 
-/// How long [`Hub::drain`] waits until the last streams are dropped.
+/// How long [`Hub::drain`] waits for the last streams to be dropped.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves the map streams of this replica. Cloning is cheap.
 #[derive(Clone)]
 pub struct Hub {
     inner: Arc<Inner>,
-    /// What follows the cluster and the environment; ends with the last handle.
+    /// The tasks that follow the cluster and the environment. They are aborted when the last handle is dropped.
     _tasks: Arc<JoinSet<()>>,
 }
 
@@ -97,26 +97,26 @@ struct Inner {
     full_maps: FullMapLimiter,
     updates: Arc<UpdateScheduler>,
     pings: PendingPings,
-    /// How many [`MapStream`]s there are, also of streams that have ended.
+    /// The number of live [`MapStream`]s, including those that have ended but have not been dropped.
     bodies: watch::Sender<usize>,
-    /// A stream may be dropped by a thread that runs no tasks.
+    /// Needed because a stream may be dropped outside the runtime.
     runtime: tokio::runtime::Handle,
 }
 
-/// What maps are made of beside the cluster's state.
+/// The inputs to network maps other than the cluster's state.
 pub struct Environment {
     pub cluster: Cluster,
     pub policies: Arc<CompiledPolicies>,
-    /// From `derp.urls` and `derp.paths`; the replicas' own relays are added from state.
+    /// Loaded from `derp.urls` and `derp.paths`. The replicas' built-in relays are added from the state.
     pub derp_map: watch::Receiver<Arc<DerpMap>>,
     pub dns: watch::Receiver<Arc<DnsSettings>>,
-    /// `Domain`: the host name of `server_url`.
+    /// The host name of `server_url`, sent as `Domain`.
     pub domain: String,
     pub taildrop: bool,
     pub logtail: bool,
     pub auto_update: bool,
     pub messages: MessageSettings,
-    /// How long a node whose stream ended counts as online (it may come back).
+    /// How long a node stays online after its stream ends, which gives it time to reconnect.
     pub offline_grace: Duration,
 }
 
@@ -131,7 +131,7 @@ pub struct ClientSettings {
     pub messages: MessageSettings,
 }
 
-/// What one client asked for.
+/// The options from a client's map request.
 #[derive(Clone, Copy, Debug)]
 pub struct StreamOptions {
     pub cap_ver: CapVer,
@@ -142,11 +142,12 @@ pub struct StreamOptions {
     pub omit_peers: bool,
 }
 
-/// The framed messages of one stream, in order, cut anywhere. The first one that is no keep-alive is a full map.
+/// The framed messages of one stream, in order and split into arbitrary chunks. The first message other than a
+/// keep-alive is a full map.
 pub type MapStream = std::pin::Pin<Box<dyn futures::Stream<Item = Bytes> + Send>>;
 
 impl Hub {
-    /// Starts to follow the cluster's changes. Must be called inside of a runtime.
+    /// Starts following the cluster's changes. Must be called from within a runtime.
     pub fn start(environment: Environment) -> Self {
         Self::start_with(environment, stream::KEEP_ALIVE)
     }
@@ -162,7 +163,7 @@ impl Hub {
         if *before == settings {
             return;
         }
-        // Only full maps have the domain and the switch for logging.
+        // The domain and the logging flag are sent only in full maps.
         let needs_full_map = (&before.domain, before.logtail) != (&settings.domain, settings.logtail);
         add_to_all(
             &self.inner,
@@ -201,11 +202,14 @@ impl Hub {
         Self { inner, _tasks: Arc::new(tasks) }
     }
 
-    /// Opens a stream for a node: stores what came with the request, opens a session, and starts with a full map made
-    /// at or after the index of both. In a reconnect storm the map may come later, after keep-alives if the client
-    /// wants them. The session ends with the stream (dropping it is enough), after the offline grace. `activity` counts
-    /// what comes from the client, and `host` is what it calls this server: a request to that name comes on the same
-    /// connection.
+    /// Opens a map stream for a node.
+    ///
+    /// Stores the data from the request, opens a session, and starts the stream with a full map that reflects both.
+    /// During a reconnect storm the map may be delayed, preceded by keep-alives if the client requested them. Once the
+    /// stream ends or is dropped, the session closes after the offline grace period.
+    ///
+    /// `activity` tracks data received from the client. `host` is the name that the client uses for this server;
+    /// requests to that name arrive on the same connection.
     pub async fn open(
         &self,
         update: NodeUpdate,
@@ -218,8 +222,8 @@ impl Hub {
         Ok(stream::stream(self.inner.clone(), session, options, activity)?)
     }
 
-    /// Stores what a client reports beside its stream. Returns when it is applied. Dropping the future before the
-    /// command is written takes the update back.
+    /// Stores an update that a client sent outside its stream, and returns once it is applied. Dropping the future
+    /// before the command is written cancels the update.
     pub async fn update(&self, update: NodeUpdate) -> Result<(), WriteError> {
         let done = self.inner.reports.report(ClientReport::Update(update)).await;
         let counter = if done.is_ok() { &METERS.updates_ok } else { &METERS.updates_error };
@@ -227,23 +231,23 @@ impl Hub {
         done
     }
 
-    /// One framed full map, without a stream. `None`: there is no such node.
+    /// Returns a framed full map without opening a stream, or `None` if the node doesn't exist.
     pub fn snapshot(&self, node: NodeId, options: StreamOptions) -> Option<Bytes> {
         let (map, _) = self.inner.renderer.full_map(&self.inner.cluster.view(), node, options)?;
         Some(self.inner.renderer.frame(map, options.zstd).concat().into())
     }
 
-    /// How many streams are open.
+    /// Returns the number of open streams.
     pub fn streams(&self) -> usize {
         self.inner.registry.count()
     }
 
-    /// Ends all streams, spread over `over`; new ones are refused from now on.
+    /// Closes all streams gradually over the duration `over`, and rejects new ones.
     pub async fn drain(&self, over: Duration) {
         self.inner.registry.close();
         let streams = self.inner.registry.all();
         let interval = over / u32::try_from(streams.len().max(1)).unwrap_or(u32::MAX);
-        // By the clock: on a busy machine, as many sleeps would add up to more.
+        // Use absolute deadlines, because consecutive sleeps would overshoot on a busy host.
         let mut next = tokio::time::Instant::now();
         for (stream, _) in streams {
             self.inner.end(stream, StreamEnd::Stopping);
@@ -255,7 +259,7 @@ impl Hub {
     }
 }
 
-/// Adds a change to all mailboxes when something of the environment changed.
+/// Adds a change to every mailbox whenever `environment` changes.
 async fn follow<T>(inner: Arc<Inner>, mut environment: watch::Receiver<T>, add: fn(&mut PendingChanges)) {
     while environment.changed().await.is_ok() {
         add_to_all(&inner, add);
@@ -270,7 +274,8 @@ fn add_to_all(inner: &Inner, add: fn(&mut PendingChanges)) {
     inner.updates.request_round();
 }
 
-/// Without a quorum this replica does not know the newest state: its clients have to connect to another one.
+/// Closes all streams when quorum is lost. This replica's state may then be stale, so clients must reconnect to
+/// another.
 async fn end_without_quorum(inner: Arc<Inner>) {
     let mut quorum = inner.quorum.clone();
     while quorum.wait_for(|has_quorum| !has_quorum).await.is_ok() {
@@ -285,7 +290,7 @@ async fn end_without_quorum(inner: Arc<Inner>) {
     }
 }
 
-/// Locks a mutex whose data is consistent even if a holder panicked: each change of it is complete.
+/// Locks a mutex, ignoring poisoning. Only for data that stays consistent even if a holder panics.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

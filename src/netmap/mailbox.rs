@@ -1,7 +1,7 @@
-//! What one stream still has to tell its client: what changed, not messages.
+//! Tracks the changes that a stream has yet to send.
 //!
-//! However long a client does not read, its mailbox has one entry for each node, and the client gets the newest state
-//! when it reads again.
+//! A mailbox records which things changed instead of queuing messages. It holds at most one entry per node no matter
+//! how long a client stalls, and the client gets the latest state when it resumes reading.
 
 use super::lock;
 use super::meters::METERS;
@@ -12,37 +12,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-/// Entries for deleted nodes stay until the client is told, and ids are never used again. Beyond this many entries more
-/// than there are nodes, it takes less to send everything.
+/// Entries for deleted nodes remain until they are sent, and IDs are never reused. Once the entries outnumber the nodes
+/// by this many, a full map is cheaper.
 const ENTRIES_BEYOND_NODES: usize = 1024;
 
-/// What changed since the last message.
+/// The changes since the last message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct PendingChanges {
-    /// Nodes that changed, the client's own included. A node that was added or removed differs in its record.
+    /// The changed nodes, including the client's own. Adding or removing a node counts as a change to its record.
     pub nodes: BTreeMap<NodeId, NodeChange>,
     pub users: BTreeSet<UserId>,
-    /// Another policy is in force.
+    /// The policy was replaced.
     pub policy: bool,
-    /// The policy is the same, and its rules may read differently for this client: addresses in them changed, or the
-    /// client is in another class.
+    /// The policy is unchanged, but its rules may expand differently for this client, because addresses in them changed
+    /// or the client moved to another class.
     pub rules: bool,
     pub dns: bool,
     pub derp_map: bool,
-    /// Replicas were added or removed, or changed.
+    /// Replicas were added, removed or changed.
     pub replicas: bool,
-    /// It is not known what changed: the full map has to be sent.
+    /// The changes are unknown, so a full map must be sent.
     pub everything: bool,
 }
 
 /// Why a stream ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StreamEnd {
-    /// A newer stream of the same node has its first message.
+    /// A newer stream for the same node is sending its first message.
     Replaced,
-    /// The node was deleted, or has another key.
+    /// The node was deleted or its key changed.
     NodeGone,
-    /// This replica lost its quorum, or stops.
+    /// This replica lost quorum or is shutting down.
     Stopping,
 }
 
@@ -51,18 +51,18 @@ impl PendingChanges {
         *self == Self::default()
     }
 
-    /// Adds a change of one node.
+    /// Adds a change to one node.
     pub fn add_node(&mut self, node: NodeId, change: NodeChange) {
         let known = self.nodes.entry(node).or_default();
         *known = union(*known, change);
     }
 }
 
-/// A change that only the complete node tells.
+/// A change that requires sending the complete node.
 pub(super) const RECORD: NodeChange =
     NodeChange { record: true, online: false, endpoints: false, home_derp: false, disco_key: false, key: false };
 
-/// How a node differs after both changes.
+/// Merges two changes to a node.
 pub(super) fn union(a: NodeChange, b: NodeChange) -> NodeChange {
     NodeChange {
         online: a.online | b.online,
@@ -74,8 +74,8 @@ pub(super) fn union(a: NodeChange, b: NodeChange) -> NodeChange {
     }
 }
 
-/// The mailbox of one stream. Changes are added from anywhere; only the stream takes them, after the
-/// [`UpdateScheduler`] has woken it.
+/// The mailbox of one stream. Any task may add changes, but only the stream takes them, after the [`UpdateScheduler`]
+/// wakes it.
 #[derive(Debug)]
 pub(super) struct Mailbox {
     content: Mutex<Content>,
@@ -89,22 +89,22 @@ struct Content {
     /// Whether the stream may take the changes.
     is_woken: bool,
     end: Option<StreamEnd>,
-    /// A URL that the client has to ask for, as an answer to a ping.
+    /// The URL that the client must request in response to a ping.
     ping: Option<String>,
     /// The log index of the last full map.
     full_map_index: u64,
-    /// Of the oldest change.
+    /// The timer of the oldest pending change.
     timer: Option<Arc<PropagationTimer>>,
 }
 
 impl Mailbox {
-    /// An empty one.
+    /// Creates an empty mailbox.
     pub fn new(updates: Arc<UpdateScheduler>) -> Self {
         Self { content: Mutex::default(), changed: Notify::new(), updates }
     }
 
-    /// Adds changes of the log up to `index`, unless the last full map had them. `add` is called with the index of that
-    /// map.
+    /// Adds changes from the log up to `index`, unless the last full map already covered them. `add` receives that
+    /// map's index.
     pub fn add_from_log(
         self: &Arc<Self>,
         index: u64,
@@ -119,8 +119,8 @@ impl Mailbox {
         }
     }
 
-    /// Adds changes. The stream is woken for them in the next round. `nodes` is how many nodes there are, which bounds
-    /// the mailbox.
+    /// Adds changes and schedules the stream for the next round. `nodes` is the size of the tailnet, which bounds the
+    /// mailbox.
     pub fn add(self: &Arc<Self>, nodes: usize, add: impl FnOnce(&mut PendingChanges)) {
         self.add_to(lock(&self.content), None, nodes, add);
     }
@@ -138,7 +138,7 @@ impl Mailbox {
             add(changes);
         }
         if changes.everything || changes.nodes.len() > nodes + ENTRIES_BEYOND_NODES {
-            // The full map has all other changes.
+            // The full map covers all other changes.
             *changes = PendingChanges { everything: true, ..PendingChanges::default() };
         }
         let is_empty = changes.is_empty();
@@ -150,18 +150,18 @@ impl Mailbox {
             METERS.marked.increment(1);
             METERS.coalesced.increment(u64::from(!was_empty));
         }
-        // A stream that is going to be woken finds everything that was added until then.
+        // A stream that is already scheduled will pick up everything added before it wakes.
         if was_empty && !is_empty {
             self.updates.add(self.clone());
         }
     }
 
-    /// Returns the lowest id of the nodes that changed.
+    /// Returns the lowest ID among the changed nodes.
     pub fn first_changed_node(&self) -> Option<NodeId> {
         lock(&self.content).changes.nodes.keys().next().copied()
     }
 
-    /// Wakes the stream, if there are changes for it.
+    /// Wakes the stream if it has pending changes.
     pub fn wake(&self) {
         let mut content = lock(&self.content);
         content.is_woken = !content.changes.is_empty();
@@ -176,24 +176,24 @@ impl Mailbox {
         lock(&self.content).is_woken
     }
 
-    /// Ends the stream; the first reason counts.
+    /// Ends the stream. Only the first reason is kept.
     pub fn end(&self, why: StreamEnd) {
         lock(&self.content).end.get_or_insert(why);
         self.changed.notify_one();
     }
 
-    /// Why the stream was ended, if it was.
+    /// Returns why the stream was ended, if it was.
     pub fn ended(&self) -> Option<StreamEnd> {
         lock(&self.content).end
     }
 
-    /// Pings the client: it has to ask for `url`. A client that does not read gets only the last ping.
+    /// Queues a ping that asks the client to request `url`, replacing any unsent ping.
     pub fn ping(&self, url: String) {
         lock(&self.content).ping = Some(url);
         self.changed.notify_one();
     }
 
-    /// The ping that is to be sent.
+    /// Takes the pending ping, if any.
     pub fn take_ping(&self) -> Option<String> {
         lock(&self.content).ping.take()
     }
@@ -221,18 +221,18 @@ impl Mailbox {
         }
     }
 
-    /// A full map was made from a view at `index`, which was read after the last [`Mailbox::take`]. Older changes that
-    /// are added later are ignored.
+    /// Records that a full map was rendered from a view at `index`, read after the last [`Mailbox::take`]. Older
+    /// changes that arrive later are ignored.
     pub fn full_map_made(&self, index: u64) {
         lock(&self.content).full_map_index = index;
     }
 
-    /// Takes all changes. A view that is read afterwards has them.
+    /// Takes all pending changes. Any view read afterward includes them.
     pub fn take(&self) -> PendingChanges {
         self.take_with_timer().0
     }
 
-    /// As [`Mailbox::take`], with the timer of the oldest change.
+    /// Takes the changes like [`Mailbox::take`], and also returns the timer of the oldest one.
     pub fn take_with_timer(&self) -> (PendingChanges, Option<Arc<PropagationTimer>>) {
         let mut content = lock(&self.content);
         content.is_woken = false;

@@ -1,12 +1,12 @@
-//! Metrics of map streams. Those whose names start with `headscale_` are Headscale's, so that dashboards for it work
-//! here, too.
+//! Metrics for map streams. Those prefixed with `headscale_` match Headscale's, so that its dashboards keep working.
 
 use super::mailbox::StreamEnd;
 use metrics::{Counter, Gauge, Histogram, counter, describe_counter, describe_gauge, describe_histogram};
 use metrics::{gauge, histogram};
 use std::sync::LazyLock;
 
-/// Looked up once. Must not be used before the metrics recorder is installed, or nothing is counted.
+/// The metric handles, resolved once. If they are used before the metrics recorder is installed, nothing is ever
+/// recorded.
 pub(super) static METERS: LazyLock<StreamMeters> = LazyLock::new(StreamMeters::new);
 
 pub(super) struct StreamMeters {
@@ -61,7 +61,7 @@ impl StreamMeters {
         }
     }
 
-    /// A stream has ended. `None`: its client ended it.
+    /// Records the end of a stream. `why` is `None` if the client closed it.
     pub fn ended(&self, why: Option<StreamEnd>) {
         let reason = match why {
             None => "client_gone",

@@ -1,8 +1,8 @@
 //! Pings clients through their streams.
 //!
-//! An open stream says little about its client: the machine may hang, or may have lost its network. So the client is
-//! sent a URL (`PingRequest`; docs/contributing/protocol.md, "Pings"), which it asks for on the Noise connection of its stream, if
-//! it can.
+//! An open stream doesn't prove that its client is alive: the host may have hung or lost its network. The server
+//! therefore sends a URL (`PingRequest`; docs/contributing/protocol.md, "Pings"), which the client requests, over the
+//! stream's Noise connection if possible.
 
 use super::{Hub, frame, lock};
 use bytes::Bytes;
@@ -15,20 +15,20 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// The host in the URL for a client that did not name one. Go's client then opens another connection, and may reach
-/// another replica.
+/// The URL's host if the client didn't send one. The Go client then opens a new connection, which may reach another
+/// replica.
 const ANY_HOST: &str = "unused";
 
 /// The outcome of a ping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PingOutcome {
-    /// Of the stream through which the client was pinged.
+    /// The session of the stream that carried the ping.
     pub session: SessionId,
-    /// How long the answer took; `None`: there was none in time.
+    /// The response time, or `None` if the ping timed out.
     pub took: Option<Duration>,
 }
 
-/// Pings without an answer, by random names, which only the pinged client knows.
+/// Outstanding pings, keyed by a random name that is sent only to the pinged client.
 #[derive(Debug, Default)]
 pub(super) struct PendingPings {
     waiting: Mutex<HashMap<String, PendingPing>>,
@@ -36,12 +36,12 @@ pub(super) struct PendingPings {
 
 #[derive(Debug)]
 struct PendingPing {
-    /// The machine whose answer counts.
+    /// The only machine that may respond.
     machine: MachineKey,
     answer: oneshot::Sender<()>,
 }
 
-/// Removes a ping when nobody waits for its answer any more.
+/// Removes a ping once its caller stops waiting.
 struct PingGuard<'a> {
     pings: &'a PendingPings,
     name: String,
@@ -71,8 +71,8 @@ impl PendingPings {
 }
 
 impl Hub {
-    /// Pings a node's client, and waits for the answer. `None`: this replica has no stream of the node, or no longer
-    /// the one through which it was pinged.
+    /// Pings a node's client and waits for the response. Returns `None` if the node has no stream on this replica, or
+    /// if the pinged stream has since ended.
     pub async fn ping(&self, node: NodeId, time_limit: Duration) -> Option<PingOutcome> {
         let machine = self.inner.cluster.view().node(node)?.machine_key;
         let newest = self.inner.registry.newest(node)?;
@@ -86,13 +86,13 @@ impl Hub {
         is_open.then_some(PingOutcome { session: newest.session, took })
     }
 
-    /// A machine asked for the URL of a ping. `false`: there is no such ping, or it was for another machine.
+    /// Handles a request for a ping's URL. Returns false if the ping is unknown or was sent to another machine.
     pub fn answered(&self, name: &str, machine: &MachineKey) -> bool {
         self.inner.pings.answered(name, machine)
     }
 }
 
-/// The message with a ping. It is a keep-alive, too, in which clients look at nothing else.
+/// Builds a ping message. It is also marked as a keep-alive, so clients ignore all other fields.
 pub(super) fn message(url: &str, zstd: bool) -> Bytes {
     #[derive(Serialize)]
     #[serde(rename_all = "PascalCase")]
@@ -100,7 +100,7 @@ pub(super) fn message(url: &str, zstd: bool) -> Bytes {
         keep_alive: bool,
         ping_request: PingRequest<'a>,
     }
-    /// `tailcfg.PingRequest`. Tailscale's Rust client needs all three fields, though it never answers.
+    /// `tailcfg.PingRequest`. Tailscale's Rust client requires all three fields, although it never responds.
     #[derive(Serialize)]
     struct PingRequest<'a> {
         #[serde(rename = "URL")]

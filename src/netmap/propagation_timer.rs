@@ -1,26 +1,26 @@
-//! Measures how long a change takes to reach the last stream that it concerns.
+//! Measures how long a change takes to reach the last affected stream.
 
 use super::meters::METERS;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// Runs from when a change was applied. Each stream that has to send the change holds the timer until it has; the time
-/// is recorded when the last one drops it. Streams that end before do not count.
+/// A timer that starts when a change is applied. Each affected stream holds it until it has sent the change, and the
+/// duration is recorded when the last one drops it. Streams that end without sending are ignored.
 #[derive(Debug)]
 pub(super) struct PropagationTimer {
     started: Instant,
-    /// When the latest stream sent the change, in microseconds since the start; 0: none did.
+    /// When the change was last sent, in microseconds since the start, or 0 if no stream has sent it.
     latest: AtomicU64,
 }
 
 impl PropagationTimer {
-    /// For a change that was applied now.
+    /// Starts a timer for a change that was just applied.
     pub fn start() -> Arc<Self> {
         Arc::new(Self { started: Instant::now(), latest: AtomicU64::new(0) })
     }
 
-    /// A stream has sent the change.
+    /// Records that a stream sent the change.
     pub fn sent(&self) {
         let micros = u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX);
         self.latest.fetch_max(micros.max(1), Ordering::Relaxed);

@@ -1,10 +1,8 @@
-//! Detects reconnect storms: the clients of a replica that ended, or all clients after an outage, connect at about the
-//! same time.
+//! Detects reconnect storms, in which many clients connect at once after a replica exits or an outage ends.
 //!
-//! In a storm each client that connects is a change for all the others. To send thousands of streams a few clients at a
-//! time costs more than everything else that is done for them, so [`FullMapLimiter`](super::full_map_limiter) delays
-//! full maps until the clients have connected, and [`UpdateScheduler`](super::update_scheduler) sends changes less
-//! often.
+//! Every client that connects is a change for all the others. Sending those changes to thousands of streams a few at a
+//! time would dominate the cost of a storm, so [`FullMapLimiter`](super::full_map_limiter) delays full maps until the
+//! clients have connected, and [`UpdateScheduler`](super::update_scheduler) sends changes less often.
 
 use super::lock;
 use super::meters::METERS;
@@ -13,37 +11,37 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// So many clients that connect within [`WINDOW`] are a storm; one or two that come back are none.
+/// The number of connections within [`WINDOW`] that starts a storm. One or two reconnecting clients must not trigger
+/// it.
 pub(super) const CLIENTS: usize = 16;
 pub(super) const WINDOW: Duration = Duration::from_millis(500);
-/// All clients of a storm have connected when none did for so long.
+/// A storm's clients are assumed to have all connected after this long without a new connection.
 pub(super) const GAP: Duration = Duration::from_millis(200);
 
-/// Shared by all streams of a replica.
+/// Tracks the connections of all streams on a replica.
 #[derive(Debug)]
 pub(super) struct StormDetector {
     connects: Mutex<Connects>,
-    /// Clients that have a session, and no full map yet.
+    /// The number of clients that have a session but no full map yet.
     waiting: AtomicUsize,
 }
 
-/// When clients connected lately.
+/// The times of recent connections.
 #[derive(Debug)]
 struct Connects {
-    /// Clients of a storm are still connecting.
+    /// True while a storm's clients are still connecting.
     is_storm: bool,
     last: Instant,
-    /// A ring of the latest times; the oldest is at `next`.
+    /// A ring buffer whose oldest entry is at `next`.
     times: [Instant; CLIENTS],
     next: usize,
 }
 
-/// A client that waits for its full map.
+/// A client that is waiting for its full map.
 #[derive(Debug)]
 pub(super) struct WaitingClient<'a>(&'a StormDetector);
 
 impl Default for StormDetector {
-    /// No client has connected yet.
     fn default() -> Self {
         let long_ago = Instant::now() - 2 * WINDOW;
         let connects = Connects { is_storm: false, last: long_ago, times: [long_ago; CLIENTS], next: 0 };
@@ -52,35 +50,35 @@ impl Default for StormDetector {
 }
 
 impl StormDetector {
-    /// A client connects now.
+    /// Records a new connection.
     pub fn connected(&self) {
         lock(&self.connects).add(Instant::now());
     }
 
-    /// A client waits for its full map until this is dropped.
+    /// Counts a client as waiting for its full map until the guard is dropped.
     pub fn wait(&self) -> WaitingClient<'_> {
         self.waiting.fetch_add(1, Ordering::Relaxed);
         METERS.maps_waiting.increment(1);
         WaitingClient(self)
     }
 
-    /// Whether there is a storm: from its first clients until all of them have their full maps, or are sent them.
+    /// Returns true during a storm, which lasts until no client is left waiting for its full map.
     pub fn is_storm(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > 0 || self.connecting_until().is_some()
     }
 
-    /// While clients of a storm are connecting: when that is over if no other one does.
+    /// Returns when the storm's connection phase will end if no other client connects, or `None` outside that phase.
     pub fn connecting_until(&self) -> Option<Instant> {
         lock(&self.connects).end(Instant::now())
     }
 
-    /// How many clients connected within the last [`WINDOW`]; [`CLIENTS`] stands for as many or more.
+    /// Returns the number of connections within the last [`WINDOW`], capped at [`CLIENTS`].
     pub fn recent_connects(&self) -> usize {
         let now = Instant::now();
         lock(&self.connects).times.iter().filter(|time| now.saturating_duration_since(**time) < WINDOW).count()
     }
 
-    /// Begins a storm whose clients go on to connect for so long.
+    /// Simulates a storm whose clients keep connecting for the given duration.
     #[cfg(test)]
     pub fn simulate(&self, lasting: Duration) {
         let mut connects = lock(&self.connects);
@@ -98,7 +96,7 @@ impl Drop for WaitingClient<'_> {
 
 impl Connects {
     fn add(&mut self, now: Instant) {
-        // A storm whose clients connect more slowly by now is still one.
+        // A storm continues even if its connection rate drops.
         self.is_storm &= now.saturating_duration_since(self.last) < GAP;
         self.times[self.next] = now;
         self.next = (self.next + 1) % CLIENTS;
@@ -117,7 +115,7 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
-    /// So many clients connected, so far apart, the last one now.
+    /// Simulates `clients` connections at intervals of `apart`, the last of them now.
     fn after(clients: usize, apart: Duration) -> (Connects, Instant) {
         let mut connects = StormDetector::default().connects.into_inner().unwrap();
         let mut now = Instant::now();
@@ -133,7 +131,7 @@ mod tests {
         let (mut connects, now) = after(CLIENTS, MS);
         assert_eq!(connects.end(now), Some(now + GAP));
         assert_eq!(connects.end(now + GAP), None);
-        // A client that comes later does not begin another storm by itself.
+        // A single late client doesn't start a new storm.
         connects.add(now + 10 * GAP);
         assert_eq!(connects.end(now + 10 * GAP), None);
     }

@@ -1,4 +1,4 @@
-//! The streams that this replica has, and their sessions.
+//! Tracks this replica's streams and their sessions.
 
 use super::lock;
 use super::mailbox::{Mailbox, StreamEnd};
@@ -11,8 +11,8 @@ use quorumscale_tailcfg::{CapVer, NodeKey};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
-/// All streams, by node. A stream is registered before its session is proposed, so that it misses no change that is
-/// applied afterwards.
+/// All streams, by node. A stream is registered before its session is proposed, so that it can't miss a change applied
+/// afterward.
 pub(super) struct StreamRegistry {
     cluster: Cluster,
     updates: Arc<UpdateScheduler>,
@@ -23,59 +23,59 @@ pub(super) struct StreamRegistry {
 struct Table {
     nodes: HashMap<NodeId, NodeStreams>,
     streams: usize,
-    /// Numbers streams and sessions alike; counts from 1.
+    /// The last number assigned to a stream or session. Numbers start at 1.
     last_number: u64,
-    /// No streams are registered any more.
+    /// True once new streams are rejected.
     is_closed: bool,
 }
 
-/// One node's streams. There is an entry while the node has one, or a session that is still to be closed.
+/// One node's streams. The entry exists while the node has a stream or a session waiting to be closed.
 struct NodeStreams {
     streams: Vec<StreamEntry>,
-    /// The latest session that is open in state: older ones may be closed.
+    /// The latest session that is open in the state. Older ones are safe to close.
     latest_open: u64,
-    /// Sends it to those who close sessions; `None`: there are none.
+    /// Notifies the tasks that close sessions. `None` if there are no such tasks.
     latest_open_sender: Option<watch::Sender<u64>>,
-    /// Sessions that are still to be closed, of streams that have ended.
+    /// The number of sessions whose streams have ended and that are waiting to be closed.
     closing: usize,
 }
 
 struct StreamEntry {
     stream: StreamId,
-    /// The stream's current session: another one after the cluster closed the first.
+    /// The stream's current session, which is replaced if the cluster closes it.
     session: SessionId,
-    /// Whether the session was seen open in state.
+    /// Whether the session has been observed open in the state.
     is_open: bool,
     mailbox: Arc<Mailbox>,
     node_key: NodeKey,
     cap_ver: CapVer,
-    /// What the client calls this server.
+    /// The host name that the client uses for this server.
     host: Option<Arc<str>>,
 }
 
-/// What it takes to ping a client.
+/// The details needed to ping a client.
 pub(super) struct NewestStream {
     pub session: SessionId,
     pub mailbox: Arc<Mailbox>,
-    /// As in [`Hub::open`](super::Hub::open).
+    /// See [`Hub::open`](super::Hub::open).
     pub host: Option<Arc<str>>,
 }
 
-/// One stream on this replica. A newer stream has a larger number.
+/// Identifies a stream on this replica. Newer streams have larger numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct StreamId {
     pub node: NodeId,
     number: u64,
 }
 
-/// A session that is to be closed, since its stream has ended.
+/// A session that must be closed because its stream has ended.
 pub(super) struct ClosingSession {
     pub session: SessionId,
-    /// The latest session of its node that is open on this replica.
+    /// The node's latest open session on this replica.
     pub latest_open: watch::Receiver<u64>,
 }
 
-/// A stream that was registered just now.
+/// A newly registered stream.
 pub(super) struct RegisteredStream {
     pub stream: StreamId,
     pub session: SessionId,
@@ -83,12 +83,12 @@ pub(super) struct RegisteredStream {
 }
 
 impl StreamRegistry {
-    /// There are no streams yet.
+    /// Creates an empty registry.
     pub fn new(cluster: Cluster, updates: Arc<UpdateScheduler>) -> Self {
         Self { cluster, updates, table: Mutex::default() }
     }
 
-    /// Registers a new stream of a node, with a session that is yet to be opened.
+    /// Registers a new stream for a node. Its session is not open yet.
     pub fn register(&self, update: &NodeUpdate, host: Option<&str>) -> Result<RegisteredStream, Unavailable> {
         let mut table = lock(&self.table);
         if table.is_closed {
@@ -112,7 +112,7 @@ impl StreamRegistry {
         Ok(RegisteredStream { stream, session, mailbox })
     }
 
-    /// A session is open in state. `false`: its stream has ended.
+    /// Records that a session is open in the state. Returns false if its stream has ended.
     pub fn session_opened(&self, session: SessionId) -> bool {
         let mut table = lock(&self.table);
         let Some(node) = table.nodes.get_mut(&session.node) else { return false };
@@ -126,7 +126,7 @@ impl StreamRegistry {
         entry.map(|entry| entry.is_open = true).is_some()
     }
 
-    /// Removes a stream that has ended. Its session is still to be closed. `None`: it was removed before.
+    /// Removes an ended stream and returns the session to close, or `None` if the stream was already removed.
     pub fn remove(&self, stream: StreamId) -> Option<ClosingSession> {
         let mut table = lock(&self.table);
         let StreamEntry { session, mailbox, .. } = self.take(&mut table, stream)?;
@@ -144,7 +144,7 @@ impl StreamRegistry {
         table.remove_if_unused(stream.node);
     }
 
-    /// A [`ClosingSession`] is closed.
+    /// Records that a [`ClosingSession`] has been closed.
     pub fn session_closed(&self, session: SessionId) {
         let mut table = lock(&self.table);
         if let Some(node) = table.nodes.get_mut(&session.node) {
@@ -165,8 +165,8 @@ impl StreamRegistry {
         Some(entry)
     }
 
-    /// The cluster closed a session. If its stream is still here, the stream gets a new session, which this report
-    /// opens.
+    /// Handles a session that the cluster closed. If its stream still exists, assigns it a new session and returns the
+    /// report that opens it.
     pub fn replace_session(&self, closed: SessionId) -> Option<(StreamId, SessionId, ClientReport)> {
         let mut table = lock(&self.table);
         let session = table.new_session(&self.cluster, closed.node);
@@ -187,14 +187,14 @@ impl StreamRegistry {
         Some((entry.stream, session, ClientReport::Open { session, update }))
     }
 
-    /// Whether there is a stream with this session.
+    /// Returns true if a stream has this session.
     pub fn has_session(&self, session: SessionId) -> bool {
         let table = lock(&self.table);
         table.nodes.get(&session.node).is_some_and(|node| node.streams.iter().any(|entry| entry.session == session))
     }
 
-    /// Sessions that were open, and are not in `view`. `view` is called when the sessions are known, so it is at least
-    /// as new as they are.
+    /// Returns the open sessions that are missing from `view`. `view` is called after the sessions are collected, so it
+    /// is at least as recent as they are.
     pub fn missing_in(&self, view: impl FnOnce() -> Arc<State>) -> Vec<SessionId> {
         let open = |node: &NodeStreams| {
             node.streams.iter().filter(|entry| entry.is_open).map(|entry| entry.session).collect::<Vec<_>>()
@@ -204,28 +204,28 @@ impl StreamRegistry {
         sessions.into_iter().filter(|session| !view.sessions_of(session.node).any(|open| open == *session)).collect()
     }
 
-    /// The streams of a node that are older than `stream`.
+    /// Returns the node's streams that are older than `stream`.
     pub fn older_than(&self, stream: StreamId) -> Vec<StreamId> {
         let mut streams = self.of(stream.node);
         streams.retain(|other| other.number < stream.number);
         streams
     }
 
-    /// The streams of a node.
+    /// Returns a node's streams.
     pub fn of(&self, node: NodeId) -> Vec<StreamId> {
         let table = lock(&self.table);
         let streams = table.nodes.get(&node).map(|node| node.streams.iter().map(|entry| entry.stream).collect());
         streams.unwrap_or_default()
     }
 
-    /// The newest stream of a node.
+    /// Returns a node's newest stream.
     pub fn newest(&self, node: NodeId) -> Option<NewestStream> {
         let table = lock(&self.table);
         let entry = table.nodes.get(&node)?.streams.last()?;
         Some(NewestStream { session: entry.session, mailbox: entry.mailbox.clone(), host: entry.host.clone() })
     }
 
-    /// Tells a stream to end. Its body ends when it is next asked for more.
+    /// Signals a stream to end. Its body finishes the next time it is polled.
     pub fn end(&self, stream: StreamId, why: StreamEnd) {
         let table = lock(&self.table);
         let streams = table.nodes.get(&stream.node).map(|node| &node.streams);
@@ -234,14 +234,14 @@ impl StreamRegistry {
         }
     }
 
-    /// All streams, with their mailboxes.
+    /// Returns all streams with their mailboxes.
     pub fn all(&self) -> Vec<(StreamId, Arc<Mailbox>)> {
         let table = lock(&self.table);
         let entries = table.nodes.values().flat_map(|node| &node.streams);
         entries.map(|entry| (entry.stream, entry.mailbox.clone())).collect()
     }
 
-    /// The streams of some nodes, with their mailboxes.
+    /// Returns the streams of the given nodes with their mailboxes.
     pub fn streams_of(&self, nodes: impl IntoIterator<Item = NodeId>) -> Vec<(StreamId, Arc<Mailbox>)> {
         let table = lock(&self.table);
         let nodes = nodes.into_iter().filter_map(|node| table.nodes.get(&node));
@@ -253,12 +253,12 @@ impl StreamRegistry {
         METERS.streams.set(table.streams as f64);
     }
 
-    /// How many streams there are.
+    /// Returns the number of streams.
     pub fn count(&self) -> usize {
         lock(&self.table).streams
     }
 
-    /// Registers no streams from now on.
+    /// Rejects all further registrations.
     pub fn close(&self) {
         lock(&self.table).is_closed = true;
     }

@@ -1,5 +1,5 @@
-//! Writes what clients report in few, large commands: a reconnect storm costs a few commands, and a single client does
-//! not wait.
+//! Batches client reports into commands, so that a reconnect storm takes only a few commands while a lone client sees
+//! no delay.
 
 use super::meters::METERS;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
@@ -8,8 +8,8 @@ use quorumscale_util::batcher::{BatchLimits, Batcher};
 use std::time::Duration;
 use tokio::runtime::Handle;
 
-/// One command is in flight at a time, so reports are applied in order. A command costs three replicas more than the
-/// reports in it, so the next of several waits for more reports.
+/// Only one command is in flight at a time, so reports are applied in order. Replicating a command costs more than the
+/// reports in it, so under load the next command waits for more reports.
 const COMMANDS: BatchLimits = BatchLimits {
     in_flight: 1,
     items: 1024,
@@ -17,24 +17,24 @@ const COMMANDS: BatchLimits = BatchLimits {
     max_delay: Duration::from_millis(10),
 };
 
-/// Takes reports.
+/// Queues client reports and writes them in batches.
 pub(super) struct ReportBatcher {
     cluster: Cluster,
     handle: Handle,
     batcher: Batcher<WaitingReport, Result<(), WriteError>>,
 }
 
-/// A report that is in no command yet, in the metrics, too.
+/// A report that is not part of a command yet. The metrics count it as waiting.
 struct WaitingReport(Option<ClientReport>);
 
 impl ReportBatcher {
-    /// Must be called inside of a runtime, on which the commands are written.
+    /// Creates a batcher. Must be called from within a runtime, which then writes the commands.
     pub fn new(cluster: Cluster) -> Self {
         Self { cluster, handle: Handle::current(), batcher: Batcher::new(COMMANDS) }
     }
 
-    /// Returns when the report is applied here. Reports are applied in the order in which this was called. One whose
-    /// caller is gone before its command is written is dropped, so nothing is applied late.
+    /// Submits a report and returns once this replica has applied it. Reports are applied in call order. If the caller
+    /// is canceled before the command is written, the report is dropped, so it can't be applied late.
     pub async fn report(&self, report: ClientReport) -> Result<(), WriteError> {
         let bytes = size(&report);
         let cluster = self.cluster.clone();
@@ -66,7 +66,7 @@ async fn write(cluster: Cluster, reports: Vec<WaitingReport>) -> Vec<Result<(), 
             results.into_iter().map(|result| result.map_err(WriteError::from)).collect()
         }
         Ok(done) => {
-            // Only a replica of another release could answer so: nobody knows what it did.
+            // Only a replica running another release could return this, and the effect is unknown.
             tracing::error!(?done, expected = count, "reports were answered with something else");
             vec![Err(Unavailable::Timeout(0).into()); count]
         }
@@ -74,14 +74,14 @@ async fn write(cluster: Cluster, reports: Vec<WaitingReport>) -> Vec<Result<(), 
     }
 }
 
-/// A report's size in the log, roughly, and rather too much: at most some 300 KiB.
+/// Returns an upper estimate of a report's size in the log, which is at most about 300 KiB.
 fn size(report: &ClientReport) -> usize {
     const REST: usize = 512;
     let (ClientReport::Open { update, .. } | ClientReport::Update(update)) = report else { return REST };
     let endpoints = update.endpoints.as_ref().map_or(0, |endpoints| endpoints.len() * 80);
     let hostinfo = update.hostinfo.as_ref().map_or(0, |h| {
         let texts = h.json.len() + h.net_info.as_ref().map_or(0, String::len) + h.hostname.len();
-        // Most fields are there twice, and quotes in JSON in JSON are escaped.
+        // Most fields appear twice, and quotes in nested JSON are escaped.
         2 * texts + (h.routable_ips.len() + h.request_tags.len()) * 80
     });
     REST + endpoints + hostinfo

@@ -1,5 +1,5 @@
-//! The life of a session: opened before its stream's first message, opened again if the cluster closed it by mistake,
-//! closed some time after its stream.
+//! Manages the session lifecycle. A session is opened before its stream's first message, reopened if the cluster closes
+//! it by mistake, and closed some time after the stream ends.
 
 use super::Inner;
 use super::mailbox::{Mailbox, StreamEnd};
@@ -9,12 +9,12 @@ use quorumscale_state::{ClientReport, NodeUpdate, Refused, SessionId};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long to wait before a report that failed is sent again: at first, and at most.
+/// The initial and maximum delays before retrying a failed report.
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(100);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// How long a request waits until this replica, which has just started, has announced itself to the cluster: before
-/// that its sessions would be refused as those of its earlier run.
+/// How long a request waits for a newly started replica to announce itself to the cluster. Until then, its sessions
+/// would be rejected as belonging to its previous run.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A registered stream with an open session. Dropping it ends both.
@@ -25,13 +25,13 @@ pub(super) struct StreamSession {
 }
 
 impl StreamSession {
-    /// Opens a session and stores what came with the request, in one command.
+    /// Opens a session and stores the request's data in a single command.
     pub async fn open(inner: Arc<Inner>, update: NodeUpdate, host: Option<&str>) -> Result<Self, WriteError> {
         let announced = tokio::time::timeout(ANNOUNCE_TIMEOUT, inner.announced());
         announced.await.map_err(|_| Unavailable::Timeout(ANNOUNCE_TIMEOUT.as_secs()))?;
         let RegisteredStream { stream, session, mailbox } = inner.registry.register(&update, host)?;
         inner.bodies.send_modify(|bodies| *bodies += 1);
-        // From here on the session is closed whatever happens, also if the request is cancelled.
+        // From here on, the session is always closed, even if the request is canceled.
         let opened = Self { inner, stream, mailbox };
         let inner = &opened.inner;
         let has_quorum = *inner.quorum.borrow();
@@ -48,7 +48,7 @@ impl StreamSession {
         Ok(opened)
     }
 
-    /// The stream's first message is being sent: older streams of its node end.
+    /// Ends the node's older streams. Called when this stream sends its first message.
     pub fn replace_older(&self) {
         for older in self.inner.registry.older_than(self.stream) {
             self.inner.end(older, StreamEnd::Replaced);
@@ -64,14 +64,14 @@ impl Drop for StreamSession {
 }
 
 impl Inner {
-    /// Waits until the cluster knows this run of the replica.
+    /// Waits until the cluster has recorded this run of the replica.
     async fn announced(&self) {
         while !self.cluster.knows_this_run() {
             tokio::time::sleep(MIN_RETRY_DELAY).await;
         }
     }
 
-    /// Ends a stream. Its session is closed, too, even if the client never reads again.
+    /// Ends a stream and closes its session, even if the client never reads again.
     pub fn end(self: &Arc<Self>, stream: StreamId, why: StreamEnd) {
         self.registry.end(stream, why);
         self.remove(stream);
@@ -90,9 +90,9 @@ impl Inner {
         }
     }
 
-    /// Closes the session of a stream that has ended. If its node has a newer session here, that is done at once, and
-    /// nobody sees the node offline. Otherwise the client first has the offline grace to come back. The grace starts
-    /// again if there was no quorum meanwhile, since no client could come back then.
+    /// Closes the session of an ended stream. If the node has a newer session on this replica, the old one closes
+    /// immediately and the node never appears offline. Otherwise the client gets the offline grace period to reconnect.
+    /// The period restarts after a loss of quorum, during which no client could have reconnected.
     async fn close(self: Arc<Self>, ClosingSession { session, mut latest_open }: ClosingSession) {
         let mut quorum = self.quorum.clone();
         loop {
@@ -110,14 +110,13 @@ impl Inner {
         self.registry.session_closed(session);
     }
 
-    /// Opens a new session for a stream of this replica whose session the cluster closed: it took this replica for
-    /// dead.
+    /// Opens a new session for a live stream whose session the cluster closed because it considered this replica dead.
     pub async fn reopen(self: Arc<Self>, closed: SessionId) {
         let Some((stream, session, report)) = self.registry.replace_session(closed) else { return };
         tracing::info!(node = %session.node, "the cluster closed a session whose stream is here: opening another");
         match self.report_until_answered(|| report.clone(), || self.registry.has_session(session)).await {
             Some(Ok(())) if !self.registry.session_opened(session) => {
-                // The stream ended meanwhile, perhaps before the session was open.
+                // The stream ended in the meantime, possibly before the session opened.
                 self.report_until_answered(|| ClientReport::Close { session }, || true).await;
             }
             Some(Ok(())) | None => {}
@@ -128,7 +127,8 @@ impl Inner {
         }
     }
 
-    /// Sends a report until there is an answer. `None`: it is no longer wanted, or the replica stops.
+    /// Retries a report until it gets a result. Returns `None` if the report is no longer needed or the replica is
+    /// shutting down.
     async fn report_until_answered(
         &self,
         report: impl Fn() -> ClientReport,

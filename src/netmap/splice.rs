@@ -1,55 +1,52 @@
-//! Makes one zstd frame of parts that were compressed separately (RFC 8878).
+//! Splices separately compressed parts into a single zstd frame (RFC 8878).
 //!
-//! Most parts of a full map are in other maps, too. Each is compressed once, and its blocks are copied into every map
-//! that has it. A frame is a header and a sequence of blocks, and a block can be copied if it does not depend on the
-//! blocks before it. Blocks depend on each other by tables, which the first block of a part never reuses, and by the
-//! last three offsets of repetitions, which [`RESET`] sets to their initial values at the end of each part.
+//! Most parts of a full map also appear in other maps. Each part is compressed once, and its blocks are copied into
+//! every map that includes it. A frame is a header followed by blocks, and a block can be copied if it doesn't depend
+//! on earlier blocks. Two things can create such a dependency: entropy tables, which the first block of a part never
+//! reuses, and the three repeat offsets, which [`RESET`] restores to their initial values at the end of each part.
 //!
-//! A message could also have several frames, one after the other. But only a single frame tells a decoder the length of
-//! the whole message. With it, the Go client allocates its buffer once instead of a dozen times, which took half of its
-//! time at 1,000 peers.
+//! A message could instead consist of several frames, but only a single frame gives the decoder the total length. With
+//! that, the Go client allocates its buffer once instead of a dozen times, which took half of its time at 1,000 peers.
 
 use bytes::Bytes;
 
-/// Clients bound a decoder's memory; 512 KiB is small for all of them.
+/// Clients limit their decoder's memory. A 512 KiB window is well within every client's limit.
 pub const WINDOW_LOG: u32 = 19;
 
-/// Two blocks that decode to [`RESET_LENGTH`] spaces and leave the offsets 1, 4 and 8.
+/// Two blocks that decode to [`RESET_LENGTH`] spaces and leave the repeat offsets at 1, 4 and 8.
 ///
-/// The first one has 8 literal spaces and a repetition of 3 bytes at an offset of 8. The second one has, twice, a
-/// literal space and a repetition, at offsets of 4 and 1. All codes are in RLE mode, so the bit streams only have the
-/// bits of the offsets.
+/// The first has 8 literal spaces and a 3-byte match at offset 8. The second has two sequences of a literal space and a
+/// match, at offsets 4 and 1. All codes use RLE mode, so the bitstreams contain only the offset bits.
 const RESET: [u8; 22] = [
     0x44, 0, 0, 0x41, b' ', 1, 0x54, 8, 3, 0, 0b1011, //
     0x44, 0, 0, 0x11, b' ', 2, 0x54, 1, 2, 0, 0b1_11_00,
 ];
 const RESET_LENGTH: usize = 8 + 3 + 2 * (1 + 3);
 
-/// A block's header: whether it is the last one, its kind, its size (RFC 8878, 3.1.1.2).
+/// The size of a block header, which holds the last-block flag, the type and the size (RFC 8878, 3.1.1.2).
 const HEADER: usize = 3;
 const LAST: u8 = 1;
 const KIND: u8 = 0b110;
-/// One byte that is repeated as often as the size says.
+/// The RLE block type: a single byte, repeated to the block's size.
 const REPEATED: u8 = 0b010;
 
-/// JSON as compressed blocks, which can stand between others in a frame. They decode to the JSON and white space after
-/// it.
+/// Compressed JSON blocks that can be spliced into a frame. They decode to the JSON followed by whitespace.
 #[derive(Clone, Debug)]
 pub struct CompressedPart {
     pub blocks: Bytes,
-    /// The length of what it decodes to.
+    /// The decompressed length.
     pub length: usize,
 }
 
 impl CompressedPart {
-    /// One block with `text` uncompressed. It leaves the offsets as they are.
+    /// Creates a single uncompressed block, which leaves the repeat offsets unchanged.
     pub fn raw(text: &[u8]) -> Self {
         let mut block = last(text);
         block[0] &= !LAST;
         Self { blocks: block.into(), length: text.len() }
     }
 
-    /// From one frame without checksum and dictionary that decodes to `length` bytes.
+    /// Extracts the blocks from a frame that decodes to `length` bytes and has no checksum or dictionary.
     pub fn new(mut frame: Vec<u8>, length: usize) -> Self {
         let begin = header_length(&frame);
         let mut at = begin;
@@ -66,12 +63,12 @@ impl CompressedPart {
         assert_eq!(at, frame.len(), "a frame ends with its last block");
         frame.drain(..begin);
         frame.extend_from_slice(&RESET);
-        // The compressor reserved several times as much, for the worst case.
+        // Release the capacity that the compressor reserved for the worst case.
         Self { blocks: frame.into_boxed_slice().into(), length: length + RESET_LENGTH }
     }
 }
 
-/// The header of a frame that decodes to `length` bytes.
+/// Returns the header for a frame that decodes to `length` bytes.
 pub fn head(length: usize) -> [u8; 10] {
     let length = u32::try_from(length).expect("a map message is far smaller than 4 GiB");
     let mut head = [0x28, 0xb5, 0x2f, 0xfd, 0x80, ((WINDOW_LOG - 10) << 3) as u8, 0, 0, 0, 0];
@@ -79,13 +76,13 @@ pub fn head(length: usize) -> [u8; 10] {
     head
 }
 
-/// The last block of a frame, with `text` uncompressed.
+/// Returns a frame's final block, containing `text` uncompressed.
 pub fn last(text: &[u8]) -> Vec<u8> {
     let header = (text.len() as u32) << 3 | u32::from(LAST);
     [&header.to_le_bytes()[..HEADER], text].concat()
 }
 
-/// The length of a frame's header (RFC 8878, 3.1.1.1).
+/// Returns the length of a frame's header (RFC 8878, 3.1.1.1).
 fn header_length(frame: &[u8]) -> usize {
     const MAGIC_AND_FLAGS: usize = 5;
     let flags = frame[MAGIC_AND_FLAGS - 1];
@@ -104,7 +101,7 @@ mod tests {
     use super::*;
     use proptest::collection::vec;
 
-    /// One frame of these texts and a last one, and what it has to decode to.
+    /// Splices these texts and a final block into a frame. Returns the frame and its expected contents.
     fn spliced(texts: &[Vec<u8>]) -> (Vec<u8>, Vec<u8>) {
         let tail = b"]}";
         let parts: Vec<CompressedPart> =
@@ -127,7 +124,7 @@ mod tests {
 
     #[test]
     fn repeat_offsets_are_position_independent() {
-        // Each begins with repetitions at the offsets that a decoder has at the beginning of a frame.
+        // Each part begins with matches at the decoder's initial repeat offsets.
         let repeats = |step: usize| (0..400).map(|n| if n % 7 == 0 { (n / step) as u8 } else { b'a' }).collect();
         check(&[repeats(1), repeats(4), repeats(8), b"aaaaaaaaaaaaaaaa".to_vec(), b"abcdabcdabcdabcdabcd".to_vec()]);
     }

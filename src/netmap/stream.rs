@@ -1,4 +1,4 @@
-//! One stream: waits for its mailbox, renders the newest state, and frames it.
+//! Drives one map stream: waits on its mailbox, renders the latest state, and frames the result.
 
 use super::client_activity::ClientActivity;
 use super::full_map_limiter::{FullMapPermit, MapTransfer};
@@ -17,39 +17,39 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 
-/// Clients give a stream up after 120 s without a message.
+/// Clients abandon a stream after 120 s without a message.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(50);
-/// What is added to it at most, as a share: clients that connected at the same time get their keep-alives spread over 9
-/// s.
+/// The maximum jitter as a fraction of the interval. It spreads the keep-alives of clients that connected together over
+/// 9 s.
 const KEEP_ALIVE_JITTER: f64 = 0.18;
-/// Small parts of a message are joined up to this size, so that each does not become a frame of HTTP/2.
+/// Small chunks are coalesced up to this size, to avoid sending an HTTP/2 frame for each.
 const PART: usize = 64 * 1024;
 
-/// A stream between two messages. A message is only rendered when the client's connection asks for more, so a client
-/// that does not read costs its mailbox only.
+/// The state of a stream between messages. A message is rendered only when the connection polls for more, so a stalled
+/// client costs only its mailbox.
 struct Stream {
     inner: Arc<Inner>,
     session: StreamSession,
     options: StreamOptions,
     activity: ClientActivity,
-    /// `None`: the client has not had its full map yet.
+    /// `None` until the first full map is rendered.
     sent: Option<SentState>,
     /// Receives the permit for the full map, if the client has to wait for it.
     permit: Option<oneshot::Receiver<FullMapPermit>>,
-    /// Parts of the current message that are still to be sent.
+    /// The unsent chunks of the current message.
     parts: VecDeque<Bytes>,
-    /// Whether the full map is made, and nothing of it was sent yet.
+    /// True if the full map is rendered but none of it has been sent.
     is_first: bool,
     keep_alive_at: Instant,
     /// The full map that is being sent.
     transfer: Option<MapTransfer>,
-    /// Of the change that is being sent.
+    /// The timer of the change that is being sent.
     timer: Option<Arc<PropagationTimer>>,
     /// Whether the current message is the last one.
     is_last: bool,
 }
 
-/// The messages of a stream whose session is open.
+/// Returns the messages of a stream whose session is open.
 pub(super) fn stream(
     inner: Arc<Inner>,
     session: StreamSession,
@@ -71,7 +71,7 @@ pub(super) fn stream(
         timer: None,
         is_last: false,
     };
-    // A sparse map is small, and few of the clients that connect meanwhile are in it. It needs no permit.
+    // A sparse map needs no permit: it is small, and includes few of the clients that are still connecting.
     let is_sparse = stream.inner.renderer.is_sparse(&stream.inner.cluster.view(), stream.session.stream.node);
     let permit = if is_sparse { None } else { stream.inner.full_maps.try_acquire() };
     if !is_sparse && permit.is_none() {
@@ -94,8 +94,8 @@ impl Stream {
     fn wait_for_permit(&mut self) {
         let (inner, connected) = (self.inner.clone(), Instant::now());
         let (mut sender, permit) = oneshot::channel();
-        // In a task of its own: the connection may not ask this stream for more for a long time, and clients behind it
-        // in the queue would wait for that, too.
+        // Use a separate task, because the connection may not poll this stream for a long time, which would block the
+        // clients queued behind it.
         tokio::spawn(async move {
             let nodes = inner.cluster.view().node_count();
             let permit = tokio::select! {
@@ -106,15 +106,15 @@ impl Stream {
             let _ = sender.send(permit);
         });
         self.permit = Some(permit);
-        // The client gets a keep-alive at once, so that it knows that its request arrived.
+        // Send a keep-alive right away to confirm that the request arrived.
         self.keep_alive_at = connected;
-        // The map will have all changes until then.
+        // The full map will cover all changes until then.
         self.session.mailbox.add(0, |changes| changes.everything = true);
     }
 
-    /// Makes the client's full map. `false`: its node was deleted.
+    /// Renders the client's full map. Returns false if its node was deleted.
     fn make_full_map(&mut self, permit: Option<FullMapPermit>) -> bool {
-        // Changes that are added after this stay for the next message, unless the view has them.
+        // Changes added after this point are kept for the next message, unless the view already includes them.
         self.session.mailbox.take();
         let view = self.inner.cluster.view();
         let renderer = &self.inner.renderer;
@@ -127,12 +127,12 @@ impl Stream {
         true
     }
 
-    /// The next part of a message. `None`: the stream ends.
+    /// Returns the next chunk, or `None` when the stream ends.
     async fn next(&mut self) -> Option<Bytes> {
         if let Some(permit) = &mut self.permit {
             let permit = tokio::select! {
                 biased;
-                // A client without a map needs no last message.
+                // A client that has no map needs no final message.
                 _ = self.session.mailbox.wait_for_end() => return None,
                 permit = permit => permit.ok()?,
                 () = sleep_until(self.keep_alive_at), if self.options.keep_alive => return Some(self.keep_alive()),
@@ -150,7 +150,7 @@ impl Stream {
             return Some(part);
         }
         self.parts = VecDeque::new();
-        // The connection asks for more, so it has taken all of the last message.
+        // The connection is polling for more, so it has consumed the previous message.
         self.transfer.take().into_iter().for_each(MapTransfer::finish);
         self.timer.take().into_iter().for_each(|timer| timer.sent());
         if self.is_last {
@@ -172,7 +172,7 @@ impl Stream {
             if let Some(url) = self.session.mailbox.take_ping() {
                 return Some(ping::message(&url, self.options.zstd));
             }
-            // The changes first: the view that is read then has all of them.
+            // Take the changes before reading the view, so that the view includes all of them.
             let (changes, timer) = self.session.mailbox.take_with_timer();
             let view = self.inner.cluster.view();
             if changes.everything {
@@ -200,7 +200,7 @@ impl Stream {
         frame::keep_alive(self.options.zstd)
     }
 
-    /// A client whose node was deleted is told that its key is no longer valid, others nothing.
+    /// Returns a final message that expires the client's key if its node was deleted. Other clients get none.
     fn last_message(&mut self, why: StreamEnd) -> Option<Bytes> {
         self.is_last = true;
         if why != StreamEnd::NodeGone {
@@ -211,7 +211,7 @@ impl Stream {
         self.next_part()
     }
 
-    /// The next part of the current message; small ones are joined.
+    /// Returns the next chunk of the current message, coalescing small ones.
     fn next_part(&mut self) -> Option<Bytes> {
         let first = self.parts.pop_front()?;
         let fits = |length: usize, next: &Bytes| length + next.len() <= PART;

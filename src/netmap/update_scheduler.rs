@@ -1,4 +1,4 @@
-//! Decides when streams are sent what changed.
+//! Schedules when streams send their pending changes.
 
 use super::lock;
 use super::mailbox::Mailbox;
@@ -8,31 +8,31 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// In a reconnect storm, changes that are applied within this time go into the mailboxes together: to go through
-/// thousands of mailboxes for every few clients took more than everything else that is done for them.
+/// During a reconnect storm, changes applied within this window are distributed together. Visiting thousands of
+/// mailboxes for every few clients would otherwise dominate the cost of a storm.
 const COLLECT_TIME: Duration = Duration::from_millis(100);
 
-/// In a storm, the time between two rounds is so many times as long as the last round took, so that three quarters of
-/// the time are left for full maps; and it is at least and at most so long.
+/// During a storm, the pause between rounds is this multiple of the last round's duration, which leaves three quarters
+/// of the time for full maps. The pause is clamped to the bounds below.
 const PAUSE_FACTOR: u32 = 3;
 const MIN_PAUSE: Duration = Duration::from_millis(150);
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 
-/// Where there are so many streams that a round takes so long, a few clients that connect are treated as a storm, too:
-/// the more nodes there are, the longer their full maps take, and the more streams have to be told of them.
+/// Once a round takes this long, even a few connecting clients are treated as a storm. In a large tailnet, their full
+/// maps take longer and more streams have to be notified.
 const LONG_ROUND: Duration = Duration::from_millis(20);
 const FEW_CLIENTS: usize = 2;
 
-/// Streams that are woken at a time. Requests and health checks wait for these, and not for all streams of a round.
+/// The number of streams to wake before yielding, so that requests and health checks don't wait for a whole round.
 const STREAMS_PER_YIELD: usize = 64;
 
-/// Shared by all streams of a replica, which are sent changes in rounds.
+/// Wakes a replica's streams together, in rounds.
 ///
-/// In a round, streams are woken together. One change is added to thousands of mailboxes, one after the other. A stream
-/// that was woken at once would have to wait with a timer of its own for what is added next, and run twice for each
-/// message, which costs as much as the message. Streams that have the same to send also share its rendering.
+/// A change is added to thousands of mailboxes, one after another. If each stream woke immediately, it would need its
+/// own timer to wait for further changes and would run twice per message, which costs as much as the message itself.
+/// Rounds also let streams with the same changes share one rendering.
 ///
-/// A round begins as soon as there is something to send, except in a [reconnect storm](super::reconnect_storm).
+/// A round begins as soon as there is something to send, except during a [reconnect storm](super::reconnect_storm).
 #[derive(Debug)]
 pub(super) struct UpdateScheduler {
     storm: Arc<StormDetector>,
@@ -43,16 +43,15 @@ pub(super) struct UpdateScheduler {
     last_round: Mutex<Round>,
 }
 
-/// Times since the scheduler was started.
+/// The times of a round, relative to the scheduler's start.
 #[derive(Debug, Default)]
 struct Round {
     begun: Duration,
-    /// When the last stream so far had rendered its message.
+    /// When a stream most recently finished rendering.
     ended: Duration,
 }
 
 impl UpdateScheduler {
-    /// Nothing was sent yet.
     pub fn new(storm: Arc<StormDetector>) -> Self {
         Self {
             storm,
@@ -63,8 +62,7 @@ impl UpdateScheduler {
         }
     }
 
-    /// In a storm, waits until there may be more changes that can go into the mailboxes together. `false`: there is no
-    /// storm, and it did not wait.
+    /// During a storm, waits for more changes to distribute together. Returns false immediately if there is no storm.
     pub async fn collect(&self) -> bool {
         let is_storm = self.storm.is_storm();
         if is_storm {
@@ -73,22 +71,22 @@ impl UpdateScheduler {
         is_storm
     }
 
-    /// Returns whether a round could not begin now because of a storm.
+    /// Returns true if a storm is currently delaying the next round.
     pub fn is_pausing(&self) -> bool {
         lock(&self.last_round).next_begin(self.storm.is_storm()) > self.started.elapsed()
     }
 
-    /// A mailbox that was empty has a change. Its stream is woken in the next round.
+    /// Schedules a mailbox that just became nonempty for the next round.
     pub fn add(&self, mailbox: Arc<Mailbox>) {
         lock(&self.pending).push(mailbox);
     }
 
-    /// A change is in all mailboxes that it concerns: the next round is due.
+    /// Requests a round, once a change has reached every affected mailbox.
     pub fn request_round(&self) {
         self.round_due.notify_one();
     }
 
-    /// A stream has rendered what it was woken for.
+    /// Records that a woken stream has finished rendering.
     pub fn rendered(&self) {
         let now = self.started.elapsed();
         lock(&self.last_round).ended = now;
@@ -100,7 +98,7 @@ impl UpdateScheduler {
             self.round_due.notified().await;
             self.begin_round().await;
             let mut pending = std::mem::take(&mut *lock(&self.pending));
-            // Streams with the same changes follow each other, and find the nodes and the message in the caches.
+            // Group streams with the same changes, so that they hit the node and frame caches.
             pending.sort_by_cached_key(|mailbox| mailbox.first_changed_node());
             for mailboxes in pending.chunks(STREAMS_PER_YIELD) {
                 mailboxes.iter().for_each(|mailbox| mailbox.wake());
@@ -124,7 +122,7 @@ impl UpdateScheduler {
 }
 
 impl Round {
-    /// Begins the next one, or says when it may begin.
+    /// Begins the next round, or returns when it may begin.
     fn begin_next(&mut self, now: Duration, is_storm: bool) -> Result<(), Duration> {
         let earliest = self.next_begin(is_storm);
         if earliest > now {
@@ -196,7 +194,7 @@ mod tests {
         assert!(updates.try_begin().is_err() && updates.collect().await);
     }
 
-    /// A round of 100 ms that began after a second.
+    /// Returns a 100 ms round that began at 1 s.
     fn round() -> Round {
         Round { begun: 1000 * MS, ended: 1100 * MS }
     }
@@ -211,11 +209,11 @@ mod tests {
     fn storm_reserves_time_for_full_maps() {
         let mut round = round();
         assert_eq!(round.begin_next(1101 * MS, true), Err(1400 * MS));
-        // The last round goes on until a stream that was late has rendered its message.
+        // The previous round lasts until a late stream has rendered its message.
         round.ended = 1110 * MS;
         assert_eq!(round.begin_next(1400 * MS, true), Err(1440 * MS));
         assert_eq!(round.begin_next(1440 * MS, true), Ok(()));
-        // After a short round there is a pause, too.
+        // Even a short round is followed by a pause.
         round.ended = 1441 * MS;
         assert_eq!(round.begin_next(1442 * MS, true), Err(1441 * MS + MIN_PAUSE));
         round.ended = round.begun + 2 * MAX_PAUSE;

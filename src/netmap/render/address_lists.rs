@@ -1,6 +1,7 @@
-//! The long lists of addresses in packet filters, compressed once for all streams.
+//! Compresses the long address lists in packet filters once for all streams.
 //!
-//! Such a list is nearly all of a filter. The rest has the client's own addresses, so no two streams have the same filter.
+//! These lists make up nearly all of a filter. The rest contains the client's own addresses, so whole filters can't be
+//! shared.
 
 use crate::frame;
 use crate::meters::METERS;
@@ -9,7 +10,7 @@ use quorumscale_policy::SourceList;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-/// The lists that some policy still has, by their hashes.
+/// The lists that are still referenced by a policy, keyed by hash.
 #[derive(Debug, Default)]
 pub struct AddressListCache {
     lists: HashMap<u128, (Weak<SourceList>, CompressedPart)>,
@@ -27,7 +28,7 @@ impl AddressListCache {
     }
 }
 
-/// The inside of `SrcIPs`.
+/// Returns the contents of the `SrcIPs` array.
 pub fn plain(list: &SourceList) -> Vec<u8> {
     let mut json = String::with_capacity(list.text_len());
     list.write_to(&mut json);

@@ -1,4 +1,4 @@
-//! What changed for a client since its last message.
+//! Renders the changes since a client's last message.
 
 use super::message::Message;
 use super::node::{self, NodeFields};
@@ -12,17 +12,17 @@ use quorumscale_state::{Node, NodeChange, NodeId, State, UserId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What some changes mean for a client.
+/// The effect of a set of changes on one client.
 pub enum Delta {
     Message(MessageDraft),
-    /// The client sees nothing of them.
+    /// None of the changes is visible to the client.
     Nothing,
     /// The client's own node was deleted.
     NodeGone,
 }
 
 impl Renderer {
-    /// The message for `changes`, from a state that has all of them.
+    /// Renders the message for `changes` from a state that includes all of them.
     pub fn delta(
         &self,
         state: &State,
@@ -36,8 +36,8 @@ impl Renderer {
             return self.next_full_map(state, options, sent).map_or(Delta::NodeGone, Delta::Message);
         }
         let mut message = Message::default();
-        // All of a message has to be by the same policy. If the state already has a newer one than the changes, they do
-        // not say who is visible by it.
+        // The whole message must use a single policy. If the state's policy is newer than the changes, they don't cover
+        // the peers that it makes visible.
         let is_ahead = !changes.policy && context.policy.rules() != sent.rules;
         let policy = changes.policy || is_ahead;
         sent.rules = context.policy.rules();
@@ -47,7 +47,7 @@ impl Renderer {
         if is_ahead {
             self.add_visible_peers(&context, sent, &mut message);
         }
-        // Another router may take the place of one that went offline, for some viewers only.
+        // When a router goes offline, another may take over for only some viewers.
         let is_router = |id: &NodeId| state.node(*id).is_some_and(|node| !node.approved_routes.is_empty());
         if may_differ || changes.nodes.iter().any(|(id, change)| change.online && is_router(id)) {
             self.add_differing_peers(&context, sent, &mut message);
@@ -55,8 +55,8 @@ impl Renderer {
         if may_differ {
             add_rules(&context, sent, &mut message);
         }
-        // The DNS configuration makes clients rebuild their whole map. Only then do clients with `--exit-node=auto:any`
-        // choose an exit node anew, instead of staying with one that does not let them out any more.
+        // Sending the DNS configuration makes clients rebuild their whole map. Only then do clients with
+        // `--exit-node=auto:any` select a new exit node instead of keeping one that they can no longer use.
         let with_dns = policy && !message.is_empty() || message.exits_changed;
         if changes.derp_map || changes.replicas {
             self.add_replicas(&context, sent, &mut message);
@@ -72,7 +72,7 @@ impl Renderer {
         if message.is_empty() { Delta::Nothing } else { Delta::Message(MessageDraft::of_change(&message)) }
     }
 
-    /// The client's own node, if something changed that the client did not report itself.
+    /// Adds the client's own node if it changed in a way that the client didn't report itself.
     fn add_own(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) -> bool {
         sent.own = NodeFields::new(context.state, context.viewer);
         let (visibility, features, attributes) =
@@ -105,7 +105,7 @@ impl Renderer {
         }
     }
 
-    /// A peer that the client sees: as a patch if possible, else the complete node.
+    /// Adds a visible peer, as a patch if possible and as a complete node otherwise.
     fn add_peer(
         &self,
         context: &RenderContext,
@@ -137,7 +137,7 @@ impl Renderer {
         }
     }
 
-    /// Peers that became visible or invisible. This is the only case in which all peers are looked at.
+    /// Adds or removes the peers whose visibility changed. This is the only case that scans all peers.
     fn add_visible_peers(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
         let visible = context.policy.visible_nodes(context.viewer.id);
         let hidden: Vec<u64> = sent.peers.iter().filter(|id| visible.binary_search(&NodeId(*id)).is_err()).collect();
@@ -152,8 +152,7 @@ impl Renderer {
         }
     }
 
-    /// Peers that the client has, and of which it now sees something else: their routes, or attributes that the policy
-    /// gives them.
+    /// Adds the known peers whose routes or policy attributes changed for this client.
     fn add_differing_peers(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
         let special = context.policy.special().iter().map(|id| id.0).filter(|id| sent.peers.contains(*id));
         let candidates: BTreeSet<u64> = special.chain(sent.visibilities.keys().copied()).collect();
@@ -165,7 +164,7 @@ impl Renderer {
         }
     }
 
-    /// The relays and addresses of replicas.
+    /// Adds the replicas' relays and addresses.
     fn add_replicas(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
         let derp_map = self.derp_maps.get(context.state);
         if !Arc::ptr_eq(&derp_map, &sent.derp_map) {
@@ -176,13 +175,14 @@ impl Renderer {
         }
         let plan = dial_plan(context.state, context.viewer.id);
         if plan != sent.dial_plan {
-            // An empty plan takes the last one back.
+            // An empty plan clears the previous one.
             message.dial_plan = Some(plan.clone().unwrap_or_default());
             sent.dial_plan = plan;
         }
     }
 
-    /// The DNS configuration, if it changed or `always` (docs/contributing/protocol.md, "DNS configuration").
+    /// Adds the DNS configuration if it changed or `always` is set
+    /// (docs/contributing/protocol.md, "DNS configuration").
     fn add_dns(&self, context: &RenderContext, always: bool, sent: &mut SentState, message: &mut Message) {
         let dns = self.dns.get(context);
         let now = fingerprint(dns.get());
@@ -214,7 +214,7 @@ fn add_rules(context: &RenderContext, sent: &mut SentState, message: &mut Messag
     }
 }
 
-/// Profiles that changed, of those that the client has.
+/// Adds the changed profiles that the client already has.
 fn add_profiles(context: &RenderContext, changes: &PendingChanges, sent: &SentState, message: &mut Message) {
     for &UserId(id) in &changes.users {
         let is_new = message.profiles.iter().any(|profile| profile.id == id);

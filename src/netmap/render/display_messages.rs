@@ -1,4 +1,4 @@
-//! The client's messages for its user, as a part of a map.
+//! Renders the messages that a client displays to its user.
 
 use super::message::Message;
 use super::sent_state::{SentState, fingerprint};
@@ -7,11 +7,11 @@ use quorumscale_client_messages::{ClientMessages, expiry_warning_start};
 use quorumscale_state::Time;
 use quorumscale_tailcfg::CapVer;
 
-/// Clients know `DisplayMessages` from this version on.
+/// The first capability version that supports `DisplayMessages`.
 const DISPLAY_MESSAGES: CapVer = CapVer(117);
 
 impl Renderer {
-    /// Adds the messages if they differ from those that the client has. It has none at the start of a stream.
+    /// Adds the display messages if they differ from those last sent. A new stream starts with none.
     pub(super) fn add_display_messages(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
         let now = Time::now();
         sent.messages_due = expiry_warning_start(context.state, context.viewer).filter(|start| *start > now);

@@ -1,4 +1,4 @@
-//! The DNS configuration as a part of messages.
+//! Renders the DNS configuration.
 
 use super::{Json, RenderContext, checked_json, to_json};
 use crate::lock;
@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock};
 use tokio::sync::watch;
 
-/// Renders `DNSConfig`, and keeps the last one where all nodes have the same.
+/// Renders `DNSConfig`, and caches the latest result if it is the same for all nodes.
 pub struct DnsConfigCache {
     configured: watch::Receiver<Arc<DnsSettings>>,
     last: Mutex<Option<Arc<CachedDns>>>,
@@ -17,18 +17,18 @@ pub struct DnsConfigCache {
 
 struct CachedDns {
     configured: Arc<DnsSettings>,
-    /// Base domain and prefixes.
+    /// The base domain and address prefixes.
     settings: Option<Arc<Settings>>,
     managed: Arc<ManagedDns>,
-    /// The addresses of each CNAME record, which follow the nodes.
+    /// The addresses of each CNAME record, which change with the target nodes.
     aliases: Vec<Vec<IpAddr>>,
-    /// The configured and the managed settings together.
+    /// The configured settings merged with the managed ones.
     merged: DnsSettings,
     json: OnceLock<Json>,
 }
 
 impl DnsConfigCache {
-    /// `configured` is from the section `dns` of the configuration.
+    /// Creates a cache. `configured` provides the `dns` section of the configuration.
     pub fn new(configured: watch::Receiver<Arc<DnsSettings>>) -> Self {
         Self { configured, last: Mutex::default() }
     }
@@ -38,7 +38,7 @@ impl DnsConfigCache {
         self.configured.borrow().certificates.clone()
     }
 
-    /// The configuration of one node.
+    /// Returns the viewer's DNS configuration.
     pub(super) fn get(&self, context: &RenderContext) -> Json {
         let (state, node) = (context.state, context.viewer);
         if !context.has_access {
@@ -82,8 +82,7 @@ impl DnsConfigCache {
     }
 }
 
-/// Adds `CertDomains`, the names for which a node can get certificates. The shared part is not rendered again for each
-/// node.
+/// Adds `CertDomains`, the names for which a node can get certificates, without rendering the shared part again.
 fn with_certificate_domain(config: &RawValue, name: &str) -> Json {
     let rest = config.get().strip_suffix('}').unwrap_or_default();
     let text = format!("{rest},\"CertDomains\":[{}]}}", to_json(&name).get());

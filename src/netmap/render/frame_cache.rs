@@ -1,4 +1,4 @@
-//! Frames rendered messages, and keeps frames that many streams send.
+//! Frames rendered messages, and caches the frames that many streams send.
 
 use super::address_lists::{self, AddressListCache};
 use super::filter_json;
@@ -14,11 +14,11 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// How many frames are kept, and for how much JSON in all. One change is the same message for all streams that send it,
-/// and few changes are sent at a time. After a reconnect storm, one message may have thousands of changes.
+/// The cache's limits, in frames and in total JSON size. A change produces the same message for every stream, and few
+/// changes are in flight at once. After a reconnect storm, a single message may hold thousands of changes.
 const MAX_FRAMES: usize = 64;
 const MAX_BYTES: usize = 8 << 20;
-/// How old the time in a message may be. Clients judge expiries by it.
+/// The maximum age of a cached message's timestamp, which clients use to evaluate expiry.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// A rendered message that is not framed yet.
@@ -26,7 +26,7 @@ const MAX_AGE: Duration = Duration::from_secs(1);
 pub struct MessageDraft {
     /// The JSON without the shared parts.
     json: Vec<u8>,
-    /// Each with the offset in `json` where it belongs, ascending.
+    /// The shared parts and their offsets in `json`, in ascending order.
     shared: Vec<(usize, SharedPart)>,
     /// Other streams may send the same message at the same time.
     is_common: bool,
@@ -40,7 +40,7 @@ enum SharedPart {
 }
 
 impl MessageDraft {
-    /// A message about a change.
+    /// Creates a draft for an incremental message.
     pub fn of_change(message: &Message) -> Self {
         METERS.generated_change.increment(1);
         match message.large_filter() {
@@ -49,7 +49,7 @@ impl MessageDraft {
         }
     }
 
-    /// A full map, with the peers in `blocks`.
+    /// Creates a draft for a full map whose peers are in `blocks`.
     pub fn full(message: &Message, blocks: Vec<Arc<PeerBlock>>) -> Self {
         METERS.generated_full.increment(1);
         let mut draft = Self::new(message);
@@ -66,14 +66,14 @@ impl MessageDraft {
         if let Some(filter) = message.large_filter() {
             let rules = filter_json(&filter.json);
             let start = draft.add_field(r#""PacketFilters":{"base":"#, &format!("{rules}}}"));
-            // An invalid filter was replaced, and has no place for them.
+            // An invalid filter was replaced by a fallback, to which the lists' offsets don't apply.
             let lists = filter.lists.iter().filter(|_| rules.get().len() == filter.json.len());
             draft.shared.extend(lists.map(|(at, list)| (start + at, SharedPart::Addresses(list.clone()))));
         }
         draft
     }
 
-    /// Adds a field after the others, and returns the offset of `rest`.
+    /// Appends a field and returns the offset of `rest`.
     fn add_field(&mut self, start: &str, rest: &str) -> usize {
         assert_eq!(self.json.pop(), Some(b'}'), "a message is an object");
         self.json.extend(b",".iter().chain(start.as_bytes()));
@@ -83,7 +83,7 @@ impl MessageDraft {
     }
 }
 
-/// Frames messages, and keeps those that are common to many streams, the newest first.
+/// Frames messages and caches those common to many streams, newest first.
 #[derive(Debug, Default)]
 pub struct FrameCache {
     recent: Mutex<VecDeque<CachedFrame>>,
@@ -99,7 +99,7 @@ struct CachedFrame {
 }
 
 impl FrameCache {
-    /// The framed message, in successive parts.
+    /// Returns the framed message as a sequence of chunks.
     pub fn frame(&self, draft: MessageDraft, zstd: bool) -> Vec<Bytes> {
         let MessageDraft { json, shared, is_common } = draft;
         METERS.rendered_bytes.increment(json.len() as u64);
@@ -154,7 +154,7 @@ impl FrameCache {
     }
 }
 
-/// Returns the JSON in successive parts.
+/// Returns the JSON as a sequence of chunks.
 fn plain(json: Vec<u8>, shared: &[(usize, SharedPart)]) -> Vec<Bytes> {
     let (json, mut parts, mut from) = (Bytes::from(json), Vec::new(), 0);
     for (at, part) in shared {
@@ -169,7 +169,7 @@ fn plain(json: Vec<u8>, shared: &[(usize, SharedPart)]) -> Vec<Bytes> {
     parts
 }
 
-/// Adds the current time at the beginning of a message.
+/// Prepends the current time to a message.
 fn with_time(message: &[u8]) -> Vec<u8> {
     let time = serde_json::to_vec(&Time::now().to_jiff()).expect("a time is a string");
     [b"{\"ControlTime\":", &time[..], b",", &message[1..]].concat()

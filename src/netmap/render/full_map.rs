@@ -1,5 +1,5 @@
-//! The full map: the first message of a stream, and what is sent when it is not known what changed (docs/contributing/protocol.md,
-//! "Complete map").
+//! Renders the full map, which is sent first on every stream and again whenever the changes are unknown
+//! (docs/contributing/protocol.md, "Complete map").
 
 use super::message::Message;
 use super::node::{self, NodeFields};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// A map is sparse if it has at most this many peers, and these are at most a quarter of all nodes.
 const MAX_SPARSE_PEERS: usize = 1024;
 
-/// Returns how many peers a sparse map has at most.
+/// Returns the maximum number of peers in a sparse map.
 fn sparse_limit(state: &State) -> usize {
     MAX_SPARSE_PEERS.min(state.node_count() / 4)
 }
@@ -29,7 +29,8 @@ impl Renderer {
         self.policies.in_force(state).sees_at_most(viewer, sparse_limit(state))
     }
 
-    /// All peers of a sparse map. Viewers who see the same nodes share the blocks that they are not in.
+    /// Returns the peers of a sparse map in blocks. Viewers that see the same nodes share every block except the one
+    /// they are in.
     fn sparse_blocks(&self, context: &RenderContext, sent: &mut SentState) -> Vec<Arc<PeerBlock>> {
         let visible = context.policy.visible_nodes(context.viewer.id);
         let mut cache = lock(&self.sparse_blocks);
@@ -49,18 +50,18 @@ impl Renderer {
         visible.chunks(sparse_blocks::PEERS).filter_map(block).collect()
     }
 
-    /// The full map for one node. `None`: there is no such node, or clients do not accept its name.
+    /// Renders a node's full map. Returns `None` if the node doesn't exist or clients would reject its name.
     pub fn full_map(&self, state: &State, viewer: NodeId, options: StreamOptions) -> Option<(MessageDraft, SentState)> {
         let (message, peers, sent) = self.full_message(state, viewer, options, 0)?;
         Some((MessageDraft::full(&message, peers), sent))
     }
 
-    /// The full map for a stream that has had another one.
+    /// Renders a full map for a stream that has already sent one.
     pub fn next_full_map(&self, state: &State, options: StreamOptions, sent: &mut SentState) -> Option<MessageDraft> {
         let viewer = sent.own.node.id;
         let (mut message, peers, new) = self.full_message(state, viewer, options, sent.messages)?;
         if peers.is_empty() {
-            // Clients take a map without peers for one in which the peers are unchanged.
+            // Clients treat an empty peer list as unchanged, so the peers must be removed explicitly.
             message.removed = sent.peers.iter().collect();
         }
         if new.dial_plan.is_none() && sent.dial_plan.is_some() {
@@ -119,8 +120,8 @@ impl Renderer {
         Some((message, blocks, sent))
     }
 
-    /// All peers, in blocks. Other maps share them, except for the block that the viewer would be in, and blocks with a
-    /// peer of which not all viewers see the same.
+    /// Returns all peers in blocks. The blocks are shared with other maps, except for the viewer's own block and those
+    /// with a peer that looks different to different viewers.
     fn peers(&self, context: &RenderContext, sent: &mut SentState) -> Vec<Arc<PeerBlock>> {
         if !context.has_peers() {
             return Vec::new();
@@ -160,7 +161,7 @@ impl Renderer {
         Some(lists.get(context.viewer, class, list_context))
     }
 
-    /// Peers whose ids divided by [`IDS`] are `number`, as this viewer sees them.
+    /// Returns the peers whose ID divided by [`IDS`] is `number`, as this viewer sees them.
     fn peers_of_segment(&self, number: u64, context: &RenderContext, sent: &mut SentState) -> Vec<Json> {
         let all = (number * IDS..(number + 1) * IDS).filter_map(|id| context.state.node(NodeId(id)));
         self.render_peers(all.filter(|peer| context.sees(peer)), context, sent)

@@ -1,4 +1,5 @@
-//! The parts of one message, and their JSON. [`MessageDraft`](super::MessageDraft) adds what many streams share.
+//! The parts of a message and their JSON encoding. [`MessageDraft`](super::MessageDraft) adds the parts shared between
+//! streams.
 
 use super::{Json, filter_json};
 use quorumscale_policy::PacketFilter;
@@ -7,7 +8,7 @@ use quorumscale_tailcfg::{ClientVersion, ControlDialPlan, Debug, DisplayMessage,
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
-/// The parts of a message. Empty parts are left out, which means that they are unchanged.
+/// The parts of a message. Empty parts are omitted, which clients interpret as unchanged.
 #[derive(Debug, Default)]
 pub struct Message {
     pub node: Option<Json>,
@@ -23,14 +24,14 @@ pub struct Message {
     pub display_messages: Option<BTreeMap<&'static str, Option<DisplayMessage>>>,
     pub health: Option<Vec<String>>,
     pub client_version: Option<ClientVersion>,
-    /// In full maps only.
+    /// Set only in full maps.
     pub constants: Option<Constants>,
-    /// Not sent. An exit node that the client may use was added or removed, or has expired, so the client has to choose
-    /// again.
+    /// True if one of the client's exit nodes was added, removed or expired, so that it has to select one again. Not
+    /// sent.
     pub exits_changed: bool,
 }
 
-/// What does not change while the replica runs.
+/// The settings that are sent only in full maps.
 #[derive(Clone, Debug)]
 pub struct Constants {
     pub domain: String,
@@ -38,7 +39,7 @@ pub struct Constants {
 }
 
 impl Message {
-    /// Whether there is nothing to send.
+    /// Returns true if there is nothing to send.
     pub fn is_empty(&self) -> bool {
         let Self {
             node, derp_map, changed, removed, patches, dns, filter, profiles, ssh, dial_plan, constants, ..
@@ -63,7 +64,7 @@ impl Message {
         self.filter.as_ref().filter(|filter| !filter.lists.is_empty())
     }
 
-    /// The message's JSON, without a [large filter](Self::large_filter).
+    /// Encodes the message as JSON, omitting a [large filter](Self::large_filter).
     pub fn encode(&self, time: Option<Time>) -> Vec<u8> {
         let filter =
             self.filter.as_ref().filter(|filter| filter.lists.is_empty()).map(|filter| filter_json(&filter.json));

@@ -1,4 +1,4 @@
-//! Renders messages from the state: full maps, and what changed since the last message.
+//! Renders full maps and incremental updates from the state.
 
 mod address_lists;
 mod delta;
@@ -55,7 +55,7 @@ pub(super) struct Renderer {
     derp_maps: DerpMapCache,
     dns: DnsConfigCache,
     settings: ArcSwap<ClientSettings>,
-    /// Locked in this order, where more than one is.
+    /// To hold more than one of these locks, acquire them in this order.
     sparse_blocks: Mutex<SparseBlockCache>,
     peer_lists: Mutex<PeerListCache>,
     nodes: Mutex<NodeCache>,
@@ -63,19 +63,19 @@ pub(super) struct Renderer {
     frames: FrameCache,
 }
 
-/// For whom a message is rendered, and from what.
+/// The viewer and the inputs for rendering a message.
 struct RenderContext<'a> {
     state: &'a State,
     viewer: &'a Arc<Node>,
     policy: Arc<PolicyView>,
     options: StreamOptions,
-    /// A viewer without access gets no peers, rules or DNS settings. The policy still knows an expired node, because its
-    /// peers list it.
+    /// A viewer without access gets no peers, rules or DNS settings. Expired nodes remain in the policy, because their
+    /// peers still list them.
     has_access: bool,
 }
 
 impl Renderer {
-    /// Renders with the settings of the environment.
+    /// Creates a renderer with the environment's settings.
     pub fn new(environment: &Environment) -> Self {
         let Environment {
             ref policies,
@@ -103,7 +103,7 @@ impl Renderer {
         Constants { domain: settings.domain.clone(), logtail: settings.logtail }
     }
 
-    /// Renders with default settings.
+    /// Creates a renderer with default settings.
     pub fn of(
         policies: Arc<CompiledPolicies>,
         derp_map: watch::Receiver<Arc<DerpMap>>,
@@ -129,7 +129,7 @@ impl Renderer {
         }
     }
 
-    /// The last message of a stream whose node is not in `state` any more.
+    /// Renders the final message for a stream whose node is no longer in `state`.
     pub fn deleted_node(&self, state: &State, sent: &SentState) -> Option<MessageDraft> {
         if state.node(sent.own.node.id).is_some() {
             return None;
@@ -138,7 +138,7 @@ impl Renderer {
         Some(MessageDraft::of_change(&message::Message { node: Some(node), ..Default::default() }))
     }
 
-    /// The bytes of a message, in successive parts.
+    /// Frames a message as a sequence of chunks.
     pub fn frame(&self, draft: MessageDraft, zstd: bool) -> Vec<Bytes> {
         self.frames.frame(draft, zstd)
     }
@@ -189,12 +189,12 @@ impl RenderContext<'_> {
         if self.has_access { self.policy.attributes(self.viewer) } else { Attributes::new() }
     }
 
-    /// What the viewer sees of a peer that not all viewers see.
+    /// Returns the viewer-specific details of a peer.
     fn visibility(&self, peer: &Node) -> PeerVisibility {
         self.policy.visibility(self.state, self.viewer.id, peer)
     }
 
-    /// The same for the viewer's own node.
+    /// Returns the viewer-specific details of the viewer's own node.
     fn own_visibility(&self) -> PeerVisibility {
         self.policy.own_visibility(self.state, self.viewer)
     }
@@ -204,12 +204,12 @@ impl RenderContext<'_> {
     }
 }
 
-/// The JSON of one of the protocol's types.
+/// Serializes a protocol type.
 pub(super) fn to_json(value: &impl Serialize) -> Json {
     serde_json::value::to_raw_value(value).expect("the protocol's types have only strings as keys").into()
 }
 
-/// JSON that is kept as text; `fallback` if it is invalid.
+/// Validates JSON that is stored as text, and returns `fallback` if it is invalid.
 fn checked_json(text: &str, fallback: &'static str) -> Json {
     let parse = |text: &str| RawValue::from_string(text.to_owned());
     parse(text)
@@ -221,12 +221,12 @@ fn checked_json(text: &str, fallback: &'static str) -> Json {
         .into()
 }
 
-/// A packet filter; an invalid one lets nothing in.
+/// Validates a packet filter. An invalid one is replaced by a filter that denies everything.
 fn filter_json(filter: &str) -> Json {
     checked_json(filter, "[]")
 }
 
-/// An SSH policy; an invalid one lets nobody in.
+/// Validates an SSH policy. An invalid one is replaced by a policy that denies everything.
 fn ssh_json(ssh: &str) -> Json {
     checked_json(ssh, NO_SSH_RULES)
 }

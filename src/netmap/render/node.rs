@@ -1,4 +1,4 @@
-//! The JSON of one node, for its peers and for itself (docs/contributing/protocol.md, "Node").
+//! Renders a node as JSON, for its peers and for its own client (docs/contributing/protocol.md, "Node").
 
 use super::profile::owner;
 use super::sent_state::fingerprint;
@@ -11,18 +11,18 @@ use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The longest DNS name, with its trailing dot.
+/// The maximum length of a DNS name, including the trailing dot.
 const NAME_LIMIT: usize = 254;
 
-/// Clients from this version on can keep their last map on disk (`tailcfg.CapabilityVersion`, 135). With it they reach
-/// their peers after a restart while no replica answers.
+/// The first `tailcfg.CapabilityVersion` at which clients can cache their map on disk. The cache lets them reach their
+/// peers after a restart even if no replica is available.
 const KEEPS_MAPS: CapVer = CapVer(135);
 
-/// How far in the past an expiry is shown that has to take effect at once. Clients do not correct clock skew of up to a
+/// How far to backdate an expiry that must take effect immediately. Clients don't correct for clock skew of up to a
 /// minute.
 const PAST: std::time::Duration = std::time::Duration::from_secs(120);
 
-/// What a node's JSON is rendered from, beside what a viewer sees of it.
+/// The viewer-independent inputs to a node's JSON.
 #[derive(Clone, Debug)]
 pub struct NodeFields {
     pub node: Arc<Node>,
@@ -32,9 +32,9 @@ pub struct NodeFields {
 }
 
 impl NodeFields {
-    /// The node as it is in `state`.
+    /// Captures the node's fields from `state`.
     pub fn new(state: &State, node: &Arc<Node>) -> Self {
-        // Apps do not offer an exit node that is offline, and a WireGuard peer never has a session.
+        // Apps don't offer offline exit nodes, and a WireGuard peer never has a session.
         let online = state.is_shown_online(node) || node.wireguard.is_some() && !node.expired;
         Self {
             node: node.clone(),
@@ -44,8 +44,8 @@ impl NodeFields {
         }
     }
 
-    /// Whether the node has the same fields in `state`, where `node` is its record. A record gets a new version when
-    /// something in it changes that others see.
+    /// Returns true if these fields still match `node` in `state`. A record's version changes whenever a field visible
+    /// to peers does.
     pub fn are_of(&self, state: &State, node: &Node) -> bool {
         let same_settings = match (&self.settings, state.settings()) {
             (Some(a), Some(b)) => Arc::ptr_eq(a, b),
@@ -55,7 +55,7 @@ impl NodeFields {
         self.node.version == node.version && same_settings
     }
 
-    /// The full name, with a trailing dot.
+    /// Returns the fully qualified name, with a trailing dot.
     fn name(&self) -> String {
         let base_domain = self.settings.as_ref().map_or("", |s| s.base_domain.as_str());
         if base_domain.is_empty() {
@@ -64,7 +64,7 @@ impl NodeFields {
         format!("{}.{base_domain}.", self.node.given_name)
     }
 
-    /// The addresses with full-length masks, IPv4 first.
+    /// Returns the addresses as single-host prefixes, IPv4 first.
     fn addresses(&self) -> Vec<IpNet> {
         let v4 = self.node.ipv4.map(|ip| IpNet::from(std::net::IpAddr::from(ip)));
         let v6 = self.node.ipv6.map(|ip| IpNet::from(std::net::IpAddr::from(ip)));
@@ -79,16 +79,17 @@ pub struct Features {
     pub auto_update: bool,
     /// Whether nodes can get certificates for their names.
     pub certificates: bool,
-    /// Whether a relay answers clients that look for a captive portal. Without one they ask Tailscale's servers.
+    /// Whether a relay serves captive portal checks. Without one, clients would contact Tailscale's servers.
     pub portal_detection: bool,
 }
 
-/// The node for its peers. `None`: clients do not accept its name, and would reject every map with it.
+/// Renders a node for its peers. Returns `None` if its name is invalid, because clients would reject any map containing
+/// it.
 pub fn peer(fields: &NodeFields, visibility: &PeerVisibility) -> Option<Json> {
     let name = valid_name(fields)?;
     let mut node = complete(fields, visibility, &name);
     node.hostinfo = fields.node.hostinfo.for_peers().map(ShownHostinfo::OfPeer);
-    // Clients suggest it to whoever may use it as an exit node, as with Tailscale, unless the policy selects others.
+    // As with Tailscale, every usable exit node is suggested unless the policy selects specific ones.
     if !visibility.exits.is_empty() && !visibility.unsuggested && !fields.node.expired {
         node.cap_map.insert("suggest-exit-node", Vec::new());
     }
@@ -96,7 +97,8 @@ pub fn peer(fields: &NodeFields, visibility: &PeerVisibility) -> Option<Json> {
     Some(to_json(&node))
 }
 
-/// The node for itself, with the attributes that the policy gives it. `None` as with [`peer`].
+/// Renders a node for its own client, including the attributes granted by the policy. Returns `None` in the same case
+/// as [`peer`].
 pub fn own(
     fields: &NodeFields,
     visibility: &PeerVisibility,
@@ -109,8 +111,8 @@ pub fn own(
     Some(to_json(&quorumscale_tailcfg::Node { hostinfo, cap_map, ..complete(fields, visibility, &name) }))
 }
 
-/// A fingerprint of the parts of [`own`] that the client did not report itself. If only the rest changed, the client does
-/// not need to be told, and would rebuild its map for nothing.
+/// Hashes the parts of [`own`] that the client didn't report itself. Sending changes to the other parts would make the
+/// client rebuild its map needlessly.
 pub fn own_fingerprint(
     fields: &NodeFields,
     visibility: &PeerVisibility,
@@ -137,7 +139,7 @@ fn own_cap_map<'a>(
     attributes: &'a Attributes,
 ) -> BTreeMap<&'a str, Vec<serde_json::Value>> {
     let mut capabilities = own_capabilities(features);
-    // An ephemeral node is another one after a restart.
+    // An ephemeral node gets a new identity when it restarts.
     if node.cap_ver >= KEEPS_MAPS && !node.ephemeral && !attributes.contains_key("disable-cache-network-maps") {
         capabilities.insert("cache-network-maps", Vec::new());
     }
@@ -145,8 +147,8 @@ fn own_cap_map<'a>(
     capabilities
 }
 
-/// The node for its own client, after it was deleted: with an expired key, so that the client asks for a login instead
-/// of keeping its last map.
+/// Renders a deleted node for its own client. The key is marked as expired, so that the client prompts for a login
+/// instead of keeping its last map.
 pub fn deleted(last: &NodeFields, features: Features) -> Option<Json> {
     let mut node = Node::clone(&last.node);
     node.expiry = Some(Time::now() - PAST);
@@ -212,12 +214,12 @@ fn complete<'a>(fields: &'a NodeFields, visibility: &PeerVisibility, name: &'a s
     }
 }
 
-/// The region of the home relay; 0 if it is not known.
+/// Returns the home DERP region, or 0 if it is unknown.
 pub fn home_derp(node: &Node) -> u32 {
     node.hostinfo.preferred_derp.and_then(|region| u32::try_from(region).ok()).unwrap_or(0)
 }
 
-/// What the node reported about its machine, without `NetInfo`: the latencies in it change all the time.
+/// Returns the node's `Hostinfo` without `NetInfo`, whose latencies change constantly.
 fn own_hostinfo(node: &Node) -> Option<&RawValue> {
     serde_json::from_str(&node.hostinfo.json).ok()
 }

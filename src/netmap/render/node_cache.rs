@@ -1,4 +1,4 @@
-//! Each node's JSON, rendered once for all streams of this replica.
+//! Caches each node's JSON for all streams on this replica.
 
 use super::Json;
 use super::node::{self, NodeFields};
@@ -8,14 +8,14 @@ use quorumscale_policy::PeerVisibility;
 use quorumscale_state::{Node, NodeChange, NodeId, State};
 use std::sync::Arc;
 
-/// Entries of deleted nodes are removed when there are so many entries more than twice the number of nodes. Streams
-/// that render an older state add deleted nodes again.
+/// Deleted nodes are evicted once the cache exceeds twice the node count by this many entries. Streams that render an
+/// older state can add them back.
 const SPARE: usize = 64;
-/// How many renderings of one node are kept. Most viewers see the same of a node; of a router, there is one rendering
-/// for each kind of viewer.
+/// The maximum number of cached renderings per node. Most nodes look the same to every viewer, but a router needs one
+/// rendering per kind of viewer.
 const MAX_RENDERINGS: usize = 16;
 
-/// What was rendered of each node, until its fields change.
+/// The renderings of each node, valid until its fields change.
 #[derive(Debug, Default)]
 pub struct NodeCache {
     entries: HashMap<NodeId, Entry>,
@@ -26,14 +26,14 @@ struct Entry {
     /// The index of the state that the fields were last compared with.
     index: u64,
     fields: NodeFields,
-    /// By what viewers see of it, the oldest first.
+    /// The renderings by visibility, oldest first.
     peer: Vec<(PeerVisibility, Option<Json>)>,
-    /// By kind of change: a few.
+    /// The patches by kind of change. There are only a few kinds.
     patches: Vec<(NodeChange, Patch)>,
 }
 
 impl NodeCache {
-    /// The node for its peers; `None`: clients do not accept its name.
+    /// Returns a node as its peers see it, or `None` if clients would reject its name.
     pub fn peer(&mut self, state: &State, node: &Arc<Node>, visibility: PeerVisibility) -> Option<Json> {
         let entry = self.entry(state, node);
         if let Some((_, json)) = entry.peer.iter().find(|(known, _)| *known == visibility) {
@@ -47,7 +47,7 @@ impl NodeCache {
         json
     }
 
-    /// A change of the node, for peers that have it.
+    /// Returns the patch for a change, for peers that already have the node.
     pub fn patch(&mut self, state: &State, node: &Arc<Node>, what: NodeChange) -> &Patch {
         let Entry { fields, patches, .. } = self.entry(state, node);
         let at = patches.iter().position(|(kind, _)| *kind == what).unwrap_or_else(|| {
@@ -64,7 +64,7 @@ impl NodeCache {
         let fresh = || Entry {
             index: state.index(),
             fields: NodeFields::new(state, node),
-            // Most viewers see the same.
+            // Most nodes look the same to every viewer.
             peer: Vec::with_capacity(1),
             patches: Vec::new(),
         };

@@ -1,4 +1,4 @@
-//! Renders changes of a node as patches, where that is possible (docs/contributing/protocol.md, "Patches").
+//! Renders node changes as patches where possible (docs/contributing/protocol.md, "Patches").
 
 use super::node::{NodeFields, home_derp};
 use super::{Json, to_json};
@@ -8,17 +8,17 @@ use quorumscale_tailcfg::{KeyExpiry, PeerChange};
 /// How a change is sent to peers.
 #[derive(Debug)]
 pub enum Patch {
-    /// No patch can express it: the complete node has to be sent.
+    /// The change can't be expressed as a patch, so the complete node must be sent.
     Impossible,
-    /// In this order. Empty: there is nothing to send.
+    /// The patches to send, in order. May be empty.
     Patches(Vec<Json>),
 }
 
-/// For peers that have the node, and know whether it is expired.
+/// Renders a change for peers that already have the node and its current expiry status.
 pub fn patch(fields: &NodeFields, what: NodeChange) -> Patch {
     let node = &*fields.node;
     let what = if node.expired {
-        // Peers do not see where they could reach it.
+        // Peers don't get the connection details of an expired node.
         NodeChange { online: what.online, record: what.record, ..NodeChange::default() }
     } else {
         what
@@ -44,8 +44,8 @@ pub fn patch(fields: &NodeFields, what: NodeChange) -> Patch {
     };
     let mut patches = Vec::new();
     if offline && change.disco_key.is_some() {
-        // A client ignores a patch with both if it has seen the node later than `LastSeen` says, so the key has a patch
-        // of its own.
+        // A client ignores a combined patch if it has seen the node more recently than `LastSeen`, so the key is sent
+        // in a separate patch.
         let disco_key = change.disco_key.take();
         patches.push(to_json(&PeerChange { node_id: node.id.0, disco_key, ..PeerChange::default() }));
     }

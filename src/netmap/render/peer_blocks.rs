@@ -1,4 +1,4 @@
-//! The peers of full maps, in blocks that many streams share.
+//! Splits the peers of full maps into blocks that streams can share.
 
 use super::Json;
 use crate::frame;
@@ -9,27 +9,27 @@ use quorumscale_state::State;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 
-/// So many successive ids are one block: enough that a block compresses as well as a full map, and few enough that
-/// little has to be rendered again when one node changes.
+/// The number of consecutive IDs per block. It is large enough to compress as well as a full map, and small enough that
+/// rebuilding a block after a change is cheap.
 pub const IDS: u64 = 64;
 
-/// How many versions of one block are kept: viewers with different rules see different peers. If more are in use at a
-/// time, they are compressed for each map, as if there were no blocks.
+/// The maximum number of cached versions per block, since viewers with different rules see different peers. If more are
+/// in use at once, they are compressed again for each map.
 const MAX_VERSIONS: usize = 8;
 
-/// Blocks without nodes are removed when there are so many blocks more than twice the number of nodes.
+/// Blocks without nodes are evicted once the cache exceeds twice the node count by this many blocks.
 const SPARE: usize = 16;
 
-/// Successive peers of a list.
+/// A run of consecutive peers in a list.
 #[derive(Debug)]
 pub struct PeerBlock {
     peers: Vec<Json>,
-    /// As the first block of the list, and as another one, with a comma before each peer.
+    /// The encodings for the start of a list and for later positions, where a comma precedes every peer.
     first: Encodings,
     other: Encodings,
 }
 
-/// Encodings of a block, each made when it is first needed.
+/// The lazily computed encodings of a block.
 #[derive(Debug, Default)]
 struct Encodings {
     plain: OnceLock<Bytes>,
@@ -37,17 +37,17 @@ struct Encodings {
 }
 
 impl PeerBlock {
-    /// A block of at least one peer.
+    /// Creates a block. `peers` must not be empty.
     pub fn new(peers: Vec<Json>) -> Self {
         Self { peers, first: Encodings::default(), other: Encodings::default() }
     }
 
-    /// The block's JSON.
+    /// Returns the block's JSON.
     pub fn plain(&self, is_first: bool) -> Bytes {
         self.encodings(is_first).plain.get_or_init(|| self.json(is_first).into()).clone()
     }
 
-    /// The block's JSON, compressed.
+    /// Returns the block's compressed JSON.
     pub fn compressed(&self, is_first: bool) -> CompressedPart {
         self.encodings(is_first).compressed.get_or_init(|| frame::compress_part(&self.json(is_first))).clone()
     }
@@ -68,21 +68,21 @@ impl PeerBlock {
         json
     }
 
-    /// Whether it was made of these renderings.
+    /// Returns true if the block was built from these renderings.
     pub fn is_of(&self, peers: &[Json]) -> bool {
         self.peers.len() == peers.len() && self.peers.iter().zip(peers).all(|(a, b)| Arc::ptr_eq(a, b))
     }
 }
 
-/// Blocks that were used lately.
+/// A cache of recently used blocks.
 #[derive(Debug, Default)]
 pub struct PeerBlockCache {
-    /// By number; the most recently used version is the first.
+    /// The versions of each block by block number, most recently used first.
     blocks: HashMap<u64, VecDeque<Arc<PeerBlock>>>,
 }
 
 impl PeerBlockCache {
-    /// The block of these peers, whose ids divided by [`IDS`] are `number`.
+    /// Returns the block for these peers, whose IDs divided by [`IDS`] equal `number`.
     pub fn get(&mut self, number: u64, peers: Vec<Json>) -> Arc<PeerBlock> {
         let versions = self.blocks.entry(number).or_default();
         let block = match versions.iter().position(|block| block.is_of(&peers)) {
@@ -95,7 +95,7 @@ impl PeerBlockCache {
         block
     }
 
-    /// Removes blocks without nodes, if there are many.
+    /// Evicts blocks without nodes once enough have accumulated.
     pub fn sweep(&mut self, state: &State) {
         if self.blocks.len() > 2 * state.node_count() + SPARE {
             let used: HashSet<u64> = state.nodes().map(|node| node.id.0 / IDS).collect();

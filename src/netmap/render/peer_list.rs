@@ -1,4 +1,4 @@
-//! The peers that the viewers of one class see, rendered once for all of them.
+//! Renders the peer list once for each class of viewers.
 
 use super::node_cache::NodeCache;
 use super::peer_blocks::{IDS, PeerBlock, PeerBlockCache};
@@ -9,36 +9,36 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How many lists are kept. If clients of more classes connect at the same time, their lists are made for each map.
+/// The maximum number of cached lists. If more classes connect at once, their lists are rebuilt for each map.
 const MAX_LISTS: usize = 16;
-/// How long an unused list is kept: it holds the state that it was made of in memory.
+/// How long an unused list is kept. Each list pins the state that it was built from in memory.
 const MAX_IDLE: Duration = Duration::from_secs(30);
 
-/// The peers of one class of viewers, in one state, by their ids.
+/// The peers visible to one class of viewers in one state, ordered by ID.
 #[derive(Debug)]
 pub struct PeerList {
     state: State,
     policy: Arc<PolicyView>,
-    /// By number, ascending; none is empty.
+    /// The nonempty segments, in ascending order.
     pub segments: Vec<Arc<Segment>>,
 }
 
-/// Peers whose ids divided by [`IDS`] are the same number. The viewer may be one of them.
+/// The peers whose IDs have the same quotient when divided by [`IDS`]. May include the viewer.
 #[derive(Debug)]
 pub struct Segment {
     pub number: u64,
-    /// A bit for each peer, by the rest of its id.
+    /// A bitmap of the peers, indexed by the remainder of each ID.
     pub ids: u64,
-    /// Those of them that are expired.
+    /// A bitmap of the expired peers.
     pub expired: u64,
-    /// Their owners, ascending.
+    /// The peers' owners, in ascending order.
     pub users: Vec<u64>,
     pub block: Arc<PeerBlock>,
-    /// Whether all viewers of the class see the same of all of them.
+    /// True if every peer looks the same to all viewers in the class.
     pub is_common: bool,
 }
 
-/// What lists are made with.
+/// The inputs for building a list.
 pub struct PeerListContext<'a> {
     pub state: &'a State,
     pub policy: &'a Arc<PolicyView>,
@@ -46,14 +46,14 @@ pub struct PeerListContext<'a> {
     pub blocks: &'a mut PeerBlockCache,
 }
 
-/// The most recently used lists, the latest first.
+/// The cached lists, most recently used first.
 #[derive(Debug, Default)]
 pub struct PeerListCache {
     lists: VecDeque<(ViewerClass, Instant, Arc<PeerList>)>,
 }
 
 impl PeerListCache {
-    /// The list for `viewer`, which is in `class`. If there is an earlier one, only what changed since is rendered.
+    /// Returns the list for `viewer`, a member of `class`. If an earlier list is cached, only the changes are rendered.
     pub fn get(&mut self, viewer: &Node, class: ViewerClass, mut context: PeerListContext) -> Arc<PeerList> {
         let now = Instant::now();
         self.lists.retain(|(_, used, _)| now - *used < MAX_IDLE);
@@ -109,7 +109,7 @@ impl PeerList {
 }
 
 impl PeerListContext<'_> {
-    /// `None`: the viewers see none of these nodes.
+    /// Builds a segment. Returns `None` if none of its nodes is visible.
     fn segment(&mut self, viewer: &Node, number: u64) -> Option<Arc<Segment>> {
         let (mut ids, mut expired, mut is_common) = (0, 0, true);
         let (mut users, mut peers) = (BTreeSet::new(), Vec::new());
@@ -118,7 +118,7 @@ impl PeerListContext<'_> {
             if !self.policy.sees(viewer, peer) {
                 continue;
             }
-            // Not used if viewers see something else of this peer: then the segment is not common.
+            // If this peer varies by viewer, the segment is not common and this rendering goes unused.
             let Some(json) = self.nodes.peer(self.state, peer, PeerVisibility::default()) else { continue };
             is_common &= self.policy.is_same_for_all(peer);
             ids |= 1 << rest;

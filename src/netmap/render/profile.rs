@@ -1,4 +1,4 @@
-//! The owners of nodes, as clients see them (docs/contributing/protocol.md, "User profiles").
+//! Renders the profiles of node owners (docs/contributing/protocol.md, "User profiles").
 
 use quorumscale_state::{Node, Owner, State, User, UserId, tagged_devices};
 use quorumscale_tailcfg::{UserProfile, plain};
@@ -13,7 +13,7 @@ pub fn owner(node: &Node) -> UserId {
     }
 }
 
-/// The profile of an owner. `None`: there is no such user.
+/// Returns an owner's profile, or `None` if the user doesn't exist.
 pub fn profile(state: &State, id: UserId) -> Option<UserProfile> {
     if id == UserId::TAGGED_DEVICES {
         return Some(of(&tagged_devices()));
@@ -35,7 +35,7 @@ fn of(user: &User) -> UserProfile {
     }
 }
 
-/// The Rust client rejects a map in which the URL of a picture is invalid.
+/// Checks a profile picture's URL. The Rust client rejects the whole map if it is invalid.
 fn is_url(text: &str) -> bool {
     let Ok(uri) = text.parse::<http::Uri>() else { return false };
     let web = matches!(uri.scheme_str(), Some("http" | "https"));

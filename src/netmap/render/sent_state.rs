@@ -1,4 +1,4 @@
-//! What one stream has sent its client so far.
+//! Tracks the data that a stream has sent to its client.
 
 use super::Json;
 use super::node::NodeFields;
@@ -11,45 +11,45 @@ use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-/// What the client has, to find what changed for it. Large parts are shared with other streams, or kept as
-/// fingerprints.
+/// The client's current view, against which changes are computed. Large parts are shared with other streams or stored
+/// as fingerprints.
 #[derive(Debug)]
 pub struct SentState {
-    /// Peers, by node id.
+    /// The peers' node IDs.
     pub peers: IdSet,
-    /// Those of them that were sent as expired, which no patch can change.
+    /// The peers that were sent as expired. A patch can't undo that.
     pub expired: IdSet,
-    /// Those of them that it may use as exit nodes.
+    /// The peers that the client may use as exit nodes.
     pub exits: IdSet,
-    /// Owners whose profile it has.
+    /// The users whose profiles were sent.
     pub users: IdSet,
     /// The client's own node.
     pub own: NodeFields,
-    /// By [`super::node::own_fingerprint`].
+    /// The result of [`super::node::own_fingerprint`].
     pub own_fingerprint: u64,
-    /// The rules that decided which peers it sees.
+    /// The rules that determined the visible peers.
     pub rules: RulesId,
-    /// The fingerprint of its packet filter.
+    /// The fingerprint of the packet filter.
     pub filter: u64,
     pub ssh: Arc<str>,
     pub derp_map: Json,
     pub dial_plan: Option<ControlDialPlan>,
     pub dns: u64,
-    /// The fingerprint of the messages for its user; 0: none.
+    /// The fingerprint of the display messages, or 0 if there are none.
     pub messages: u64,
-    /// When these change without a change of the state.
+    /// When the display messages will next change even if the state doesn't.
     pub messages_due: Option<Time>,
-    /// The fingerprints of what it sees of peers, where not all viewers see the same.
+    /// The fingerprints of viewer-specific peer details, for the peers that have any.
     pub visibilities: HashMap<u64, u64>,
 }
 
 impl SentState {
-    /// Returns whether the messages for the client's user have to be rendered again by now.
+    /// Returns true if the display messages are due to be rendered again.
     pub fn are_messages_due(&self) -> bool {
         self.messages_due.is_some_and(|due| due <= Time::now())
     }
 
-    /// The fingerprint of what it sees of a peer; 0: what all viewers see.
+    /// Returns the fingerprint of a peer's viewer-specific details, or 0 if it has none.
     pub fn visibility(&self, id: u64) -> u64 {
         self.visibilities.get(&id).copied().unwrap_or_default()
     }
@@ -62,7 +62,7 @@ impl SentState {
     }
 }
 
-/// A number that differs where what viewers see of a peer differs; 0: what all viewers see.
+/// Hashes a peer's viewer-specific details. Returns 0 if it has none.
 pub fn visibility_fingerprint(visibility: &PeerVisibility) -> u64 {
     if *visibility == PeerVisibility::default() {
         return 0;
@@ -72,14 +72,14 @@ pub fn visibility_fingerprint(visibility: &PeerVisibility) -> u64 {
     hasher.finish().max(1)
 }
 
-/// A hash that stands for a value within this process.
+/// Hashes a value. The result is meaningful only within this process.
 pub fn fingerprint(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
 }
 
-/// Whether two texts are equal. This is fast if they are shared.
+/// Compares two strings, with a fast path if they share an allocation.
 pub fn same(a: &Arc<str>, b: &Arc<str>) -> bool {
     Arc::ptr_eq(a, b) || a == b
 }

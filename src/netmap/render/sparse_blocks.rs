@@ -1,7 +1,7 @@
-//! The peers of maps that have only a small part of the tailnet, in blocks that their viewers share.
+//! Builds shared peer blocks for maps that contain only a small part of the tailnet.
 //!
-//! Their ids are scattered, so looking up each peer costs a cache miss at every level of the state's trees. A block is
-//! therefore used without any lookup until one of its peers changes.
+//! The peers' IDs are scattered, so each lookup causes a cache miss at every level of the state's trees. A block is
+//! therefore reused without any lookups until one of its peers changes.
 
 use super::Json;
 use super::peer_blocks::PeerBlock;
@@ -12,9 +12,9 @@ use quorumscale_state::{NodeId, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The peers of one block. A changed peer, and the viewer itself, each cause one block to be compressed again.
+/// The number of peers per block. Each changed peer, and the viewer itself, forces one block to be compressed again.
 pub const PEERS: usize = 16;
-/// The cache is emptied when it has so many peers more than twice the number of nodes.
+/// The cache is cleared once it exceeds twice the node count by this many peers.
 const SPARE: usize = 1024;
 
 /// A block that is the same for all viewers.
@@ -26,19 +26,19 @@ pub struct CommonBlock {
     pub block: Arc<PeerBlock>,
 }
 
-/// Blocks by their first peer.
+/// A cache of blocks, keyed by their first peer.
 #[derive(Debug, Default)]
 pub struct SparseBlockCache {
     blocks: HashMap<NodeId, Arc<PeerBlock>>,
     common: HashMap<NodeId, CommonBlock>,
-    /// Each peer with the first peer of a block that it is or was in.
+    /// Maps each peer to the first peer of every block that it is or was in.
     members: BTreeSet<(NodeId, NodeId)>,
-    /// What the common blocks are valid for.
+    /// The state and policy for which the common blocks are valid.
     basis: Option<(State, Arc<PolicyView>)>,
 }
 
 impl SparseBlockCache {
-    /// Removes the common blocks that are different in `state`, which may be older than the last one.
+    /// Evicts the common blocks that differ in `state`, which may be older than the previous one.
     pub fn update(&mut self, state: &State, policy: &Arc<PolicyView>) {
         if self.members.len().max(self.blocks.len() * PEERS) > 2 * state.node_count() + SPARE {
             *self = Self::default();
@@ -59,12 +59,12 @@ impl SparseBlockCache {
         }
     }
 
-    /// Returns the block of these peers, which are ascending, if it is the same for all viewers and none has changed.
+    /// Returns the cached block for these sorted peers, if it is the same for all viewers and still current.
     pub fn common(&self, ids: &[NodeId]) -> Option<&CommonBlock> {
         self.common.get(&ids[0]).filter(|known| known.ids == ids)
     }
 
-    /// Returns the block with these renderings of the peers, which are by the state of the last [`Self::update`].
+    /// Returns the block for these renderings, which must come from the state passed to the last [`Self::update`].
     pub fn insert(&mut self, ids: &[NodeId], peers: Vec<Json>) -> Arc<PeerBlock> {
         let (first, is_complete) = (ids[0], peers.len() == ids.len());
         let known = self.blocks.get(&first).filter(|block| block.is_of(&peers)).cloned();

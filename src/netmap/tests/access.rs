@@ -1,4 +1,4 @@
-//! A node without access learns nothing about the tailnet.
+//! Tests that a node without access learns nothing about the tailnet.
 
 use super::*;
 use serde_json::json;

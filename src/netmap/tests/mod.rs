@@ -1,4 +1,4 @@
-//! Map streams as clients see them, against a cluster in memory.
+//! Tests map streams from the client's side, against an in-memory cluster.
 
 mod access;
 mod pings;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Longer than any step takes: a test that waits so long has failed.
+/// Longer than any step should take. A test that waits this long has failed.
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// Longer than any test.
 const LONG: Duration = Duration::from_secs(3600);
@@ -33,7 +33,7 @@ struct Tailnet {
 }
 
 impl Tailnet {
-    /// With the user `alice`, and this offline grace.
+    /// Creates a tailnet with the user `alice` and the given offline grace period.
     async fn new(offline_grace: Duration) -> Self {
         Self::with_keep_alive(offline_grace, LONG).await
     }
@@ -74,7 +74,7 @@ impl Tailnet {
         user.id
     }
 
-    /// A node of alice's.
+    /// Registers a node owned by alice.
     async fn node(&self, name: &str) -> NodeId {
         self.node_of(Owner::User(UserId(1)), name).await
     }
@@ -108,13 +108,13 @@ impl Tailnet {
         id
     }
 
-    /// What a client sends when nothing has changed.
+    /// Returns the update that a client sends when nothing has changed.
     fn update(&self, id: NodeId) -> NodeUpdate {
         let node_key = self.cluster.view().node(id).expect("there is such a node").node_key;
         NodeUpdate { node: id, node_key, cap_ver: CapVer(142), disco_key: None, endpoints: None, hostinfo: None }
     }
 
-    /// A stream whose first message was not read yet.
+    /// Opens a stream without reading its first message.
     async fn open(&self, id: NodeId) -> Client {
         let options = StreamOptions { cap_ver: CapVer(142), zstd: true, keep_alive: true, omit_peers: false };
         self.open_with(id, options).await
@@ -126,7 +126,7 @@ impl Tailnet {
         Client { stream, zstd: options.zstd }
     }
 
-    /// A stream, and its first message.
+    /// Opens a stream and reads its first message.
     async fn join(&self, id: NodeId) -> (Client, Value) {
         let mut client = self.open(id).await;
         let first = client.next().await;
@@ -137,8 +137,8 @@ impl Tailnet {
         self.write(Command::RenameNode { id, given_name: given_name.into() }).await;
     }
 
-    /// Deletes one node, and renames another so often that the hub's subscription overflows: no task of this
-    /// runtime runs meanwhile.
+    /// Deletes one node and renames another until the hub's subscription overflows. No other task on this runtime runs
+    /// in the meantime.
     fn write_unheard(&self, deleted: NodeId, renamed: NodeId) {
         self.cluster.write_now(Command::DeleteNode { id: deleted }).unwrap();
         for n in 0..2000 {
@@ -161,14 +161,14 @@ impl Tailnet {
     }
 }
 
-/// Reads one stream, and checks that the Rust client could read each message, too.
+/// Reads a stream, and checks that the Rust client would accept each message.
 struct Client {
     stream: MapStream,
     zstd: bool,
 }
 
 impl Client {
-    /// The next message that is no keep-alive. `None`: the stream ended.
+    /// Returns the next message other than a keep-alive, or `None` if the stream ended.
     async fn try_next(&mut self) -> Option<Value> {
         loop {
             let json = self.read().await?;
@@ -202,8 +202,8 @@ impl Client {
         self.try_next().await.expect("the stream goes on")
     }
 
-    /// Checks that no other message is on its way: the next one must be the DERP map that is changed here. The client
-    /// must have read all earlier DERP maps.
+    /// Asserts that no message is pending, by changing the DERP map and expecting that change next. The client must
+    /// have read all earlier DERP maps.
     async fn nothing_before(&mut self, tailnet: &Tailnet) {
         tailnet.derp_map.send_modify(|map| {
             let mut new = DerpMap::clone(map);
@@ -215,7 +215,7 @@ impl Client {
     }
 }
 
-/// A cluster with settings.
+/// Starts a cluster with the test settings.
 fn cluster() -> Cluster {
     Cluster::in_memory(Settings {
         prefix_v4: Some("100.64.0.0/10".parse().unwrap()),
@@ -227,19 +227,19 @@ fn cluster() -> Cluster {
     })
 }
 
-/// Whether all of a message was read.
+/// Returns true if `frame` holds a complete message.
 fn is_whole(frame: &[u8]) -> bool {
     frame.first_chunk::<4>().is_some_and(|length| frame.len() >= 4 + u32::from_le_bytes(*length) as usize)
 }
 
-/// A message's JSON.
+/// Decodes a frame to JSON.
 fn decode(frame: &[u8], zstd: bool) -> Vec<u8> {
     let (length, body) = frame.split_at(4);
     assert_eq!(u32::from_le_bytes(length.try_into().unwrap()) as usize, body.len());
     if zstd { zstd::decode_all(body).expect("zstd frames") } else { body.to_vec() }
 }
 
-/// The names of a message's fields.
+/// Returns a message's field names.
 fn keys(message: &Value) -> Vec<&str> {
     message.as_object().unwrap().keys().map(String::as_str).collect()
 }
@@ -267,7 +267,7 @@ fn endpoint(port: u16) -> Endpoint {
     Endpoint { addr: ([192, 0, 2, 1], port).into(), kind: 1 }
 }
 
-/// A replica as it announces itself, with an address and a relay.
+/// Returns a replica's record, with an address and a relay.
 fn replica(id: u64, cluster: &Cluster) -> Replica {
     let ip = std::net::Ipv4Addr::new(127, 0, 0, id as u8);
     let incarnation = if id == cluster.id().0 { cluster.incarnation() } else { id };

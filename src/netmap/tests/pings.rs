@@ -1,8 +1,8 @@
-//! Pinging clients.
+//! Tests pinging clients.
 
 use super::*;
 
-/// The name in the URL of the ping that a client receives.
+/// Reads a ping and returns the name in its URL.
 async fn asked(client: &mut Client) -> String {
     let json = client.read().await.expect("the stream goes on");
     strict::check(&json);

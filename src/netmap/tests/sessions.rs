@@ -1,4 +1,4 @@
-//! Sessions: when nodes are online.
+//! Tests sessions and online status.
 
 use super::*;
 use quorumscale_cluster::{Unavailable, WriteError};
@@ -28,7 +28,7 @@ async fn quick_reconnect_is_invisible_to_peers() {
     let before = tailnet.wait_for_sessions(b, |sessions| sessions.len() == 1).await;
     drop(of_b);
     let _of_b = tailnet.join(b).await;
-    // The old session is closed as soon as the new one is open, without waiting for the grace.
+    // The old session closes as soon as the new one opens, with no grace period.
     tailnet.wait_for_sessions(b, |sessions| sessions.len() == 1 && sessions != before).await;
     of_a.nothing_before(&tailnet).await;
 }
@@ -44,7 +44,7 @@ async fn new_stream_replaces_old_after_first_message() {
     second.next().await;
     assert!(first.try_next().await.is_none());
     assert_eq!(tailnet.hub.streams(), 1);
-    // The session of the first stream is closed though the stream was not dropped.
+    // The first stream's session closes even though the stream was not dropped.
     tailnet.wait_for_sessions(a, |sessions| sessions.len() == 1).await;
     second.next().await; // The DERP map, which changed before its first message was read.
     second.nothing_before(&tailnet).await;
@@ -116,7 +116,7 @@ async fn quorum_loss_ends_and_rejects_streams() {
     let before = tailnet.wait_for_sessions(a, |sessions| sessions.len() == 1).await;
     let (mut client, _) = tailnet.join(a).await;
     client.nothing_before(&tailnet).await;
-    // The session that could not be closed without a quorum is closed afterwards.
+    // The session couldn't be closed without a quorum, so it is closed now.
     tailnet.wait_for_sessions(a, |sessions| sessions.len() == 1 && sessions != before).await;
 }
 

@@ -1,10 +1,10 @@
-//! The messages for each kind of change.
+//! Tests the message sent for each kind of change.
 
 use super::*;
 use quorumscale_tailcfg::{DerpNode, DerpRegion};
 use serde_json::json;
 
-/// The message to others when `id` comes online.
+/// Returns the message that peers receive when `id` comes online.
 fn online(id: NodeId) -> Value {
     json!({ "PeersChangedPatch": [{ "NodeID": id.0, "Online": true }] })
 }
@@ -158,7 +158,7 @@ async fn disco_key_is_not_sent_with_offline_patch() {
     let tailnet = Tailnet::new(Duration::ZERO).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
     let (mut client, _) = tailnet.join(a).await;
-    // All of it happens before the client reads, so it is in one message.
+    // All of this happens before the client reads, so it arrives in one message.
     let (stream, _) = tailnet.join(b).await;
     tailnet.hub.update(NodeUpdate { disco_key: Some(disco(7)), ..tailnet.update(b) }).await.unwrap();
     drop(stream);
@@ -242,7 +242,7 @@ async fn node_shows_expired_until_renewed() {
     assert_eq!(message["Node"]["MachineAuthorized"], false);
     assert!(message["Node"]["KeyExpiry"].is_string());
 
-    // Others do not see the endpoints of an expired node, and a patch could not end the expiry.
+    // Peers don't see an expired node's endpoints, and a patch can't clear the expiry.
     tailnet.hub.update(NodeUpdate { endpoints: Some(vec![endpoint(2)]), ..tailnet.update(b) }).await.unwrap();
     of_a.nothing_before(&tailnet).await;
     of_b.next().await; // The DERP map that `nothing_before` changed.
@@ -284,8 +284,8 @@ async fn approved_route_uses_its_router() {
     assert!(message["PeersChanged"][0].get("CapMap").is_none(), "{message}");
 }
 
-/// Clients with `--exit-node=auto:any` choose another exit node only when a message makes them rebuild their whole map,
-/// as one with the DNS configuration does. Without it they stay with an exit node that does not let them out any more.
+/// Clients with `--exit-node=auto:any` select a new exit node only when they rebuild their whole map, which the DNS
+/// configuration triggers. Otherwise they keep an exit node that they can no longer use.
 #[tokio::test]
 async fn exit_node_change_forces_reselection() {
     let tailnet = Tailnet::new(LONG).await;
@@ -298,7 +298,7 @@ async fn exit_node_change_forces_reselection() {
     let expire = |expiry| Command::SetNodeExpiry { id: b, expiry };
     tailnet.write(approve(&[exit])).await;
     let (mut client, _) = tailnet.join(a).await;
-    // For a node that is no exit node, a small message is enough.
+    // A small message is enough for a node that is not an exit node.
     let c = tailnet.node("c").await;
     assert_eq!(keys(&client.next().await), ["PeersChanged"]);
     for (command, peers, is_offered) in [
@@ -451,7 +451,7 @@ async fn multi_block_map_lists_peers_once_in_order() {
     }
     tailnet.write(Command::DeleteNode { id: nodes[100] }).await;
     nodes.remove(100);
-    // The first and last node of all, the first and last of a block, and one in the middle.
+    // The first and last node overall, the first and last in a block, and one in the middle.
     for at in [0, 62, 63, 64, 90, 198] {
         let viewer = nodes[at];
         for zstd in [true, false] {
@@ -464,7 +464,7 @@ async fn multi_block_map_lists_peers_once_in_order() {
     }
 }
 
-/// Clients that find none ask Tailscale's servers.
+/// Clients fall back to Tailscale's servers if no relay serves captive portal checks.
 #[tokio::test]
 async fn portal_detection_requires_capable_relay() {
     const ATTRIBUTE: &str = "disable-captive-portal-detection";

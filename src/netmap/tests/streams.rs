@@ -1,4 +1,4 @@
-//! Streams that are slow or delayed, and changes of the policy.
+//! Tests slow and delayed streams, and policy changes.
 
 use super::*;
 use serde_json::json;
@@ -19,7 +19,7 @@ async fn changes_during_open_are_not_lost() {
 async fn storm_sends_keep_alives_then_full_map() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
-    // The full map waits up to a millisecond for each of them.
+    // Each node delays the full map by up to a millisecond.
     for n in 0..1000 {
         tailnet.node(&format!("n{n}")).await;
     }
@@ -143,7 +143,7 @@ async fn idle_stream_gets_requested_keep_alives() {
 async fn looser_policy_adds_peers_and_rules() {
     let cluster = cluster();
     let set = |text: &str| Command::SetPolicy { text: text.into(), author: "test".into(), expected_version: None };
-    // It could be of a newer release, so no node sees another one.
+    // The policy could come from a newer release, so all peers are hidden.
     cluster.write(set("unreadable")).await.unwrap();
     let tailnet = Tailnet::on(cluster, LONG, LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
@@ -188,7 +188,7 @@ async fn stricter_policy_removes_only_hidden_peers() {
     assert_eq!(message["PeersRemoved"], json!([c.0]));
     assert_eq!(message["PacketFilters"]["base"][0]["SrcIPs"], json!([ip(a)]));
 
-    // A rule between other nodes does not concern them.
+    // A rule between other nodes doesn't affect them.
     tailnet.write(set(&format!("{}, {}", rule(a, b), rule(c, c)))).await;
     tailnet.derp_map.send_modify(|map| {
         let mut new = DerpMap::clone(map);
@@ -198,7 +198,7 @@ async fn stricter_policy_removes_only_hidden_peers() {
     for client in [&mut at_a, &mut at_b] {
         let message = client.next().await;
         let next = keys(&message);
-        // The message with the DERP map may have the unchanged DNS configuration, too.
+        // The DERP map update may also carry the unchanged DNS configuration.
         assert!(next.iter().all(|key| ["DERPMap", "DNSConfig"].contains(key)), "{next:?}");
     }
 }

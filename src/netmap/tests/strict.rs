@@ -1,12 +1,12 @@
 //! Reads messages as strictly as Tailscale's Rust client does (docs/contributing/protocol.md, "Tailscale's Rust client"): it borrows
-//! strings from the message, does not accept `null` for a value, and stops at the first error.
+//! strings from the message, does not accept `null` for a value, and fails on the first error.
 
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-/// Panics if the Rust client would stop at the message, or the Go client would misread it.
+/// Panics if the Rust client would reject the message or the Go client would misread it.
 pub fn check(json: &[u8]) {
     let text = std::str::from_utf8(json).expect("JSON is UTF-8");
     if let Err(error) = serde_json::from_str::<MapResponse>(text) {

@@ -1,4 +1,4 @@
-//! All messages of a stream together give a client what a new full map would give it.
+//! Tests that applying all of a stream's messages gives the same result as a fresh full map.
 
 use super::*;
 use proptest::prelude::*;
@@ -18,7 +18,7 @@ const POLICIES: [&str; 7] = [
     r#"{"acls": [{"action": "accept", "src": ["100.64.0.2"], "dst": ["100.64.0.1:22"]},
                  {"action": "accept", "src": ["*"], "dst": ["tag:web:443"]}]}"#,
 ];
-/// The policies refer to these.
+/// Definitions that the test policies refer to.
 const NAMES: &str = r#""tagOwners": {"tag:web": [], "tag:db": []}, "groups": {"group:ops": ["bob@", "carol@"]}"#;
 
 fn policy(n: u8) -> String {
@@ -31,7 +31,7 @@ fn tags(n: u8) -> std::collections::BTreeSet<Tag> {
     all[usize::from(n) % 3].iter().map(|tag| tag.parse().unwrap()).collect()
 }
 
-/// What one client has.
+/// One client's view of the tailnet.
 #[derive(Debug, Default, PartialEq)]
 struct Known {
     own: Value,
@@ -41,7 +41,7 @@ struct Known {
 }
 
 impl Known {
-    /// As a client applies it (docs/contributing/protocol.md, "Map response").
+    /// Applies a message as a client would (docs/contributing/protocol.md, "Map response").
     fn apply(&mut self, message: &Value) {
         let list = |name: &str| message[name].as_array().cloned().unwrap_or_default();
         if message.get("Node").is_some() {
@@ -69,7 +69,7 @@ impl Known {
     }
 }
 
-/// The fields that no patch changes, and that a client does not report itself.
+/// Returns the fields that are neither patched nor reported by the client.
 fn stable(node: &Value) -> Value {
     ["ID", "Name", "User", "Tags", "Addresses", "AllowedIPs", "CapMap"]
         .iter()
@@ -88,7 +88,7 @@ fn told(tailnet: &Tailnet, id: NodeId) -> Known {
     known
 }
 
-/// Reads until a client has what a new full map would give it.
+/// Reads messages until the client's view matches a fresh full map.
 async fn catch_up(tailnet: &Tailnet, id: NodeId, client: &mut Client, known: &mut Known, what: &str) {
     while *known != told(tailnet, id) {
         let message = tokio::time::timeout(TIMEOUT, client.next()).await;
@@ -128,7 +128,7 @@ async fn step(tailnet: &Tailnet, kind: u8, a: u8, b: u8) {
         7 => {
             let name = format!("{}-{a}-{b}", ["bob", "carol"][usize::from(b) % 2]);
             let user = UserId(2 + u64::from(a) % 2);
-            // The policy does not know the first name, and knows the second one.
+            // The policy refers to the second name but not the first.
             tailnet.write(Command::RenameUser { id: user, name }).await;
             let name = if user.0 == 2 { "bob" } else { "carol" };
             tailnet.write(Command::RenameUser { id: user, name: name.into() }).await;
@@ -156,7 +156,7 @@ proptest! {
 
             for (n, user) in users.iter().chain(&users).enumerate() {
                 let id = tailnet.node_of(Owner::User(*user), &format!("n{n}")).await;
-                // Every other client connects in a reconnect storm, and has its full map after more changes.
+                // Every other client connects during a reconnect storm, and gets its full map after further changes.
                 if n % 2 == 1 {
                     tailnet.hub.inner.storm.simulate(Duration::ZERO);
                     clients.push((id, tailnet.open(id).await, Known::default()));
@@ -167,7 +167,7 @@ proptest! {
                 known.apply(&first);
                 clients.push((id, client, known));
             }
-            // Nobody sees most of these, so new maps are sparse.
+            // Most of these nodes are hidden from everyone, which makes new maps sparse.
             for n in 0..if is_sparse { 160 } else { 0 } {
                 let id = tailnet.node_of(Owner::User(users[n % 3]), "bystander").await;
                 tailnet.write(Command::SetNodeApproval { id, approved: n % 8 == 0 }).await;
@@ -214,7 +214,7 @@ async fn shared_sparse_block_tracks_peer_changes() {
     tailnet.rename(peer, "renamed").await;
     assert_eq!(shown().await.unwrap()["Name"], "renamed.example.net.");
 
-    // A stream that began with the shared block knows that it has the peer.
+    // A stream that started from the shared block still records the peer as sent.
     let (mut client, _) = tailnet.join(viewer).await;
     tailnet.write(Command::DeleteNode { id: peer }).await;
     assert_eq!(client.next().await["PeersRemoved"], json!([peer.0]));
