@@ -1,8 +1,8 @@
-//! Runs blocking work on a thread for it.
+//! Runs blocking work off the async runtime.
 
 use std::io;
 
-/// Runs file operations on a thread that may block.
+/// Runs file operations on a blocking thread.
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {

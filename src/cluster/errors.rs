@@ -6,15 +6,15 @@ use std::path::PathBuf;
 /// A write failed, or its outcome is unknown.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum WriteError {
-    /// The command was applied and refused. Nothing changed.
+    /// The state machine rejected the command. Nothing changed.
     #[error(transparent)]
     Refused(#[from] Refused),
-    /// There is no leader with a quorum, or the leader did not answer in time.
+    /// There is no leader with a quorum, or the leader didn't respond in time.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
 }
 
-/// The cluster cannot answer now.
+/// The cluster is temporarily unable to serve the request.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Unavailable {
     /// There is no quorum. Nothing was written.
@@ -23,13 +23,13 @@ pub enum Unavailable {
          start or reconnect the missing ones (see \"cluster status\" on each)"
     )]
     NoQuorum,
-    /// There was no answer in time. It is unknown whether the command was written.
+    /// The request timed out. The command may or may not have been written.
     #[error("the cluster did not answer within {0} s: the change may or may not have been made; look, then try again")]
     Timeout(u64),
     /// The change is larger than the limit for messages between replicas. Nothing was written.
     #[error("the change is {0} bytes long, and the limit is {limit}: make it smaller", limit = crate::write::PROPOSAL_LIMIT)]
     TooLarge(usize),
-    /// The leader refuses writes, and nothing was written. The text has the reason and the remedy.
+    /// The leader is rejecting writes, and nothing was written. The message includes the reason and the remedy.
     #[error("{0}")]
     Refused(String),
     /// A member runs a release that cannot apply this change. Nothing was written.
@@ -46,29 +46,29 @@ pub enum Unavailable {
     /// This replica was removed from the cluster.
     #[error("replica {0} was removed from the cluster: ask another one, and stop this one")]
     Removed(ReplicaId),
-    /// This replica is stopping.
+    /// This replica is shutting down.
     #[error("this replica is stopping: ask another one")]
     Stopping,
 }
 
-/// A failed change of membership.
+/// A failed membership change.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum MembershipError {
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
-    /// The change was refused. The text has the reason and the remedy.
+    /// The change was rejected. The message includes the reason and the remedy.
     #[error("{0}")]
     Refused(String),
 }
 
 impl MembershipError {
-    /// Converts an internal error, of which only the text is public.
+    /// Converts an internal error, exposing only its message.
     pub(crate) fn refused(error: impl std::error::Error) -> Self {
         Self::Refused(error.to_string())
     }
 }
 
-/// Why this replica did not start. Each text names the file or value, and the remedy.
+/// Why this replica failed to start. Each message names the file or value at fault, and the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The file with the shared secret is missing or invalid.
@@ -86,7 +86,7 @@ pub enum StartError {
     /// The configuration contradicts the store or the peers.
     #[error("{0}")]
     Config(String),
-    /// The operating system refused a thread, a directory or a socket.
+    /// The operating system failed to create a thread, directory or socket.
     #[error("cannot start the cluster's part of this replica ({what}): {source}")]
     System { what: String, source: std::io::Error },
     /// The state machine or the log is inconsistent.

@@ -2,14 +2,15 @@
 
 use std::fmt::Display;
 
-/// Logs what happened and what to do, and exits the process.
+/// Logs the error and its remedy, and exits the process.
 pub fn die(what: &str, error: impl Display, remedy: &str) -> ! {
     #[cfg(any(test, feature = "testing"))]
     crate::testing::hooks::before_exit(what, &error);
     quorumscale_util::process::die(what, error, remedy)
 }
 
-/// Exits after a finding from which the caller can return safely, so that a test can keep the replica and inspect it.
+/// Exits on fatal errors from which the caller can safely return, so that a test can keep the replica running and
+/// inspect it.
 #[derive(Default)]
 pub struct FatalExit {
     #[cfg(any(test, feature = "testing"))]
@@ -17,7 +18,7 @@ pub struct FatalExit {
 }
 
 impl FatalExit {
-    /// Exits the process. Only returns if a test has asked for that.
+    /// Exits the process, unless a test has disabled that.
     pub fn exit(&self, what: &str, reason: &str, remedy: &str) {
         #[cfg(any(test, feature = "testing"))]
         if crate::testing::hooks::survives_fatal_errors() && !crate::testing::hooks::is_simulated() {

@@ -1,5 +1,4 @@
-//! The first use of an imported key: its slow hash is checked once, and then replaced by a fast
-//! one.
+//! Verifies an imported key's slow hash on first use, and replaces it with a fast one.
 
 use crate::{Cluster, Unavailable, WriteError};
 use argon2::{Algorithm, Argon2, Params, Version};
@@ -9,10 +8,10 @@ use sha2::{Digest, Sha256};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// How many checks may run at the same time. Each uses a processor core for about 50 ms, and anyone
-/// can cause them, because the prefix of a key is not secret.
+/// The maximum number of concurrent checks. Each takes about 50 ms of CPU, and anyone can trigger one because key
+/// prefixes are not secret.
 const AT_ONCE: usize = 2;
-/// How long a check may wait until it starts.
+/// How long a check may wait for its turn.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 static TURNS: Semaphore = Semaphore::const_new(AT_ONCE);
@@ -28,8 +27,8 @@ pub enum FirstUseError {
     Unavailable(#[from] Unavailable),
 }
 
-/// Returns whether `secret` belongs to the hash `slow`. If so, the cluster has stored the fast hash
-/// when this returns, also on this replica.
+/// Returns true if `secret` matches the hash `slow`. In that case, the fast hash is stored and visible on this replica
+/// by the time this returns.
 pub async fn adopt(cluster: &Cluster, key: AdoptedKey, slow: &SlowHash, secret: &str) -> Result<bool, FirstUseError> {
     let (secret, slow) = (Sensitive::new(secret.to_owned()), slow.clone());
     let hash = SecretHash::of(&secret);
@@ -47,8 +46,8 @@ pub async fn adopt(cluster: &Cluster, key: AdoptedKey, slow: &SlowHash, secret: 
     }
 }
 
-/// Runs a check as soon as it may start, and returns its result. A check continues if the caller is
-/// cancelled, and keeps its permit until it ends.
+/// Runs a check once a permit is available. If the caller is canceled, the check continues and holds its permit until
+/// it finishes.
 async fn in_turn(
     turns: &'static Semaphore,
     check: impl FnOnce() -> bool + Send + 'static,
@@ -62,7 +61,7 @@ async fn in_turn(
     Ok(checked.await.unwrap_or(false))
 }
 
-/// Checks the slow hash. The comparison takes constant time.
+/// Verifies the slow hash in constant time.
 fn fits(secret: &str, slow: &SlowHash) -> bool {
     if let Some(hash) = slow.sha256() {
         return Sensitive::new(<[u8; 32]>::from(Sha256::digest(secret))) == Sensitive::new(hash);

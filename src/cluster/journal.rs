@@ -38,7 +38,7 @@ pub struct Backlog {
     pub audit: Vec<DeferredAudit>,
 }
 
-/// A time in which this replica had no quorum. The other replicas may have had one, which shows only afterward.
+/// A period in which this replica had no quorum. Whether the other replicas had one is only known afterward.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outage {
     pub observer: ReplicaId,

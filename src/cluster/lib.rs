@@ -85,7 +85,7 @@ pub struct Cluster {
 /// Stops the replica when the last handle is dropped, if it was not shut down before.
 struct RunningReplica {
     replica: Arc<Replica>,
-    /// Set if this replica takes no clients before the state has its record.
+    /// Set if this replica must not accept clients until its record is in the state.
     requires_record: OnceLock<()>,
     /// Deleted after the replica has stopped.
     #[cfg(any(test, feature = "testing"))]
@@ -117,7 +117,7 @@ impl Drop for RunningReplica {
 }
 
 impl Cluster {
-    /// Starts this replica's part of the cluster: opens its store and joins its peers, or starts a
+    /// Starts this replica's cluster layer: opens its store and joins its peers, or starts a
     /// new cluster if the store is empty and `options` allow it. Returns when the replica is
     /// connected to its cluster, or after some seconds without a connection.
     pub async fn start(options: Options) -> Result<Self, StartError> {
@@ -125,7 +125,7 @@ impl Cluster {
         Ok(Self { replica: Arc::new(RunningReplica::new(replica)) })
     }
 
-    /// Returns this replica's number.
+    /// Returns this replica's ID.
     pub fn id(&self) -> ReplicaId {
         self.replica.node.id()
     }
@@ -135,8 +135,7 @@ impl Cluster {
         self.replica.node.incarnation()
     }
 
-    /// Returns the state that this replica has applied. The call is cheap, and never returns an
-    /// older state than before.
+    /// Returns the state that this replica has applied. The call is cheap, and successive views never go backward.
     pub fn view(&self) -> Arc<State> {
         self.replica.node.feed().view()
     }
@@ -164,9 +163,8 @@ impl Cluster {
         self.write_once(RequestContext::default(), command).await
     }
 
-    /// Applies a command like [`Cluster::write`], for a request from outside: the context may have
-    /// an `Idempotency-Key`, and the command is written to the audit record if the context names
-    /// its origin.
+    /// Applies a command like [`Cluster::write`], on behalf of an external request. The context may carry an
+    /// `Idempotency-Key`, and the command is added to the audit log if the context has an origin.
     pub async fn write_once(&self, asked: RequestContext, command: Command) -> Result<Done, WriteError> {
         self.replica.writer.write(asked, command).await
     }
@@ -177,8 +175,8 @@ impl Cluster {
         self.replica.gate.supports(format)
     }
 
-    /// Waits until every replica has applied everything that this one has, for at most
-    /// `time_limit`: a replica that does not answer may be down for good.
+    /// Waits until every replica has caught up with this one. Gives up after `time_limit`, because an unresponsive
+    /// replica may be down permanently.
     pub async fn applied_everywhere(&self, time_limit: std::time::Duration) {
         self.replica.prober.applied_everywhere(self.view().index(), time_limit).await;
     }
@@ -194,13 +192,13 @@ impl Cluster {
         self.replica.node.feed().subscribers().subscribe_legacy()
     }
 
-    /// Returns a receiver that has `true` while this replica is connected to a quorum. The value
-    /// changes about 5 s after the connection is lost.
+    /// Returns a receiver that is `true` while this replica is in contact with a quorum. The value changes about 5 s
+    /// after contact is lost.
     pub fn quorum(&self) -> watch::Receiver<bool> {
         self.replica.quorum.subscribe()
     }
 
-    /// Returns whether this replica leads the cluster, as far as it knows.
+    /// Returns true if this replica believes that it is the leader.
     pub fn is_leader(&self) -> bool {
         self.replica.node.is_leader()
     }
@@ -211,14 +209,13 @@ impl Cluster {
         self.replica.node.leadership()
     }
 
-    /// Returns this machine's time, limited to near the other replicas' clocks. A command that is
-    /// proposed now gets this time or a later one.
+    /// Returns the local time, clamped to stay near the other replicas' clocks. A command proposed now gets this
+    /// timestamp or a later one.
     pub fn now(&self) -> quorumscale_state::Time {
         self.replica.clocks.now()
     }
 
-    /// Returns when each other member last answered, if this replica leads. Otherwise the list is
-    /// empty.
+    /// Returns when each other member last responded, or an empty list if this replica is not the leader.
     pub fn peer_contact(&self) -> Vec<PeerContact> {
         self.replica.node.peer_contact()
     }
@@ -265,19 +262,20 @@ impl Cluster {
         plain.inspect_err(|error| tracing::error!("{error}")).ok()
     }
 
-    /// Derives 32 bytes that only holders of the cluster's secret can compute. They are the same on
+    /// Derives 32 bytes that only holders of the cluster secret can compute. They are the same on
     /// every replica for the same label and input.
     pub fn derive(&self, label: &str, input: &[u8]) -> [u8; 32] {
         self.replica.keys.derive(label, input)
     }
 
-    /// Asks every replica for its status, and returns the answers that arrive within a second and three round trips.
+    /// Polls every replica for its status, and reports the responses that arrive within a second plus three round
+    /// trips.
     pub async fn status(&self) -> ClusterStatus {
         self.replica.reporter.status().await
     }
 
-    /// Compares the records of all replicas at one log index, and on each replica the disk with the
-    /// memory. Takes as long as reading all records.
+    /// Compares all replicas' records at one log index, and each replica's disk with its memory. This reads every
+    /// record.
     pub async fn verify(&self) -> Result<Verification, Unavailable> {
         self.replica.verifier.verify().await
     }
@@ -287,17 +285,17 @@ impl Cluster {
         self.replica.membership.change(MembershipChange::Add(id, address)).await.map(drop)
     }
 
-    /// Makes a learner a voter.
+    /// Promotes a learner to a voter.
     pub async fn promote(&self, id: ReplicaId) -> Result<(), MembershipError> {
         self.replica.membership.change(MembershipChange::Promote(id)).await.map(drop)
     }
 
-    /// Removes a replica, voter or learner. Its number is never used again.
+    /// Removes a voter or learner. Its ID is never reused.
     pub async fn remove(&self, id: ReplicaId) -> Result<(), MembershipError> {
         self.replica.membership.change(MembershipChange::Remove(id)).await.map(drop)
     }
 
-    /// Creates an invitation for one more machine: see [`invite`].
+    /// Creates an invitation for one new replica. See [`invite`].
     pub async fn invite(
         &self,
         asked: RequestContext,
@@ -306,7 +304,7 @@ impl Cluster {
         self.replica.issuer.invite(asked, request).await
     }
 
-    /// Sets, once, the part of this replica's configuration that invited replicas copy, as YAML.
+    /// Sets the YAML configuration that invited replicas copy. Only the first call has an effect.
     pub fn share_configuration(&self, shared: impl Into<quorumscale_util::live::Live<Sensitive<String>>>) {
         self.replica.reception.share_configuration(shared.into());
     }
@@ -338,7 +336,7 @@ impl Cluster {
         self.replica.backups.set_schedule(schedule);
     }
 
-    /// Sets how many streams this replica serves, for the cluster's status.
+    /// Sets the number of streams that this replica reports in its status.
     pub fn set_clients(&self, count: u64) {
         self.replica.local_status.set_clients(count);
     }
@@ -349,25 +347,24 @@ impl Cluster {
         self.replica.notes.set(about, note);
     }
 
-    /// Returns whether this replica was removed from its cluster. It then never has a quorum again.
+    /// Returns true if this replica was removed from its cluster. A removed replica never regains quorum.
     pub fn is_removed(&self) -> bool {
         self.replica.quorum.is_removed()
     }
 
-    /// Returns a token that is cancelled when this replica begins to stop, and should get no more
-    /// clients.
+    /// Returns a token that is canceled when this replica starts shutting down and should accept no more clients.
     pub fn leaving(&self) -> CancellationToken {
         self.replica.leaving().clone()
     }
 
-    /// Begins to stop: cancels [`Cluster::leaving`], informs the other replicas, so that clients
-    /// are sent to them, and transfers leadership if this replica leads. Requests in progress
-    /// continue. This takes about a second, and may fail.
+    /// Starts a graceful shutdown: cancels [`Cluster::leaving`], notifies the other replicas so that clients are
+    /// directed to them, and transfers leadership if necessary. Requests in progress continue. This is best effort and
+    /// takes about a second.
     pub async fn leave(&self) {
         self.replica.leave().await;
     }
 
-    /// Stops the replica: transfers leadership if this replica leads, then closes the store.
+    /// Transfers leadership if necessary, stops the replica, and closes the store.
     pub async fn shutdown(self) {
         self.replica.shutdown().await;
     }

@@ -1,4 +1,4 @@
-//! Metrics of the cluster: how long writes take, and how many of them are processed together.
+//! Cluster metrics: write latency and batch sizes.
 
 use metrics::{
     Counter, Gauge, Histogram, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
@@ -59,7 +59,7 @@ impl ClusterMeters {
         }
     }
 
-    /// Starts to measure a write, until the returned value is dropped.
+    /// Measures a write until the returned guard is dropped.
     pub fn write(&self) -> MeasuredWrite {
         self.in_flight.increment(1);
         MeasuredWrite(Instant::now())

@@ -1,4 +1,4 @@
-//! The options of the cluster's part of a replica.
+//! Options for a replica's cluster layer.
 
 use quorumscale_state::{ReplicaId, Settings};
 use std::net::SocketAddr;
@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The options for starting the cluster's part of this replica.
+/// Options for starting a replica's cluster layer.
 #[derive(Clone, Debug)]
 pub struct Options {
     pub id: ReplicaId,
@@ -15,13 +15,13 @@ pub struct Options {
     pub listen_addr: Option<SocketAddr>,
     /// The address at which peers connect to this replica, as `host:port`.
     pub advertise_addr: String,
-    /// The ids and addresses of all first voters, including this one. If all their stores are
-    /// empty, they start a new cluster.
+    /// The IDs and addresses of the initial voters, including this replica. If all their stores are empty, they
+    /// bootstrap a new cluster.
     pub peers: Vec<(ReplicaId, String)>,
-    /// What an empty data directory means.
+    /// How to interpret an empty data directory.
     pub initial_state: crate::InitialState,
     pub secret_path: PathBuf,
-    /// The previous secret, while the cluster changes its secret.
+    /// The previous secret, during a rotation.
     pub previous_secret_path: Option<PathBuf>,
     /// The settings with which a new cluster starts. Ignored if the cluster exists.
     pub settings: Settings,
@@ -33,7 +33,7 @@ pub struct Options {
     pub autopilot: crate::Autopilot,
     /// The lower bound has to be greater than `heartbeat_interval`.
     pub election_timeout: Range<Duration>,
-    /// Whether `election_timeout` applies as it is. Otherwise it is extended according to the round-trip times.
+    /// Whether `election_timeout` is used as is, instead of being extended by the round-trip times.
     pub fixed_election_timeout: bool,
     /// The number of log entries between two snapshots.
     pub snapshot_every: u64,
@@ -41,16 +41,15 @@ pub struct Options {
     pub keep_log: u64,
     /// How often the leader compares the replicas.
     pub compare_every: Duration,
-    /// How often all records are read, on disk and in memory. With zero, this is disabled.
+    /// How often all records are read, on disk and in memory. Zero disables scrubbing.
     pub scrub_interval: Duration,
-    /// Bytes that have to stay free on the disk. With less free space, this replica refuses writes.
-    /// With 0, there is no limit.
+    /// The free disk space in bytes below which this replica rejects writes. Zero disables the check.
     pub disk_reserve: u64,
-    /// The time from which on a sync counts as slow. With zero, none does.
+    /// The threshold for a slow sync. Zero disables the check.
     pub slow_sync: Duration,
-    /// How many TLS handshakes the peer port handles at one time, which limits the resources that
-    /// unauthenticated connections can use. Above the limit, the address with the most handshakes
-    /// loses its oldest one, so that no address can block the peers.
+    /// The maximum number of concurrent TLS handshakes on the peer port, which bounds the resources available to
+    /// unauthenticated clients. At the limit, the address with the most handshakes loses its oldest one, so no single
+    /// address can lock out the peers.
     pub peer_handshakes: usize,
     /// Scheduled backups. With `None`, this replica saves none.
     pub backup: Option<crate::backup::BackupSchedule>,

@@ -1,7 +1,6 @@
-//! The content of a backup: one zstd stream of frames. Each frame is a length (4 bytes,
-//! little-endian) followed by that many bytes. The first frame is a manifest in JSON. The records
-//! follow in the order of their keys (`SnapshotRow` of `proto/peer.proto`), and a frame of length 0
-//! ends them. The last frame has the [`Totals`] in JSON.
+//! The backup archive format: a single zstd stream of frames, each prefixed with its length (4 bytes, little-endian).
+//! The first frame is a JSON manifest. The records follow in key order (`SnapshotRow` in `proto/peer.proto`),
+//! terminated by an empty frame. The last frame holds the [`Totals`] as JSON.
 
 use super::Kind;
 use crate::wire;
@@ -13,10 +12,9 @@ use std::io::{self, Read, Write};
 
 /// The version of the format.
 const FORMAT: u32 = 1;
-/// The length limit of a frame: that of the largest log entry.
+/// The maximum frame length, which matches the largest log entry.
 const FRAME_LIMIT: u32 = 64 << 20;
-/// The zstd level. Backups are stored, so a small size is more important than speed; this level is
-/// still faster than a disk.
+/// The zstd level. Backups are kept for a long time, so size matters more than speed. This level still outpaces a disk.
 const COMPRESSION: i32 = 3;
 
 /// The first frame of a backup.
@@ -34,7 +32,7 @@ pub struct Manifest {
     pub data_key: DataKey,
 }
 
-/// The cluster's data key, in JSON as 64 hexadecimal digits.
+/// The cluster's data key, serialized as 64 hex digits.
 #[derive(Clone, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct DataKey(pub Sensitive<[u8; 32]>);
@@ -115,7 +113,7 @@ pub fn read(input: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> Result<
     if said != found {
         return Err(damaged("its hash is wrong"));
     }
-    // Reads the rest of the stream, so that errors after the last frame are found, too.
+    // Drain the stream to detect errors after the last frame.
     if io::copy(&mut input, &mut io::sink())? != 0 {
         return Err(damaged("something follows its end"));
     }

@@ -12,10 +12,10 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use tokio::sync::mpsc;
 
-/// How many objects are downloaded in search of a valid backup. After a change of the key, none of
-/// the old ones can be decrypted.
+/// The maximum number of objects to download when searching for a valid backup. After a key change, none of the old
+/// ones can be decrypted.
 const MAX_CANDIDATES: usize = 3;
-/// How many parts of a download may wait to be decrypted.
+/// The number of downloaded chunks buffered ahead of decryption.
 const PARTS_AHEAD: usize = 8;
 
 /// The scheduled backups of one cluster under a prefix, which all replicas share.
@@ -25,7 +25,7 @@ pub struct BackupBucket {
     names: BackupNames,
     /// The result of reading each object, by name; `None` if it is not usable.
     checked: BTreeMap<String, Option<SavedBackup>>,
-    /// The key with which they were read.
+    /// The key that the cached results were read with.
     key: Option<EncryptionKey>,
 }
 
@@ -75,7 +75,7 @@ impl BackupBucket {
             Err(error @ BackupError::S3(_)) => Err(error),
             Err(error) => {
                 tracing::warn!("an uploaded backup is invalid: {error}");
-                // It would count toward `keep` and displace a valid backup.
+                // Otherwise it would count toward `keep` and displace a valid backup.
                 if let Err(error) = self.client.delete(&self.prefix, name).await {
                     tracing::warn!("{error}");
                 }
@@ -131,7 +131,7 @@ where
         let decoded = file::decode(input, &name, &key, |key, value| records.extend([(key, value)]))?;
         Ok((decoded, records))
     });
-    // A failed download looks like a truncated file to the decoder, so its error comes first.
+    // The decoder sees a failed download as a truncated file, so report the download error first.
     client.download(object, sender, progress).await?;
     decoder.await.map_err(|error| BackupError::Io { path: object.to_string().into(), source: error.into() })?
 }
@@ -144,7 +144,7 @@ impl<T> Extend<T> for Discard {
     fn extend<I: IntoIterator<Item = T>>(&mut self, _: I) {}
 }
 
-/// Reads a download on a thread that may block.
+/// A blocking reader over a download.
 struct Download {
     parts: mpsc::Receiver<Bytes>,
     current: Bytes,

@@ -41,7 +41,7 @@ pub struct BackupDirectory {
     names: BackupNames,
     /// The result of reading each file, by name; `None` if the file is not usable.
     read: BTreeMap<String, Option<SavedBackup>>,
-    /// The key with which they were read.
+    /// The key that the cached results were read with.
     key: Option<EncryptionKey>,
 }
 
@@ -108,8 +108,7 @@ impl BackupDirectory {
         Ok(())
     }
 
-    /// Returns the file names of the backups, the oldest first. A missing directory counts as
-    /// empty.
+    /// Returns the backups' file names, oldest first. A missing directory counts as empty.
     fn names(&self) -> io::Result<Vec<String>> {
         let entries = match fs::read_dir(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),

@@ -27,13 +27,12 @@ const FORMAT: u32 = 1;
 const CHUNK: usize = 64 << 10;
 /// The length of a tag, in bytes.
 const TAG: usize = 16;
-/// The length limit of the header, which limits how much is read from a file that is not a backup.
+/// The maximum header length, which bounds how much is read from a file that is not a backup.
 const HEAD_LIMIT: usize = 4096;
 
-/// The parameters for Argon2id that RFC 9106 recommends for machines with little memory: 64 MiB,
-/// three passes.
+/// The Argon2id parameters that RFC 9106 recommends for memory-constrained environments: 64 MiB and three passes.
 const COST: Cost = Cost { memory_kib: 64 << 10, passes: 3, lanes: 4 };
-/// Higher costs are refused. No release has ever used them.
+/// Higher costs are rejected. No release has ever used them.
 const MAX_COST: Cost = Cost { memory_kib: 1 << 20, passes: 16, lanes: 16 };
 
 /// The key or passphrase that encrypts a backup.
@@ -95,7 +94,7 @@ struct Cost {
     lanes: u32,
 }
 
-/// The key of one file, and the value that checks it.
+/// A file's encryption key and its check value.
 struct FileKey {
     key: Sensitive<[u8; 32]>,
     check: String,
@@ -117,7 +116,7 @@ impl FileKey {
     }
 
     fn cipher(&self) -> (Key, aead_stream::Nonce<ChaCha20Poly1305, aead_stream::StreamBE32<ChaCha20Poly1305>>) {
-        // Each key is used for one file only, so the nonce is just the number of the chunk.
+        // Each key encrypts only one file, so the chunk counter is a sufficient nonce.
         (Key::from(*self.key), Default::default())
     }
 }
@@ -133,8 +132,7 @@ fn derive_from_passphrase(passphrase: &str, salt: &[u8], cost: &Cost) -> Result<
     Ok(key)
 }
 
-/// Encrypts what is written to it. Without a call of [`EncryptingWriter::finish`], the file is
-/// truncated.
+/// A writer that encrypts its input. The file is incomplete until [`EncryptingWriter::finish`] is called.
 pub struct EncryptingWriter<W> {
     out: W,
     head: Vec<u8>,
@@ -198,7 +196,7 @@ fn too_long() -> io::Error {
 pub struct DecryptingReader<R> {
     input: BufReader<R>,
     head: Vec<u8>,
-    /// `None` when everything was read.
+    /// `None` after the last chunk.
     decryptor: Option<DecryptorBE32<ChaCha20Poly1305>>,
     chunk: Sensitive<Vec<u8>>,
     taken: usize,

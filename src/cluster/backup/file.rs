@@ -1,5 +1,4 @@
-//! Writes the file of a backup under a temporary name, reads it again to check it, and only then
-//! renames it.
+//! Writes a backup to a temporary file, verifies it by reading it back, and only then renames it.
 
 use super::archive::{self, ArchiveError, Manifest, Totals};
 use super::envelope::{DecryptingReader, EncryptingWriter, EncryptionKey, MAGIC};
@@ -19,7 +18,7 @@ pub struct BackupWriter {
 }
 
 impl BackupWriter {
-    /// Starts a file that will be at `path`. Replaces an older backup there, but no other file.
+    /// Starts a backup at `path`. An existing file is replaced only if it is a backup.
     pub fn begin(path: &Path, lock: EncryptionKey) -> Result<Self, BackupError> {
         refuse_to_replace(path)?;
         let io = |source| BackupError::Io { path: path.to_owned(), source };
@@ -35,8 +34,7 @@ impl BackupWriter {
         Ok(saving)
     }
 
-    /// Reads the file again to check it, and renames it. The file is synced to the disk first, and
-    /// the directory afterwards.
+    /// Verifies the file and moves it into place, syncing the file before the rename and the directory after it.
     pub fn finish(mut self) -> Result<Contents, BackupError> {
         let io = |path: &Path| {
             let path = path.to_owned();
@@ -73,8 +71,7 @@ fn finished() -> io::Error {
 
 impl Drop for BackupWriter {
     fn drop(&mut self) {
-        // After a success, the file has another name, so this fails. The error cannot be returned
-        // here.
+        // This fails harmlessly if the file was already renamed, and `drop` can't return an error anyway.
         let _ = fs::remove_file(&self.temporary);
     }
 }
@@ -116,7 +113,7 @@ pub fn decode(
     each: impl FnMut(Vec<u8>, Vec<u8>),
 ) -> Result<Decoded, BackupError> {
     let damaged = |reason: String| BackupError::Damaged { path: path.to_owned(), reason };
-    // The remaining limit counts the bytes that were read.
+    // The reader's remaining limit doubles as a byte counter.
     let mut input = input.take(u64::MAX);
     let (manifest, totals) = match archive::read(DecryptingReader::new(&mut input, path, lock)?, each) {
         Ok(read) => read,
@@ -124,7 +121,7 @@ pub fn decode(
             return Err(BackupError::TooNew { path: path.to_owned(), found, known: Manifest::FORMAT });
         }
         Err(ArchiveError::Damaged(reason)) => return Err(damaged(reason)),
-        // The decoder returns the text of the decryption error.
+        // The decoder passes the decryption error's message through.
         Err(ArchiveError::Io(error)) => return Err(damaged(error.to_string())),
     };
     Ok(Decoded { contents: contents(&manifest, totals, u64::MAX - input.limit()), manifest })

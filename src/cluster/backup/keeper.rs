@@ -17,9 +17,9 @@ use std::time::{Duration, Instant};
 
 /// The directory in `data_dir` that holds a backup while it is uploaded.
 const OUTGOING: &str = "outgoing-backup";
-/// The longest time between two listings of the bucket. Storage providers charge for requests.
+/// The maximum interval between bucket listings. Storage providers charge per request.
 const MAX_LIST_INTERVAL: Duration = Duration::from_secs(300);
-/// The longest time between two listings while the bucket is unavailable.
+/// The maximum interval between listings while the bucket is unavailable.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 
 /// This replica's backups under one schedule.
@@ -35,7 +35,7 @@ pub struct Keeper {
     remote: Destination,
 }
 
-/// What is known about the backups in the directory or in the bucket.
+/// The last known status of the backups in a directory or bucket.
 #[derive(Default)]
 struct Destination {
     newest: Option<SavedBackup>,
@@ -102,8 +102,8 @@ impl Keeper {
         }
         if self.schedule.s3.is_some() && Instant::now() >= self.next_listing {
             let newest = self.scan_bucket().await;
-            // The leader counts a silent replica's backups for a tenth of the interval. The other
-            // replicas have to notice them in the bucket before that.
+            // The leader counts an unresponsive replica's backups for a tenth of the interval. The other replicas must
+            // find them in the bucket before then.
             let longest = if newest.is_ok() { MAX_LIST_INTERVAL } else { RETRY_INTERVAL };
             self.next_listing = Instant::now() + (self.schedule.interval / 20).min(longest);
             self.remote.scanned(newest);
@@ -154,7 +154,7 @@ impl Keeper {
     /// Writes and verifies a file with every write that was acknowledged before the call.
     async fn write(&self, directory: &Path, name: &str, key: EncryptionKey) -> Result<SavedBackup, BackupError> {
         let (view, manifest) = self.source.current().await?;
-        // The data may be on the same disk, and a backup must leave the space that writes need.
+        // The data directory may be on the same disk, so leave enough space for writes.
         let needed = 2 * self.newest().map_or(0, |last| last.size) + self.source.options().disk_reserve;
         let file = directory.join(name);
         on_disk(directory, move |directory| {
@@ -202,7 +202,7 @@ pub async fn remove_outgoing(data_dir: &Path) {
     }
 }
 
-/// Runs file operations in `directory` on a thread that may block.
+/// Runs file operations for `directory` on a blocking thread.
 async fn on_disk<T: Send + 'static>(
     directory: &Path,
     work: impl FnOnce(&Path) -> Result<T, BackupError> + Send + 'static,

@@ -1,12 +1,13 @@
 //! Backups: the whole replicated state in one encrypted file.
 //!
-//! A replica streams an `archive` of its view to authorised callers (`serve`). The caller encrypts
-//! it (`envelope`) into a temporary file, reads that again to check it, and renames it (`file`).
-//! `restore` creates the data directory of a new cluster from a backup, which `remote` can download.
-//! Scheduled backups are saved by the replica that the leader chooses (`schedule`, `save`, `keeper`),
-//! to its own `directory`, to a `bucket` in S3-compatible storage (`s3`), or to both. A backup
-//! contains the data key, so its own passphrase or key is enough to use it, even if the cluster's
-//! secret is lost.
+//! A replica streams an `archive` of its view to authorized callers (`serve`). The caller encrypts it (`envelope`) into
+//! a temporary file, verifies that file, and renames it (`file`). `restore` creates a new cluster's data directory from
+//! a backup, which `remote` can download.
+//!
+//! For scheduled backups, the leader picks a replica (`schedule`, `save`, `keeper`), which saves to its own
+//! `directory`, to a `bucket` in S3-compatible storage (`s3`), or to both.
+//!
+//! A backup contains the data key, so its passphrase or key is enough to restore it even if the cluster secret is lost.
 
 mod archive;
 mod bucket;
@@ -45,7 +46,7 @@ use std::path::PathBuf;
 #[doc(hidden)]
 pub use self::{BackupWriter as Saving, EncryptionKey as Lock, Restore as Restoring, RestoreTarget as Target};
 
-/// Why a backup cannot be written, read or restored. Each text has the remedy.
+/// An error writing, reading or restoring a backup. Each message includes the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     #[error("{path}: {source}")]
@@ -88,7 +89,7 @@ pub enum BackupError {
         "there is no backup at {0}: give the whole cluster.backup.s3.url, including its prefix, or the URL of an object"
     )]
     NoneFound(S3Url),
-    /// The storage returned other bytes than were uploaded.
+    /// The object that was read back differs from the upload.
     #[error("a backup that was uploaded to {0} was damaged when it was read back: check the storage and any proxy")]
     Altered(S3Url),
     #[error("this replica cannot decrypt the cluster's keys yet: check \"cluster status\"")]

@@ -2,11 +2,10 @@
 
 use quorumscale_state::Time;
 
-/// The beginning of every name.
+/// The prefix of every name.
 pub const PREFIX: &str = "quorumscale-";
 const SUFFIX: &str = ".snapshot";
-/// How many digits of the cluster's ID are in a name. They distinguish clusters that share a
-/// directory or a bucket.
+/// The number of cluster ID digits in a name. They distinguish clusters that share a directory or bucket.
 const CLUSTER_DIGITS: usize = 8;
 /// The format of the time, which sorts chronologically.
 const TIME: &str = "%Y%m%dT%H%M%SZ";

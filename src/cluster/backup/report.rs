@@ -1,12 +1,12 @@
-//! What `cluster status` reports about scheduled backups.
+//! The status of scheduled backups, as reported by `cluster status`.
 
 /// The cluster's scheduled backups.
 #[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct BackupStatus {
-    /// From one to the next.
+    /// The interval between backups.
     pub interval_seconds: u64,
-    /// The newest one that is whole, of those that the replicas that answer have.
+    /// The newest valid backup among the replicas that responded.
     pub last: Option<LastBackup>,
     /// The replicas whose last attempt to save a backup failed, or that cannot read the destination.
     #[serde(default)]
@@ -21,19 +21,19 @@ pub struct BackupFailure {
     pub reason: String,
 }
 
-/// A scheduled backup that was read back and found whole.
+/// A scheduled backup that was read back and verified.
 #[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct LastBackup {
-    /// The replica that has it, or that verified it in S3-compatible storage.
+    /// The replica that stores the backup, or that verified it in S3-compatible storage.
     pub replica: u64,
-    /// When it was saved (RFC 3339).
+    /// When the backup was saved (RFC 3339).
     pub time: String,
     pub age_seconds: u64,
-    /// The log index of the last command in it.
+    /// The log index of the last command in the backup.
     pub index: u64,
-    /// Bytes of the file.
+    /// The file size in bytes.
     pub size: u64,
-    /// The file on that replica's machine, or the `s3://` URL of the object.
+    /// The file's path on that replica, or the object's `s3://` URL.
     pub path: String,
 }

@@ -14,7 +14,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-/// The names in a data directory that are a replica's data.
+/// The entries in a data directory that hold a replica's data.
 const DATA: [&str; 3] = ["store", "snapshots", "removed"];
 
 /// The replica that starts the new cluster.
@@ -100,7 +100,7 @@ impl Restore {
         self.backup.contents()
     }
 
-    /// Creates the data directory, completely or not at all, and returns the new cluster's id.
+    /// Creates the data directory atomically and returns the new cluster's ID.
     pub async fn run(self) -> Result<String, BackupError> {
         let RestoreTarget { id, data_dir, address, secret_path } = &self.target;
         let secrets = Secrets::load(secret_path, None)?;

@@ -17,7 +17,7 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(5);
 /// The topic of the note in `cluster status` about a backup that failed.
 const NOTE: &str = "backup";
 
-/// What this replica knows about its own scheduled backups.
+/// The status of this replica's scheduled backups.
 pub struct ScheduledBackups {
     source: Arc<BackupSource>,
     notes: Arc<Notes>,
@@ -46,7 +46,7 @@ impl ScheduledBackups {
         }
     }
 
-    /// Requests a backup, and returns at once.
+    /// Requests a backup without waiting for it.
     pub fn ask(&self) {
         self.asked.store(true, Ordering::Relaxed);
         self.wake.notify_one();

@@ -1,8 +1,7 @@
 //! Schedules backups: the leader chooses the replica that saves the next one.
 //!
-//! The schedule is not part of the state. Each replica that is configured for backups reports in
-//! its status the newest backup that it can read. So backups on a machine that was lost do not
-//! count, and another replica saves a new one.
+//! The schedule is not replicated. Each replica configured for backups reports the newest backup it can read in its
+//! status. Backups on a lost replica therefore stop counting, and another replica saves a new one.
 
 use super::directory::SavedBackup;
 use super::{BackupError, EncryptionKey, S3Location};
@@ -22,14 +21,14 @@ use std::time::{Duration, Instant};
 const ROUND: Duration = Duration::from_secs(5);
 /// The timeout for asking a replica to save a backup.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
-/// The longest time for which the backups of a replica that does not answer still count, and for
-/// which a replica whose backup failed is not asked again.
+/// The maximum grace period during which an unresponsive replica's backups still count, and during which a replica
+/// whose backup failed is not retried.
 const MAX_GRACE: Duration = Duration::from_secs(600);
 
 /// The configuration section `cluster.backup`. At least one of `directory` and `s3` is set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupSchedule {
-    /// The time from one backup of the cluster to the next.
+    /// The interval between backups of the cluster.
     pub interval: Duration,
     /// How many backups are kept in each destination; at least 1.
     pub keep: usize,
@@ -92,7 +91,7 @@ impl BackupScheduler {
         }
     }
 
-    /// Requests a backup whenever one is due and this replica leads.
+    /// Requests a backup whenever one is due and this replica is the leader.
     pub async fn run(self) {
         let mut planner = None;
         let mut schedule = self.backups.watch_schedule();
@@ -130,16 +129,16 @@ impl BackupScheduler {
     }
 }
 
-/// What a leader knows about the backups of all replicas.
+/// The leader's view of all replicas' backups.
 struct Planner {
     own: ReplicaId,
     members: BTreeMap<ReplicaId, Member>,
 }
 
 struct Member {
-    /// When the member last answered, or when it was first asked.
+    /// When the member last responded, or when it was first polled.
     heard: Instant,
-    /// The member's last report, or `None` if it has not answered this leader yet.
+    /// The member's last report, or `None` if it hasn't responded to this leader yet.
     said: Option<Option<wire::Backups>>,
     /// When the member was last asked to save a backup.
     asked: Option<Instant>,
@@ -160,7 +159,7 @@ impl Planner {
             .collect();
         let interval = able.iter().map(|(.., backups)| Duration::from_millis(backups.interval_ms)).min()?;
         let grace = (interval / 10).min(MAX_GRACE);
-        // The backups of a replica that only restarts still count.
+        // A replica that is merely restarting still has its backups.
         let counts = |member: &&Member| now.duration_since(member.heard) <= grace;
         let known: Vec<&Member> = self.members.values().filter(counts).collect();
         if known.iter().any(|member| member.said.is_none()) || able.iter().any(|(.., backups)| backups.busy) {
@@ -178,8 +177,8 @@ impl Planner {
         let able = able.into_iter().filter(|(id, ..)| !rests(id));
         let (chosen, ..) = able.min_by_key(|(id, answer, backups)| {
             let has_newest = newest.is_some() && last(backups) == newest;
-            // The leader has more work than the others. And files are easier to find if they are
-            // all on one replica.
+            // Avoid the leader, which is busier. Prefer the same replica as last time, so that the files are easy to
+            // find.
             (!answer.problems.is_empty(), *id == self.own, !backups.problem.is_empty(), !has_newest, *id)
         })?;
         self.members.get_mut(&chosen)?.asked = Some(now);
@@ -212,8 +211,7 @@ fn last(backups: &wire::Backups) -> Option<Time> {
     backups.last.as_ref().map(|last| Time(last.time_ms))
 }
 
-/// Returns the backups for `cluster status`, or `None` if no replica that answers is configured to
-/// save any.
+/// Returns the backup status for `cluster status`, or `None` if no responding replica has backups configured.
 pub fn status(answers: &PeerAnswers, now: Time) -> Option<BackupStatus> {
     let failures = answers
         .iter()
@@ -273,7 +271,7 @@ mod tests {
         Ok(wire::StatusResponse { backups, ..wire::StatusResponse::default() })
     }
 
-    /// Returns the answers of replicas 1 to 3, of which 1 leads, with these latest backups.
+    /// Returns responses from replicas 1 to 3 with the given latest backups. Replica 1 is the leader.
     fn three(last: [Option<Time>; 3]) -> PeerAnswers {
         (1..).map(ReplicaId).zip(last.map(|last| answer(Some(backups(last))))).collect()
     }
@@ -337,7 +335,7 @@ mod tests {
         let minute = Duration::from_secs(60);
         assert_eq!(planner.next(&answers, begun + 5 * minute, NOW), None, "it may only restart");
         assert_eq!(planner.next(&answers, begun + 7 * minute, NOW), Some(ReplicaId(3)));
-        // A new leader does not know which backups the silent replica has.
+        // A new leader has no report from the unresponsive replica.
         let mut planner = Planner::new(ReplicaId(1));
         assert_eq!(planner.next(&answers, begun, NOW), None);
         assert_eq!(planner.next(&answers, begun + 7 * minute, NOW), Some(ReplicaId(3)));

@@ -1,4 +1,4 @@
-//! Streams a backup from a replica: an archive of a view as a stream of bytes.
+//! Streams an archive of a replica's view.
 
 use super::BackupError;
 use super::archive::{self, DataKey, Manifest};
@@ -17,8 +17,7 @@ use tokio::sync::mpsc;
 
 /// The size of one part of the stream, in bytes.
 const PART: usize = 64 << 10;
-/// How many parts wait for a slow reader. When there are more, the writer blocks, and only keeps
-/// the view in memory.
+/// The number of chunks buffered for a slow reader. Beyond that, the writer blocks and holds only the view in memory.
 const PARTS_AHEAD: usize = 16;
 
 /// Returns the parts of an archive of `view`, or `None` before the cluster has its keys.

@@ -1,4 +1,4 @@
-//! Tests that backups are either complete or refused.
+//! Tests that a backup is either complete or rejected.
 
 use super::*;
 use crate::Cluster;
@@ -72,7 +72,7 @@ async fn passphrase_with_bom_still_decrypts() {
 async fn detects_flipped_or_missing_bytes() {
     let dir = tempfile::tempdir().unwrap();
     let (path, damaged) = (dir.path().join("backup"), dir.path().join("spoiled"));
-    // The records are random enough to need several chunks after the compression.
+    // The records are random enough to span several chunks after compression.
     let (_, contents) = save(&path, key(1), 1500).await;
     let bytes = std::fs::read(&path).unwrap();
     assert_eq!(bytes.len() as u64, contents.size);

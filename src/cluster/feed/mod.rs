@@ -39,14 +39,13 @@ pub enum InjectedFault {
 
 /// Tasks that wait for the state at certain log indexes.
 struct IndexWaiters {
-    /// The lowest of these indexes, or `u64::MAX` if nothing waits. It is read for every log entry.
+    /// The lowest awaited index, or `u64::MAX` if there is none. Checked for every log entry.
     lowest: AtomicU64,
     waiting: Mutex<BTreeMap<u64, Vec<oneshot::Sender<State>>>>,
 }
 
 impl Feed {
-    /// Creates a feed that starts with `state`, in which the log is applied up to `applied`, and
-    /// with the numbers of removed replicas.
+    /// Creates a feed from `state`, its `applied` log index, and the IDs of removed replicas.
     pub fn new(state: State, applied: u64, removed: BTreeSet<ReplicaId>) -> Self {
         Self {
             history: StateHashHistory::new(applied, state.state_hash().clone()),
@@ -64,7 +63,7 @@ impl Feed {
     pub async fn at(&self, index: u64) -> Option<State> {
         let mut state = self.marks.add(index);
         let mut applied = self.applied();
-        // Once the applied index has reached `index`, nothing sends the state any more.
+        // Once `index` has been applied, the state will never be sent.
         applied.wait_for(|applied| *applied >= index).await.ok()?;
         state.try_recv().ok()
     }
@@ -88,7 +87,7 @@ impl Feed {
         self.view.load_full()
     }
 
-    /// Returns the cluster's id, or `None` before the cluster has its keys.
+    /// Returns the cluster ID, or `None` before the cluster has keys.
     pub fn cluster_id(&self) -> Option<String> {
         self.view.load().server_keys().map(|keys| keys.cluster_id.clone())
     }
@@ -97,12 +96,12 @@ impl Feed {
         &self.subscribers
     }
 
-    /// Returns a receiver for the applied index: the view contains the log up to there.
+    /// Returns a receiver for the log index that the view reflects.
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.applied.subscribe()
     }
 
-    /// Returns the numbers of removed replicas, which are never used again.
+    /// Returns the IDs of removed replicas, which are never reused.
     pub fn removed(&self) -> Arc<BTreeSet<ReplicaId>> {
         self.removed.load_full()
     }
@@ -135,7 +134,7 @@ impl IndexWaiters {
     fn add(&self, index: u64) -> oneshot::Receiver<State> {
         let (sender, receiver) = oneshot::channel();
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-        // Removes waiting tasks that were cancelled.
+        // Drop canceled waiters.
         waiting.values_mut().for_each(|senders| senders.retain(|sender| !sender.is_closed()));
         waiting.retain(|_, senders| !senders.is_empty());
         waiting.entry(index).or_default().push(sender);
@@ -146,8 +145,7 @@ impl IndexWaiters {
     fn take(&self, index: u64, state: &State) {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         let later = waiting.split_off(&(index + 1));
-        // Tasks that wait for an earlier index can no longer get its state. They notice that their
-        // sender is dropped.
+        // Waiters for earlier indexes can no longer get their state. Dropping their senders notifies them.
         let here = std::mem::replace(&mut *waiting, later).remove(&index).unwrap_or_default();
         here.into_iter().for_each(|sender| drop(sender.send(state.clone())));
         self.lowest.store(waiting.keys().next().copied().unwrap_or(u64::MAX), Ordering::Release);
@@ -185,7 +183,7 @@ mod tests {
         }
         feed.reached(4, &State::default());
         feed.reached(5, &State::default());
-        // A snapshot replaces the state, so index 6 is never applied by itself.
+        // The snapshot skips over index 6.
         feed.replace(9, Arc::default(), BTreeSet::new());
         assert!(fifth.await.unwrap());
         assert!(!sixth.await.unwrap());

@@ -1,19 +1,19 @@
-//! Keeps the state hashes at the latest log indexes. Replicas do not apply an index at the same
-//! moment, so each keeps the hashes of the indexes that it applied recently, for comparison.
+//! Keeps the state hashes of recent log indexes. Replicas apply an index at different times, so comparing them requires
+//! a short history.
 
 use quorumscale_state::StateHash;
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
-/// How many entries are kept. Each takes some hundred bytes, and they cover what a busy cluster
-/// applies while a message is delivered.
+/// The number of entries kept, at a few hundred bytes each. It covers the entries that a busy cluster applies while a
+/// message is in transit.
 const KEPT: usize = 2048;
 
 /// The hash of the records at each of the latest indexes.
 pub struct StateHashHistory(Mutex<VecDeque<(u64, StateHash)>>);
 
 impl StateHashHistory {
-    /// Starts with the index at which a replica starts, or with that of an installed snapshot.
+    /// Creates a history that begins at the replica's starting index or at an installed snapshot.
     pub fn new(index: u64, state_hash: StateHash) -> Self {
         Self(Mutex::new(VecDeque::from([(index, state_hash)])))
     }
@@ -27,7 +27,7 @@ impl StateHashHistory {
         kept.push_back((index, state_hash.clone()));
     }
 
-    /// Removes all entries and starts again, because a snapshot replaced the state.
+    /// Resets the history after a snapshot has replaced the state.
     pub fn restart(&self, index: u64, state_hash: StateHash) {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         kept.clear();

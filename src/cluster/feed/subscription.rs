@@ -14,7 +14,7 @@ pub struct Subscription(broadcast::Receiver<FeedEvent>);
 /// An event in a [`Subscription`].
 #[derive(Clone, Debug)]
 pub enum FeedEvent {
-    /// The next changes, with the view that they lead to.
+    /// The next changes and the resulting view.
     Batch(Arc<Batch>),
     /// Changes were skipped, because the subscriber fell behind or a snapshot replaced the state. The subscriber must
     /// reread [`Cluster::view`](crate::Cluster::view), which may already contain the batches that follow.
@@ -50,7 +50,7 @@ impl From<broadcast::Receiver<FeedEvent>> for Subscription {
 /// The sending side of all subscriptions. A send only fails if there are no subscribers, so errors are ignored.
 pub(crate) struct Subscribers {
     events: broadcast::Sender<FeedEvent>,
-    /// Only exists after a call of the deprecated `Cluster::subscribe`.
+    /// Created on the first call to the deprecated `Cluster::subscribe`.
     legacy: OnceLock<broadcast::Sender<Arc<Batch>>>,
 }
 

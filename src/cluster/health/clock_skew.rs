@@ -1,7 +1,6 @@
-//! Protects the cluster from clocks that are wrong. The leader puts its time on each command, and
-//! the time in the state never goes back, so a leader whose clock is ahead would expire keys and
-//! nodes permanently. Replicas therefore exchange their clocks' times, and the leader's timestamps
-//! stay near the median.
+//! Protects the cluster from clock skew. The leader timestamps each command and the state's time never moves backward,
+//! so a leader whose clock runs ahead would expire keys and nodes permanently. Replicas therefore exchange their clock
+//! readings, and the leader keeps its timestamps near the median.
 
 use quorumscale_state::{ReplicaId, Time};
 use std::collections::BTreeMap;
@@ -9,23 +8,22 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How far a timestamp may be from the median of the replicas' clocks, and from which difference on
-/// a clock is reported as wrong. NTP keeps clocks closer than this, and everything in a tailnet
-/// takes longer to expire.
+/// The maximum distance between a timestamp and the median clock, and the threshold for reporting skew. NTP keeps
+/// clocks closer than this, and nothing in a tailnet expires this quickly.
 pub const TOLERATED: Duration = Duration::from_secs(5);
-/// Older clock samples are ignored, because the oscillators of two machines drift apart.
+/// Older samples are ignored, because clocks drift apart.
 const RECENT: Duration = Duration::from_secs(60);
 
-/// The times of the other replicas' clocks, as last received.
+/// The latest clock readings from the other replicas.
 #[derive(Default)]
 pub struct PeerClocks {
     peers: Mutex<BTreeMap<ReplicaId, ClockSample>>,
-    /// The offset in milliseconds that a test adds to this machine's clock.
+    /// The offset in milliseconds that a test adds to the local clock.
     #[cfg(any(test, feature = "testing"))]
     pub off: std::sync::atomic::AtomicI64,
 }
 
-/// The time of a replica's clock, and when this replica received it by its monotonic clock.
+/// A replica's clock reading, and when it arrived by the local monotonic clock.
 #[derive(Clone, Copy)]
 struct ClockSample {
     time: Time,
@@ -33,7 +31,7 @@ struct ClockSample {
 }
 
 impl PeerClocks {
-    /// Stores the time of a replica's clock. Releases that do not send their time send 0.
+    /// Records a replica's clock reading. Releases that don't report their time send 0.
     pub fn note(&self, peer: ReplicaId, time_ms: u64) {
         if let Some(time) = i64::try_from(time_ms).ok().filter(|time| *time != 0) {
             self.peers().insert(peer, ClockSample { time: Time(time), at: Instant::now() });
@@ -45,7 +43,7 @@ impl PeerClocks {
         self.peers().contains_key(&peer)
     }
 
-    /// Returns the time of this machine's clock.
+    /// Returns the local time.
     pub fn own(&self) -> Time {
         #[cfg(any(test, feature = "testing"))]
         return Time(Time::now().0 + self.off.load(std::sync::atomic::Ordering::Relaxed));
@@ -53,13 +51,12 @@ impl PeerClocks {
         Time::now()
     }
 
-    /// Returns the time of this machine's clock as it is sent to other replicas.
+    /// Returns the local time in the form sent to other replicas.
     pub fn own_ms(&self) -> u64 {
         u64::try_from(self.own().0).unwrap_or(0)
     }
 
-    /// Returns this machine's time, limited to `TOLERATED` around the median of the replicas'
-    /// clocks.
+    /// Returns the local time, clamped to within `TOLERATED` of the median clock.
     pub fn now(&self) -> Time {
         let own = self.own();
         match self.middle(own) {
@@ -68,8 +65,7 @@ impl PeerClocks {
         }
     }
 
-    /// Describes for administrators how far this machine's clock is off, if it is off by more than
-    /// `TOLERATED`.
+    /// Describes the local clock's skew if it exceeds `TOLERATED`.
     pub fn problem(&self) -> Option<String> {
         let own = self.own();
         let off = own.0 - self.middle(own)?.0;
@@ -119,8 +115,7 @@ mod tests {
         clocks
     }
 
-    /// Returns the difference between a timestamp and the right time, rounded to seconds: some
-    /// milliseconds pass between the two.
+    /// Returns a timestamp's error, rounded to seconds because a few milliseconds pass between the readings.
     fn error(clocks: &PeerClocks) -> i64 {
         (clocks.now().0 - Time::now().0 + 500).div_euclid(1000)
     }

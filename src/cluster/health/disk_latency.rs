@@ -8,17 +8,16 @@ use std::time::{Duration, Instant};
 
 /// How many of the latest syncs are kept.
 const KEPT: usize = 16;
-/// With fewer recent syncs than this, the disk is not judged.
+/// The minimum number of recent syncs needed to consider a disk slow.
 const ENOUGH: usize = 4;
-/// Older syncs are ignored, because they do not show how fast the disk is now.
+/// Older syncs are ignored, because they don't reflect the disk's current speed.
 const RECENT: Duration = Duration::from_secs(30);
-/// A single sync that runs this many times longer than the limit is enough to report a slow disk,
-/// even before the sync has ended.
+/// A single sync that exceeds the limit by this factor marks the disk as slow, even while it is still running.
 const STUCK: u32 = 4;
 
 /// Measures how long syncs take.
 pub struct SyncLatency {
-    /// A sync that takes longer than this is slow. With zero, no disk is reported as slow.
+    /// The threshold for a slow sync. Zero disables the check.
     slow: Duration,
     seen: Mutex<RecentSyncs>,
 }
@@ -48,8 +47,8 @@ impl SyncLatency {
         self.ended(Instant::now(), took);
     }
 
-    /// Returns how long a sync takes now, if the disk is slow: the median of the latest syncs, or
-    /// the duration so far of a sync that does not end.
+    /// Returns the current sync latency if the disk is slow: the median of recent syncs, or the elapsed time of a stuck
+    /// one.
     pub fn slow(&self) -> Option<Duration> {
         self.slow_at(Instant::now())
     }

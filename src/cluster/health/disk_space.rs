@@ -1,7 +1,8 @@
-//! Detects a full disk and a missing data directory. Below a reserve of free space this replica
-//! refuses writes and hands leadership over, while there is still room for what the other replicas
-//! write. When the directory is deleted or unmounted, RocksDB continues with its open files, and
-//! the next start would find no data.
+//! Detects a full disk or a missing data directory.
+//!
+//! When free space falls below a reserve, this replica rejects writes and transfers leadership while it still has room
+//! for replicated entries. If the directory is deleted or unmounted, RocksDB keeps using its open files, and the next
+//! start would find no data.
 
 use crate::fatal::FatalExit;
 use crate::raft::node::RaftNode;
@@ -12,15 +13,15 @@ use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// The free space on the disk of the data directory.
+/// The free space on disk of the data directory.
 pub struct DiskSpace {
-    /// The bytes that have to stay free. With 0, the free space is not checked.
+    /// The number of bytes that must stay free. Zero disables the check.
     reserve: u64,
     free: AtomicU64,
     low: AtomicBool,
     /// The data directory is missing, and no other replica has the data.
     gone: AtomicBool,
-    /// The free bytes that a test sets; `u64::MAX` if it sets none.
+    /// The free space set by a test, or `u64::MAX` if there is none.
     #[cfg(test)]
     pub pretended: AtomicU64,
 }
@@ -61,7 +62,7 @@ impl DiskSpace {
         })
     }
 
-    /// Returns why replica `id` refuses writes, if it does.
+    /// Returns why replica `id` is rejecting writes, if it is.
     pub fn refusal(&self, id: ReplicaId) -> Option<String> {
         let problem = self.problem()?;
         Some(format!("nothing can be written: replica {id} leads, and {problem}; reads go on"))
@@ -84,8 +85,8 @@ impl DiskSpace {
         }
     }
 
-    /// Ends the process, as after a failed write. The only voter keeps running and refuses writes,
-    /// because the data that it has in memory would be lost with the process.
+    /// Exits the process, as after a failed write. A sole voter keeps running and rejects writes instead, because
+    /// exiting would lose the data in its memory.
     fn lose_data(&self, node: &RaftNode, fatal: &FatalExit, store: &Path) {
         if !node.metrics().membership_config.membership().voter_ids().eq([node.id().0]) {
             let remedy = format!("put it back (is its disk mounted?); if it is lost, {REPLACE}");
@@ -97,8 +98,8 @@ impl DiskSpace {
         }
     }
 
-    /// Stores the free space. Once the space is low, it stays low until it exceeds the reserve by a
-    /// tenth, so that the state does not change with every file that is created or deleted.
+    /// Records the free space. Once low, it stays low until it exceeds the reserve by 10%, so that the status doesn't
+    /// flap as files are created and deleted.
     fn update(&self, free: u64) {
         self.free.store(free, Ordering::Relaxed);
         gauge!("quorumscale_disk_free_bytes").set(free as f64);
@@ -120,13 +121,13 @@ impl DiskSpace {
     }
 }
 
-/// Returns how many bytes this process may still write below `path`.
+/// Returns the number of bytes available to this process under `path`.
 pub fn free(path: &Path) -> io::Result<u64> {
     let of = rustix::fs::statvfs(path)?;
     Ok(of.f_bavail.saturating_mul(of.f_frsize))
 }
 
-/// Formats a number of bytes for people.
+/// Formats a byte count in human-readable form.
 pub fn size(bytes: u64) -> String {
     match bytes {
         0..1024 => format!("{bytes} bytes"),

@@ -1,6 +1,5 @@
-//! Watches this machine: the free space and the latency of its disk, and its clock. A leader whose
-//! machine has a problem, or that the other replicas cannot reach, hands leadership to a replica
-//! without one.
+//! Monitors this host's free disk space, disk latency and clock. If the leader's host has a problem or the other
+//! replicas can't reach it, the leader transfers leadership to a healthy replica.
 
 use crate::health::LocalHealth;
 use crate::peer_monitor::Prober;
@@ -11,14 +10,13 @@ use crate::wire;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How often the machine is checked.
+/// How often the host is checked.
 const ROUND: Duration = Duration::from_secs(1);
-/// The pause after a leadership transfer, or after none was possible, before the next attempt. It
-/// prevents two slow machines from handing leadership back and forth.
+/// The pause after each transfer attempt, which keeps two slow replicas from passing leadership back and forth.
 const PAUSE: Duration = Duration::from_secs(30);
 const PAUSE_WHEN_LOW: Duration = Duration::from_secs(3);
 
-/// The task that checks this machine, and transfers leadership away from it if it is unhealthy.
+/// The task that checks this host and gives up leadership if it is unhealthy.
 pub struct MachineWatch {
     node: Arc<RaftNode>,
     health: Arc<LocalHealth>,
@@ -36,7 +34,7 @@ impl MachineWatch {
         Self { node: node.clone(), health: health.clone(), prober: prober.clone(), handover: handover.clone() }
     }
 
-    /// Checks the machine until this replica stops.
+    /// Checks the host until this replica stops.
     pub async fn run(self) {
         let mut not_before = Instant::now();
         loop {
@@ -50,7 +48,7 @@ impl MachineWatch {
         }
     }
 
-    /// Hands leadership to the most up-to-date voter that has no problem.
+    /// Transfers leadership to the most up-to-date healthy voter.
     async fn transfer_from_unhealthy(&self, why: &str) {
         let answers = self.prober.ask_all().await;
         let voters = self.node.members();

@@ -1,4 +1,4 @@
-//! Detects problems of this replica's machine: its disk and its clock.
+//! Detects problems with the disk and clock of this replica's host.
 
 pub mod clock_skew;
 pub mod disk_latency;
@@ -17,7 +17,7 @@ use quorumscale_state::Command;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The problems that this replica knows about itself.
+/// The problems that this replica has detected locally.
 pub struct LocalHealth {
     node: Arc<RaftNode>,
     clocks: Arc<PeerClocks>,
@@ -70,15 +70,14 @@ impl LocalHealth {
         self.reach.is_missed().then_some("most of the others do not reach this replica: open its port for peers")
     }
 
-    /// Returns why a command must not be proposed now, if so. The commands that an administrator
-    /// needs for removing the wrong replicas stay allowed.
+    /// Returns why a command must be rejected now, if it must. The commands needed to remove diverged replicas are
+    /// always allowed.
     pub fn refusal(&self, command: &Command) -> Option<String> {
         let halted = self.integrity.halted().filter(|_| !matches!(command, Command::ReplicaRemoved(_)));
         halted.or_else(|| self.space.refusal(self.node.id()))
     }
 
-    /// Returns the problems of this replica's machine, and those of the cluster that this replica
-    /// knows.
+    /// Returns the problems that this replica has detected with its host and with the cluster.
     pub fn problems(&self) -> Vec<Problem> {
         let differ = self.integrity.halted().map(|text| Problem { kind: ProblemKind::NoMajority, text });
         let low = self.space.problem().map(|text| Problem { kind: ProblemKind::DiskLow, text });

@@ -23,14 +23,14 @@ use std::time::Duration;
 /// with replicas of the same format.
 const FORM: &str = "1";
 
-/// How soon the comparison is repeated after a difference, before the replicas act on it.
+/// The delay before a mismatch is checked again. The replicas act only on a confirmed mismatch.
 const AGAIN: Duration = Duration::from_millis(300);
-/// How long a replica waits until it has applied the requested index.
+/// How long a replica waits to apply the requested index.
 const REACH_TIMEOUT: Duration = Duration::from_secs(2);
-/// The timeout for another replica's answer.
+/// The timeout for another replica's response.
 const ASK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// One replica at the compared index: whether it is a voter, and its hashes.
+/// One replica's voter status and hashes at the compared index.
 #[derive(Clone, Debug)]
 struct ReplicaHash {
     votes: bool,
@@ -50,7 +50,7 @@ impl Comparison {
         Self { node: node.clone(), integrity: integrity.clone() }
     }
 
-    /// Compares the replicas while this replica leads.
+    /// Compares the replicas periodically while this replica is the leader.
     pub async fn compare_continuously(self: Arc<Self>) {
         let mut suspicion: Option<BTreeMap<u64, Vec<String>>> = None;
         loop {
@@ -76,8 +76,8 @@ impl Comparison {
         }
     }
 
-    /// Compares the replicas once. Returns the result, and whether a replica refuses writes; or
-    /// `None` if this replica no longer remembers its own hash for the index.
+    /// Compares the replicas once. Returns the result and whether any replica is rejecting writes, or `None` if this
+    /// replica no longer has its own hash for the index.
     async fn compare_once(&self) -> Option<(wire::ComparisonResult, bool)> {
         let index = *self.node.feed().applied().borrow();
         let members = self.node.members();
@@ -119,7 +119,7 @@ impl Comparison {
         wire::StateHashResponse { result: Some(result) }
     }
 
-    /// Informs the peers first: this replica may end its own process.
+    /// Announces a result, to the peers first, because this replica may exit in response to it.
     async fn announce_comparison(&self, comparison: wire::ComparisonResult) {
         let members = self.node.members();
         let others = members.into_iter().filter(|(id, _)| *id != self.node.id());
@@ -136,16 +136,15 @@ impl Comparison {
     }
 }
 
-/// Reads a replica's answer. Returns `None` if the replica missed the index, or the answer is
-/// malformed.
+/// Parses a replica's response. Returns `None` if the replica missed the index or the response is malformed.
 fn found(answer: wire::StateHashResponse, votes: bool) -> Option<ReplicaHash> {
     let Some(state_hash_response::Result::StateHash(answer)) = answer.result else { return None };
     let kinds: Option<Vec<_>> = answer.kinds.iter().map(|kind| kind.try_into().ok()).collect();
     Some(ReplicaHash { votes, form: answer.form, state_hash: StateHash::from_kinds(kinds?), halted: answer.halted })
 }
 
-/// Decides which replicas are wrong: those that differ from what more than half of all voters have.
-/// If replicas differ and no version has this majority, all of them are wrong.
+/// Determines which replicas are wrong: those that differ from a majority of all voters. If replicas differ and no
+/// version has a majority, all of them are considered wrong.
 fn judge(voters: usize, found: &BTreeMap<ReplicaId, ReplicaHash>) -> wire::ComparisonResult {
     let supporters = |one: &ReplicaHash| {
         let same = |other: &&ReplicaHash| other.votes && other.form == one.form && other.state_hash == one.state_hash;
@@ -155,7 +154,7 @@ fn judge(voters: usize, found: &BTreeMap<ReplicaId, ReplicaHash>) -> wire::Compa
     let wrong = found.iter().filter_map(|(id, own)| {
         let mut kinds = BTreeSet::new();
         for other in found.values().filter(|other| other.form == own.form) {
-            // If one version has the majority, only differences to that version count.
+            // If one version has a majority, only differences from that version count.
             if right.is_none_or(|right| right.form != own.form || right.state_hash == other.state_hash) {
                 kinds.extend(own.state_hash.differences(&other.state_hash).into_iter().map(str::to_owned));
             }

@@ -1,5 +1,4 @@
-//! Keeps the results of comparing the replicas: which of them differ, and whether writes are
-//! allowed.
+//! Tracks the results of replica comparisons: which replicas have diverged, and whether writes are allowed.
 
 pub mod comparison;
 pub mod scrub;
@@ -14,26 +13,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The results that this replica knows.
+/// The comparison results known to this replica.
 pub struct Integrity {
     id: ReplicaId,
     record_checker: RecordChecker,
     fatal: Arc<FatalExit>,
     /// The replicas that differ from the majority, with the kinds of the records that differ.
     wrong: Mutex<BTreeMap<ReplicaId, Vec<String>>>,
-    /// Why writes are refused, if they are.
+    /// Why writes are rejected, if they are.
     halted: Mutex<Option<String>>,
 }
 
 impl Integrity {
-    /// Starts with the reason for refusing writes that was stored when this replica last ran, if there was one.
+    /// Loads the reason for rejecting writes that the previous run stored, if any.
     pub fn load(id: ReplicaId, record_checker: &RecordChecker, fatal: &Arc<FatalExit>) -> io::Result<Self> {
         let halted = Mutex::new(record_checker.halted()?);
         Ok(Self { id, record_checker: record_checker.clone(), fatal: fatal.clone(), wrong: Mutex::default(), halted })
     }
 
-    /// Returns why writes are refused, if they are: the replicas differ, and no version has a
-    /// majority.
+    /// Returns why writes are rejected, if the replicas have diverged and no version has a majority.
     pub fn halted(&self) -> Option<String> {
         self.halted.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -60,7 +58,7 @@ impl Integrity {
         }
     }
 
-    /// Applies the result of a comparison that a leader made.
+    /// Applies the result of a leader's comparison.
     pub async fn apply_comparison(&self, comparison: wire::ComparisonResult) {
         self.set_wrong(&comparison);
         for wrong in &comparison.wrong {

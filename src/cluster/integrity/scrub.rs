@@ -1,5 +1,5 @@
-//! Reads all data regularly: the records on disk and in memory, and the snapshot. Otherwise damage
-//! to data that is rarely read would only be noticed when the data is needed.
+//! Periodically reads the records on disk and in memory, and the snapshot. Otherwise, corruption in rarely read data
+//! would go unnoticed until the data was needed.
 
 use crate::fatal::FatalExit;
 use crate::raft::node::RaftNode;
@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 const RATE: u64 = 16 << 20;
 /// Bytes read between two checks of the rate.
 const RATE_CHECK_BYTES: u64 = 256 << 10;
-/// The remedy for wrong records in memory. The disk either has the right records, or the next start
-/// reports that it does not.
+/// The remedy for corrupt records in memory. Either the disk has the correct records, or the next start reports that it
+/// doesn't.
 const MEMORY_REMEDY: &str = "look at this machine's memory (its kernel log, a memory test)";
 
 /// Checks this replica's data in the background.
@@ -53,7 +53,7 @@ impl Scrubber {
         }
     }
 
-    /// Reads all records once. Ends this replica if they differ.
+    /// Reads all records once, and exits if disk and memory differ.
     pub async fn scrub(&self) {
         let (record_checker, stopping) = (self.record_checker.clone(), self.node.stopping().clone());
         let begun = Instant::now();
@@ -82,7 +82,7 @@ impl Scrubber {
         &self.record_checker
     }
 
-    /// Checks the snapshot. A damaged one is useless, so a new one is made.
+    /// Verifies the snapshot, and builds a new one if it is corrupt.
     pub async fn check_snapshot(&self) {
         let Some(file) = self.snapshots.current() else { return };
         let path = file.path().to_owned();
@@ -91,7 +91,7 @@ impl Scrubber {
         // so that is not the cause.
         tracing::error!("snapshot {} is damaged ({error}): it is made anew", path.display());
         counter!("quorumscale_damaged_snapshots_total").increment(1);
-        // If Raft has failed, this replica ends anyway.
+        // If Raft has failed, this replica exits anyway.
         let _ = self.node.raft().trigger().snapshot().await;
     }
 }
@@ -110,7 +110,7 @@ fn read(record_checker: &RecordChecker, stopping: &CancellationToken) -> std::io
     })
 }
 
-/// Describes what is wrong, with the reason and the remedy.
+/// Describes a failed check, including the reason and the remedy.
 fn explain(audit: &RecordCheck) -> (&'static str, String, &'static str) {
     let names = |kinds: &std::collections::BTreeSet<&str>| kinds.iter().copied().collect::<Vec<_>>().join(", ");
     if let Some(reason) = &audit.applied {

@@ -16,12 +16,12 @@ use std::time::Duration;
 
 /// How long a replica waits for the index.
 const REACH_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout for another replica's answer, for which that replica reads all of its records.
+/// The timeout for another replica's response, which requires reading all of its records.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// How many entries ahead the index is in each attempt. Under load, a nearby index is applied
-/// before all replicas have received the request.
+/// How far ahead to pick the index on each attempt. Under load, a nearby index is applied before every replica has
+/// received the request.
 const AHEAD: [u64; 4] = [8, 64, 512, 4096];
-/// How many commands that only advance the log are written at one time.
+/// The number of no-op commands written at a time to advance the log.
 const PUSHES: u64 = 64;
 
 /// A replica's hashes, or why there are none.
@@ -94,8 +94,7 @@ impl Verifier {
         Ok(summarize(index, answers.into_iter().collect()))
     }
 
-    /// Advances the log to the index by writing commands without an effect, in case there are no
-    /// other writes.
+    /// Advances the log to `index` with no-op commands, in case there are no other writes.
     async fn push_to(&self, index: u64) {
         loop {
             let missing = index.saturating_sub(*self.node.feed().applied().borrow());
@@ -183,7 +182,7 @@ fn kinds(state: &State) -> Vec<digest_response::Kind> {
     kinds.into_iter().map(kind).collect()
 }
 
-/// Evaluates the answers. The version that the majority of the answers has is right.
+/// Summarizes the responses, treating the version held by most of them as correct.
 fn summarize(index: u64, answers: BTreeMap<ReplicaId, DigestAnswer>) -> Verification {
     let mut replicas: Vec<VerifiedReplica> = Vec::new();
     let mut hashes: BTreeMap<ReplicaId, BTreeMap<String, Vec<u8>>> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! The leader adds the machines that accepted an invitation to the cluster.
+//! Adds replicas that have accepted an invitation to the cluster. Runs on the leader.
 
 use crate::RequestContext;
 use crate::membership::refusal::Refusal;
@@ -11,10 +11,10 @@ use quorumscale_state::{Admission, Command, Invitation, InvitationStep, ReplicaI
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often the leader checks for such machines.
+/// How often the leader checks for accepted invitations.
 const ROUND: Duration = Duration::from_millis(500);
 
-/// The topic of the note in `cluster status` about this.
+/// The topic of this task's note in `cluster status`.
 const NOTE: &str = "invitation";
 
 /// The result of one check.
@@ -22,11 +22,11 @@ const NOTE: &str = "invitation";
 enum Progress {
     /// Nothing remains to be done.
     Settled,
-    /// The leader has to check again. There is no obstacle if it is only a question of time.
+    /// The leader has to check again. The obstacle is `None` if it only needs to wait.
     Waits(Option<Obstacle>),
 }
 
-/// Why an invited machine is not a full member yet.
+/// Why an invited replica is not a full member yet.
 #[derive(Debug, thiserror::Error)]
 enum Obstacle {
     #[error("replica {id} at {address} is not added yet: {cause}")]
@@ -37,7 +37,7 @@ enum Obstacle {
     NoLongerLeader(ReplicaId),
 }
 
-/// The task that turns invited machines into voters.
+/// The task that turns invited replicas into voters.
 pub struct Admitter {
     node: Arc<RaftNode>,
     writer: Arc<Writer>,
@@ -63,8 +63,7 @@ impl Admitter {
         }
     }
 
-    /// Adds the machines that accepted an invitation, and makes them voters, while this replica
-    /// leads.
+    /// Adds and promotes invited replicas while this replica is the leader.
     pub async fn run(self) {
         loop {
             tokio::time::sleep(ROUND).await;
@@ -131,7 +130,7 @@ impl Admitter {
         }
     }
 
-    /// Removes the replica that the new one replaces, unless it answers again.
+    /// Removes the replica being replaced, unless it is responding again.
     async fn remove_dead(&self, id: ReplicaId) -> Result<(), Obstacle> {
         let address = self.node.address(id);
         let is_back = match &address {

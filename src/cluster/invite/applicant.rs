@@ -1,4 +1,4 @@
-//! Runs on a machine that has a token and should become a replica.
+//! The joining side of an invitation, which runs on the server that holds the token.
 
 use super::message::{self, Answer, Application, Welcome};
 use super::reception::proof;
@@ -20,33 +20,32 @@ use tokio_rustls::TlsConnector;
 
 /// The timeout for connecting to a member.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
-/// The timeout for a member's answer: the member first connects to this machine, and writes to the
-/// log.
+/// The timeout for a member's response. The member first connects back to the applicant and writes to the log.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// A machine that is joining a cluster. Until this is dropped, the machine answers at its address.
+/// A server that is joining a cluster. It listens at its peer address until this is dropped.
 pub struct Applicant {
     token: Token,
-    /// The address at which peers will connect to this machine.
+    /// The address at which peers will connect to the applicant.
     address: String,
     /// A random number as text.
     number: Sensitive<String>,
     tls: TlsConnector,
     answering: tokio::task::JoinHandle<()>,
-    /// The member that will be asked to accept this machine.
+    /// The member that will be asked to admit the applicant.
     member: Option<String>,
 }
 
-/// Why a machine cannot join. Each text has the remedy.
+/// Why a server can't join. Each message includes the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
-    /// The port is in use, or the address does not belong to this machine.
+    /// The port is in use, or the address is not local.
     #[error("cannot listen on {address}: {source}{hint}")]
     Listen { address: SocketAddr, source: io::Error, hint: &'static str },
-    /// No member answers.
+    /// No member responded.
     #[error("this machine reaches no member of the cluster:{0}")]
     Unreachable(String),
-    /// A member refuses the machine. The text is the complete reason.
+    /// A member rejected the applicant. The message is the complete reason.
     #[error("{0}")]
     Refused(String),
     #[error("cannot set up TLS: {0}")]
@@ -60,8 +59,7 @@ impl Drop for Applicant {
 }
 
 impl Applicant {
-    /// Listens at the address at which peers will connect (`address`), so that the members can
-    /// check that they reach it.
+    /// Listens for peers, so that the members can verify that `address` is reachable.
     pub async fn new(token: Token, listen: SocketAddr, address: String) -> Result<Self, JoinError> {
         let socket = TcpListener::bind(listen).await.map_err(|source| {
             let hint = match source.kind() {
@@ -78,7 +76,7 @@ impl Applicant {
         let answering = tokio::spawn(async move {
             while let Ok((mut stream, _)) = socket.accept().await {
                 let proof = proof.clone();
-                // An error means that the other end closed the connection, and needs no answer.
+                // An error means that the other end closed the connection and needs no response.
                 tokio::spawn(async move {
                     let _ = stream.write_all(proof.as_bytes()).await;
                     let _ = stream.shutdown().await;
@@ -89,8 +87,7 @@ impl Applicant {
         Ok(Self { token, address, number, tls, answering, member: None })
     }
 
-    /// Asks every member whether this machine could join. Returns a message for each member that
-    /// does not answer.
+    /// Asks every member whether the applicant could join. Returns a message for each member that doesn't respond.
     pub async fn look(&mut self) -> Result<Vec<String>, JoinError> {
         let mut silent = Vec::new();
         for member in self.others() {
@@ -109,8 +106,7 @@ impl Applicant {
         }
     }
 
-    /// Asks to be accepted: first the member that answered before, and then the others if its
-    /// answer is lost.
+    /// Requests admission from the member that responded earlier, and falls back to the others if the response is lost.
     pub async fn accept(self) -> Result<Welcome, JoinError> {
         let answer = self.ask_to_be_accepted().await;
         self.withdraw().await;
@@ -120,13 +116,12 @@ impl Applicant {
     /// Closes the port, so that the replica can listen there.
     pub async fn withdraw(mut self) {
         self.answering.abort();
-        // The socket is closed once the task has ended. The error only says that the task was
-        // aborted.
+        // The socket closes when the task ends. The error only indicates that the task was aborted.
         let _ = (&mut self.answering).await;
     }
 
-    /// Returns the members to ask. A dead replica that this machine replaces may have had the same
-    /// address, and is left out.
+    /// Returns the members to contact. Skips the applicant's own address, which the dead replica it replaces may have
+    /// used.
     fn others(&self) -> Vec<String> {
         self.token.members.iter().filter(|member| **member != self.address).cloned().collect()
     }
@@ -145,8 +140,7 @@ impl Applicant {
         Err(JoinError::Unreachable(silent))
     }
 
-    /// Returns a member's answer, or why there is none. The caller puts the member's address before
-    /// the reason.
+    /// Returns a member's response, or why there is none. The caller prefixes the reason with the member's address.
     async fn ask(&self, member: &str, accept: bool) -> Result<Answer, AskError> {
         let port = || super::port_of(member).to_owned();
         let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(member)).await;
@@ -184,7 +178,7 @@ impl Applicant {
     }
 }
 
-/// Why a member did not answer. Each text continues a sentence that starts with the member's address.
+/// Why a member didn't respond. Each message continues a sentence that starts with the member's address.
 #[derive(Debug, thiserror::Error)]
 enum AskError {
     #[error("refuses connections: start the server there, or open port {port}/tcp")]
@@ -210,7 +204,7 @@ enum AskError {
 }
 
 impl AskError {
-    /// Classifies an error that occurred after the connection was made.
+    /// Classifies an error that occurred after connecting.
     fn from_exchange(error: io::Error) -> Self {
         match error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>()) {
             Some(rustls::Error::AlertReceived(AlertDescription::NoApplicationProtocol)) => Self::NoInvitation,
@@ -220,8 +214,7 @@ impl AskError {
     }
 }
 
-/// Returns a TLS connector that accepts every server whose certificate the authority with this pin
-/// has signed.
+/// Returns a TLS connector that accepts any server certificate signed by the pinned authority.
 fn connector(pin: [u8; 32]) -> Result<TlsConnector, rustls::Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let algorithms = provider.signature_verification_algorithms.all;
@@ -250,8 +243,8 @@ fn verify_authority(
     let authority = chain.first().filter(|authority| authority_pin(authority) == Some(pin)).ok_or_else(unknown)?;
     let mut roots = RootCertStore::empty();
     roots.add(authority.clone().into_owned())?;
-    // The certificates never expire, and this machine's clock may be wrong. A member reports a
-    // wrong clock with a better message than a failed verification.
+    // The certificates never expire, and the local clock may be wrong. A member reports clock skew more clearly than a
+    // failed verification would.
     let now = UnixTime::since_unix_epoch(Duration::from_secs(1 << 31));
     let certificate = ParsedCertificate::try_from(certificate)?;
     rustls::client::verify_server_cert_signed_by_trust_anchor(&certificate, &roots, &[], now, algorithms)

@@ -17,16 +17,16 @@ use std::time::Duration;
 /// How long an invitation can be accepted.
 const LIFETIME: Duration = Duration::from_secs(60 * 60);
 
-/// How many addresses a token has at most. It has to be short enough to copy.
+/// The maximum number of addresses in a token, which must be short enough to copy.
 const MAX_ADDRESSES: usize = 5;
 
 /// Which replica the new one replaces.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum InvitationRequest {
-    /// A voter that does not answer, if there is one.
+    /// An unresponsive voter, if there is one.
     #[default]
     InsteadOfTheDead,
-    /// This replica, which must not answer.
+    /// The given replica, which must be unresponsive.
     InsteadOf(ReplicaId),
     /// None: the cluster grows.
     OneMore,
@@ -111,12 +111,12 @@ impl Issuer {
             }
             InvitationRequest::InsteadOf(id) => Some(id),
             InvitationRequest::InsteadOfTheDead => {
-                // Each new machine replaces a different replica.
+                // Each invitation replaces a different replica.
                 let taken: Vec<ReplicaId> = view.invitations().filter_map(|invitation| invitation.replaces).collect();
                 silent.iter().copied().find(|id| members[id].1 && !taken.contains(id))
             }
         };
-        // Members that answer are first, because the new machine asks them in this order.
+        // List responsive members first, because the applicant tries them in order.
         let mut addresses: Vec<(bool, String)> =
             members.iter().map(|(id, (address, _))| (silent.contains(id), address.clone())).collect();
         addresses.sort_by_key(|(is_silent, _)| *is_silent);
@@ -137,7 +137,7 @@ impl Issuer {
     }
 }
 
-/// No machine can join while the cluster has two secrets.
+/// No replica can join while the cluster has two secrets.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "the cluster's secret is being changed: finish that first (\"cluster rotate-secret\", then remove \
@@ -145,8 +145,8 @@ impl Issuer {
 )]
 pub struct SecretChanging;
 
-/// Returns an error while the cluster's secret is being changed: a new machine gets only one secret, and could no
-/// longer connect when the old one is removed.
+/// Returns an error during a secret rotation. A new replica receives only one secret, and would be locked out once the
+/// old one is removed.
 pub(super) fn check_single_secret(secrets: &Secrets) -> Result<(), SecretChanging> {
     if secrets.previous().is_some() { Err(SecretChanging) } else { Ok(()) }
 }

@@ -1,5 +1,5 @@
-//! The messages between a new machine and a member: one question and one answer for each
-//! connection, as JSON after its length. A later release may add fields.
+//! The messages between an applicant and a member. Each connection carries one request and one response, as
+//! length-prefixed JSON. Later releases may add fields.
 
 use quorumscale_util::sensitive::Sensitive;
 use serde::de::DeserializeOwned;
@@ -7,55 +7,54 @@ use serde::{Deserialize, Serialize};
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// The length limit of a message. The largest one contains a configuration file.
+/// The maximum message length. The largest message contains a configuration file.
 pub const MAX_MESSAGE: u32 = 8 << 20;
 /// The largest application in bytes. It is read before the invitation's key is checked.
 pub const MAX_APPLICATION: u32 = 64 << 10;
 
-/// The question of a machine that wants to join.
+/// A request to join the cluster.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Application {
-    /// The invitation's id and key.
+    /// The invitation's ID and key.
     pub invitation: String,
     #[serde(with = "revealed")]
     pub key: Sensitive<String>,
-    /// A random number of this machine, which allows it to ask again when an answer is lost.
+    /// A random number that identifies the applicant, so that it can retry if a response is lost.
     #[serde(with = "revealed")]
     pub applicant: Sensitive<String>,
-    /// The address at which peers will connect to the machine, as `host:port`. Until the machine is
-    /// accepted, it answers there with a proof that it is the same machine.
+    /// The `host:port` at which peers will connect to the applicant. Until it is admitted, the applicant serves a proof
+    /// of its identity there.
     pub address: String,
-    /// The machine's clock, in milliseconds since 1970.
+    /// The applicant's clock, in milliseconds since the Unix epoch.
     pub time_ms: i64,
     pub release: String,
-    /// The newest format of commands that the machine can apply.
+    /// The newest command format that the applicant can apply.
     pub command_format: u32,
-    /// Whether the machine asks to be accepted. Otherwise, the member only checks whether it could
-    /// be.
+    /// True to request admission, or false for a dry run.
     pub accept: bool,
 }
 
-/// A member's answer.
+/// A member's response.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Answer {
-    /// The machine could be accepted.
+    /// The dry run succeeded.
     Good,
     Welcome(Box<Welcome>),
-    /// The machine cannot be accepted. The text has the reason and the remedy.
+    /// The applicant was rejected. The message includes the reason and the remedy.
     Refused(String),
 }
 
 /// Everything that a new replica needs.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Welcome {
-    /// The replica's number.
+    /// The new replica's ID.
     pub replica: u64,
-    /// The cluster's secret, as it is in its file.
+    /// The cluster secret, in its file format.
     #[serde(with = "revealed")]
     pub secret: Sensitive<String>,
-    /// The numbers and addresses of the members.
+    /// The members' IDs and addresses.
     pub members: Vec<(u64, String)>,
-    /// The address at which peers connect to the member that sends this.
+    /// The peer address of the member that sent this response.
     pub from: String,
     /// The part of that member's configuration that applies to all replicas, as YAML. It may be
     /// empty.
@@ -95,7 +94,7 @@ pub async fn receive<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unpin),
         return Err(io::Error::new(io::ErrorKind::InvalidData, format!("a message of {length} bytes is too long")));
     }
     let mut bytes = Sensitive::new(Vec::new());
-    // Allocates memory only for the bytes that arrive, and not for the announced length.
+    // Allocate only for the bytes that arrive, not for the announced length.
     stream.take(u64::from(length)).read_to_end(&mut bytes).await?;
     if bytes.len() != length as usize {
         return Err(io::ErrorKind::UnexpectedEof.into());

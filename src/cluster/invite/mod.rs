@@ -1,19 +1,15 @@
-//! Invitations: a machine without any of the cluster's files becomes a replica with a single
-//! command.
+//! Invitations, which turn a server with none of the cluster's files into a replica with a single command.
 //!
-//! 1. A member creates an invitation, which is replicated state, and shows its [`Token`] once
-//!    (`issue`).
-//! 2. The new machine (`applicant`) connects to the port for peers, without a certificate. The
-//!    protocol that it requests distinguishes it from a replica. It verifies the cluster by the pin
-//!    in the token. The members first check the machine, so that the invitation is not used up by
-//!    one that could not join. Then one of them accepts it, and sends it its number, the cluster's
-//!    secret and the configuration (`reception`).
-//! 3. The machine starts like any replica that waits to be added. The leader adds it as a learner,
-//!    makes it a voter when it has caught up, and removes the dead replica that it replaces
-//!    (`admission`). All necessary data is in the state, so that another leader can continue.
+//! 1. A member creates an invitation in the replicated state, and shows its [`Token`] once (`issue`).
+//! 2. The new server (`applicant`) connects to the peer port without a certificate, using a separate ALPN protocol,
+//!    and verifies the cluster against the pin in the token. The members first validate it in a dry run, so that a
+//!    server that can't join doesn't use up the invitation. One of them then admits it and sends its replica ID, the
+//!    cluster secret and the configuration (`reception`).
+//! 3. The server starts like any replica that is waiting to be added. The leader adds it as a learner, promotes it
+//!    once it has caught up, and removes the dead replica that it replaces (`admission`). All progress is kept in the
+//!    state, so a new leader can continue.
 //!
-//! While there is no invitation, the port only accepts connections from replicas that have the
-//! secret.
+//! Without an invitation, the port accepts connections only from replicas that have the secret.
 
 mod admission;
 mod applicant;
@@ -33,7 +29,7 @@ pub use message::Welcome;
 pub(super) use reception::{InvitationService, Reception};
 pub use token::{Token, TokenError};
 
-/// The protocol (ALPN) that a new machine requests instead of HTTP/2.
+/// The ALPN protocol that an applicant requests instead of HTTP/2.
 pub const ALPN: &[u8] = b"quorumscale-join/1";
 
 /// The default port for peers.

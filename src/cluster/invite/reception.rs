@@ -1,4 +1,4 @@
-//! Accepts machines that want to join, on a member.
+//! The member's side of an invitation, which admits servers that ask to join.
 
 use super::issue::check_single_secret;
 use super::message::{self, Answer, Application, Welcome};
@@ -18,14 +18,14 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// The timeout for receiving a machine's question.
+/// The timeout for receiving an applicant's request.
 const QUESTION_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout for sending the answer.
+/// The timeout for sending the response.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
-/// The timeout for the machine to answer at the address that it sent.
+/// The timeout for the applicant to respond at its advertised address.
 const PROOF_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Serves machines that have an invitation but not the cluster's secret yet.
+/// Serves applicants, which have an invitation but not yet the cluster secret.
 #[derive(Clone)]
 pub struct InvitationService {
     reception: Weak<Reception>,
@@ -36,13 +36,12 @@ impl InvitationService {
         Self { reception }
     }
 
-    /// Returns whether there are invitations, including used ones: their machines have to receive
-    /// an explanation.
+    /// Returns true if there are any invitations. Used ones count, so that their holders get an explanation.
     pub fn is_open(&self) -> bool {
         self.reception.upgrade().is_some_and(|reception| reception.node.feed().view().invitations().next().is_some())
     }
 
-    /// Answers one question.
+    /// Handles one request.
     pub async fn serve<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S, from: SocketAddr) -> io::Result<()> {
         let asked = message::receive::<Application>(&mut stream, message::MAX_APPLICATION);
         let application = tokio::time::timeout(QUESTION_TIMEOUT, asked).await??;
@@ -66,7 +65,7 @@ impl InvitationService {
     }
 }
 
-/// Decides on the applications of invited machines.
+/// Validates applications and admits applicants.
 pub struct Reception {
     node: Arc<RaftNode>,
     clocks: Arc<PeerClocks>,
@@ -99,8 +98,7 @@ impl Reception {
         let _ = self.shared_configuration.set(shared);
     }
 
-    /// Checks a machine, and accepts it if it asks for that. An error has the reason and the
-    /// remedy.
+    /// Validates an applicant, and admits it unless this is a dry run. Errors include the reason and the remedy.
     pub async fn consider(&self, application: &Application, from: SocketAddr) -> Result<Answer, Rejection> {
         let view = self.reader.linearizable().await?;
         let (hash, applicant) = (SecretHash::of(&application.key), SecretHash::of(&application.applicant));
@@ -116,7 +114,7 @@ impl Reception {
         }
 
         let membership = self.node.members();
-        // The new machine has just answered at this address, so the member that had it is gone.
+        // The applicant just responded at this address, so the member that used it is gone.
         let before = membership.iter().find(|(_, (address, _))| *address == application.address).map(|(id, _)| *id);
         let step = InvitationStep::Accept {
             hash,
@@ -163,15 +161,14 @@ impl Reception {
         }
     }
 
-    /// Returns true while the admitted machine may receive the cluster secret. The leader settles an invitation some
+    /// Returns true while the admitted applicant may receive the cluster secret. The leader settles an invitation some
     /// time after a removal, so removals are checked here as well.
     fn is_joining(&self, admission: &Admission) -> bool {
         admission.is_in_progress(&self.node.feed().view(), self.clocks.now())
             && !self.node.feed().removed().contains(&admission.replica)
     }
 
-    /// Checks that the machine answers at its address. Otherwise it could not receive anything as a
-    /// replica.
+    /// Checks that the applicant is reachable at its address, without which it couldn't work as a replica.
     async fn check_address(&self, address: &str, proof: &str) -> Result<(), Rejection> {
         let deadline = tokio::time::Instant::now() + PROOF_TIMEOUT;
         let problem = match tokio::time::timeout_at(deadline, TcpStream::connect(address)).await {
@@ -192,7 +189,7 @@ impl Reception {
         Err(Rejection::Unreachable { member, from, address: address.to_owned(), problem })
     }
 
-    /// Returns a number greater than that of every current or removed replica.
+    /// Returns an ID greater than that of every current or removed replica.
     fn next_number(&self) -> ReplicaId {
         let (view, removed) = (self.node.feed().view(), self.node.feed().removed());
         let members = self.node.members();
@@ -201,8 +198,8 @@ impl Reception {
     }
 }
 
-/// Returns the text that a new machine sends at its address until it is a replica. The text does
-/// not reveal the random number from which it is made.
+/// Returns the proof that an applicant serves at its address until it becomes a replica. The proof doesn't reveal the
+/// random number it is derived from.
 pub fn proof(applicant: &Sensitive<String>) -> String {
     hex::encode(SecretHash::of(applicant).0)
 }

@@ -1,10 +1,10 @@
-//! The reasons why a member rejects an invited machine.
+//! The reasons why a member rejects an applicant.
 
 use super::issue::SecretChanging;
 use crate::{Unavailable, WriteError};
 use quorumscale_state::{Refused, ReplicaId};
 
-/// Why a machine cannot join. The text is shown on that machine, and has the remedy.
+/// Why an applicant can't join. The message is shown on the applicant and includes the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum Rejection {
     #[error(transparent)]

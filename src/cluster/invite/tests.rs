@@ -1,4 +1,4 @@
-//! Tests with members and new machines in one process, with real sockets and TLS.
+//! Tests members and applicants in one process, with real sockets and TLS.
 
 use super::message::{Answer, Application};
 use super::reception::proof;
@@ -19,13 +19,13 @@ impl TestReplicas {
         issued.unwrap().token.to_string().parse().unwrap()
     }
 
-    /// Returns the machine with this address as an applicant.
+    /// Returns an applicant at the address of replica `id`.
     async fn applicant(&self, token: &Token, id: u64) -> Applicant {
         let address = self.address(id);
         Applicant::new(token.clone(), address.parse().unwrap(), address).await.unwrap()
     }
 
-    /// Lets the machine join, and starts its replica.
+    /// Joins the cluster and starts the new replica.
     async fn join(&mut self, token: &Token, id: u64) -> Welcome {
         let mut applicant = self.applicant(token, id).await;
         assert_eq!(applicant.look().await.unwrap(), Vec::<String>::new());
@@ -41,8 +41,7 @@ impl TestReplicas {
         self.replica(by).node.members().into_iter().map(|(id, (_, votes))| (id.0, votes)).collect()
     }
 
-    /// Returns the answer of replica 1 to the machine with this address, after `change` has
-    /// modified its request.
+    /// Returns replica 1's response to an application that `change` has modified.
     async fn answer(&self, token: &Token, id: u64, change: impl FnOnce(&mut Application)) -> Result<Answer, Rejection> {
         let mut application = Application {
             invitation: token.invitation(),
@@ -71,7 +70,7 @@ async fn new_replicas_join_live_and_become_voters() {
     assert_eq!((welcome.configuration.as_str(), welcome.from), ("dns: {}", replicas.address(1)));
     eventually("replica 2 votes", || replicas.voters(1) == BTreeMap::from([(1, true), (2, true)])).await;
 
-    // Any member accepts the next machine, and the token has the addresses of all members.
+    // Any member can admit the next applicant, and the token lists all members.
     let token = replicas.invite(2).await;
     assert_eq!(token.members.len(), 2);
     replicas.join(&token, 3).await;
@@ -119,7 +118,7 @@ async fn rejection_gives_reason_and_keeps_token() {
     let unknown = refused(|application| application.key = Sensitive::new("guessed".into())).await;
     assert!(unknown.contains("no such invitation") && unknown.contains("cluster invite"), "{unknown}");
 
-    // Another machine answers at the address that this machine sends.
+    // A different applicant is listening at the advertised address.
     let other = replicas.applicant(&token, 2).await;
     let wrong = refused(|_| ()).await;
     assert!(wrong.contains("another one answers") && wrong.contains("--address"), "{wrong}");
@@ -186,7 +185,7 @@ async fn applicant_explains_unreachable_members() {
         applicant.withdraw().await;
         why
     };
-    // Nothing listens on this port, and no other process gets it.
+    // Nothing listens on this port, and no other process can claim it.
     let refused = why(&replicas, &closed).await;
     assert!(refused.contains(&format!("{} refuses connections", replicas.address(1))), "{refused}");
 

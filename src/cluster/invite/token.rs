@@ -1,4 +1,4 @@
-//! The token of an invitation: one word that is copied to the new machine.
+//! The invitation token: a single word that is copied to the new server.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -6,7 +6,7 @@ use quorumscale_util::sensitive::Sensitive;
 use std::fmt;
 use std::str::FromStr;
 
-/// The prefix of every token, by which people and secret scanners recognise it.
+/// The prefix of every token, which lets people and secret scanners recognize it.
 const PREFIX: &str = "qsjoin-";
 
 /// The version of the format.
@@ -15,20 +15,20 @@ const VERSION: u8 = 1;
 /// The length of the hash at the end, which detects a truncated or mistyped token.
 const CHECKSUM: usize = 4;
 
-/// What a new machine needs to find the cluster, to verify it, and to be accepted.
+/// Everything an applicant needs to find the cluster, verify it, and be admitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
     /// The addresses at which the members listen for peers, each as `host:port`; at least one.
     pub members: Vec<String>,
     /// SHA-256 of the public key that signs the members' certificates.
     pub pin: [u8; 32],
-    /// The id of the invitation, as a number.
+    /// The invitation's ID in binary form.
     pub id: [u8; 4],
-    /// The key of the invitation, valid for one machine.
+    /// The invitation's single-use key.
     pub key: Sensitive<[u8; 16]>,
 }
 
-/// Why a text is not a valid token.
+/// Why a string is not a valid token.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     #[error(
@@ -43,12 +43,12 @@ pub enum TokenError {
 }
 
 impl Token {
-    /// Returns the invitation's id as it is in the state.
+    /// Returns the invitation's ID as stored in the state.
     pub fn invitation(&self) -> String {
         u32::from_be_bytes(self.id).to_string()
     }
 
-    /// Returns the text of the key. The state has its hash.
+    /// Returns the key as text. The state stores only its hash.
     pub fn secret(&self) -> Sensitive<String> {
         Sensitive::new(hex::encode(*self.key))
     }

@@ -23,7 +23,7 @@ use std::sync::Arc;
 /// The length of a ChaCha20-Poly1305 nonce, which precedes the ciphertext.
 const NONCE_BYTES: usize = 12;
 
-/// Replaces the cluster's id for data that does not depend on it.
+/// Stands in for the cluster ID when data is not bound to one cluster.
 const ANY_CLUSTER: &str = "";
 
 /// An error with the server's keys.
@@ -70,7 +70,7 @@ impl Keyring {
         (Self { noise_public: keys.noise_public, noise: Arc::new(noise), data_key }, keys)
     }
 
-    /// Decrypts the keys in the state, and returns them with the secret that fits.
+    /// Decrypts the keys in the state, and returns them with the secret that opened them.
     pub fn open(secrets: &Secrets, keys: &ServerKeys) -> Result<(Self, SecretSlot), KeysError> {
         for (which, secret) in secrets.all() {
             let data_key = unseal(&secret.wrapping_key(), "data key", &keys.cluster_id, &keys.wrapped_data_key)?;
@@ -97,8 +97,7 @@ impl Keyring {
         seal(&secret.wrapping_key(), "data key", cluster_id, &*self.data_key)
     }
 
-    /// Encrypts the same keys for a cluster with a new id, under `secret`. For clients it remains
-    /// the same server.
+    /// Re-encrypts the keys under `secret` for a new cluster ID. Clients still see the same server.
     pub fn renew(&self, secret: &Secret, keys: &ServerKeys) -> Result<ServerKeys, KeysError> {
         let cluster_id = hex::encode(rand::random::<[u8; 16]>());
         let private = private_keys(&self.data_key, keys)?;
@@ -111,7 +110,7 @@ impl Keyring {
         })
     }
 
-    /// Encrypts the private keys with another Noise key among them, for [`ServerKeys::sealed`].
+    /// Encrypts the private keys with a replacement Noise key, for [`ServerKeys::sealed`].
     pub fn seal_noise(&self, noise: &PrivateKey, keys: &ServerKeys) -> Result<String, KeysError> {
         let mut private = private_keys(&self.data_key, keys)?;
         private.get_mut(..noise.0.len()).ok_or(KeysError::Malformed("Noise key"))?.copy_from_slice(&noise.0);
@@ -133,8 +132,8 @@ impl Keyring {
         self.noise.clone()
     }
 
-    /// Encrypts other data that the state stores, for one purpose. A cluster that was recovered or
-    /// restored from this one can decrypt it, too, although it has another id.
+    /// Encrypts data for storage in the state, bound to one purpose. A cluster recovered or restored from this one can
+    /// also decrypt it, despite its new ID.
     pub fn seal(&self, purpose: &str, plain: &[u8]) -> String {
         seal(&self.data_key, purpose, ANY_CLUSTER, plain)
     }
@@ -166,8 +165,7 @@ pub(super) fn derive(key: &[u8; 32], label: &str, input: &[u8]) -> [u8; 32] {
     output
 }
 
-/// Reads a key file of Headscale (`privkey:` and hexadecimal digits). Returns `None` if there is no
-/// file.
+/// Reads a Headscale key file (`privkey:` followed by hex digits). Returns `None` if the file doesn't exist.
 pub fn import_noise_key(path: &Path) -> Result<Option<PrivateKey>, KeysError> {
     let error = |reason: String| KeysError::Import { path: path.to_owned(), reason };
     let text = match quorumscale_util::text_file::read(path) {
@@ -188,8 +186,7 @@ fn seal(key: &[u8; 32], purpose: &str, cluster_id: &str, plain: &[u8]) -> String
     BASE64.encode([&nonce[..], &sealed].concat())
 }
 
-/// Decrypts the result of [`seal`]. Returns `None` if it was made with another key, purpose or
-/// cluster.
+/// Decrypts the result of [`seal`]. Returns `None` if the key, purpose or cluster doesn't match.
 fn unseal(
     key: &[u8; 32],
     purpose: &'static str,

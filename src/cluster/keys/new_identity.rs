@@ -1,12 +1,11 @@
-//! Gives the state of a cluster a new cluster id, for a cluster that was restored from a backup or
-//! recovered from a surviving replica. Replicas of the old cluster are not members of the new one.
-//! For clients it remains the same server.
+//! Assigns a new cluster ID to a state that was restored from a backup or recovered from a surviving replica. The old
+//! cluster's replicas are not members of the new one, but clients still see the same server.
 
 use crate::keys::secret::Secret;
 use crate::keys::{Keyring, KeysError};
 use quorumscale_state::{Row, ServerKeys, State};
 
-/// Why the state cannot get a new cluster id.
+/// Why the state can't be given a new cluster ID.
 #[derive(Debug, thiserror::Error)]
 pub enum NewIdentityError {
     #[error(transparent)]
@@ -15,8 +14,8 @@ pub enum NewIdentityError {
     Unreadable(String),
 }
 
-/// Returns the same state with a new cluster id, and with its keys encrypted under `secret`.
-/// `previous` has the ids of the clusters that the new one replaces.
+/// Returns the state with a new cluster ID and its keys encrypted under `secret`. `previous` lists the IDs of the
+/// clusters that the new one replaces.
 pub fn renew(
     state: &State,
     keyring: &Keyring,

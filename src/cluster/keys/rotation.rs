@@ -1,10 +1,9 @@
-//! Changes the cluster's secret while the cluster runs.
+//! Rotates the cluster secret without downtime.
 //!
-//! First, each replica is restarted with two secrets, and continues to use the old one for its
-//! certificate. Then one command encrypts the data key with the new secret, and every replica uses
-//! the new secret for its certificate once it has applied that command. Finally, each replica is
-//! restarted with only the new secret. So replicas accept each other at all times, and one fact
-//! decides which secret is in use: which one decrypts the data key.
+//! First, each replica is restarted with both secrets and keeps using the old one for its certificate. Then a single
+//! command re-encrypts the data key with the new secret, and each replica switches its certificate when it applies that
+//! command. Finally, each replica is restarted with only the new secret. Replicas accept each other throughout, and the
+//! active secret is always the one that decrypts the data key.
 
 use crate::keys::Keyring;
 use crate::keys::secret::SecretSlot;
@@ -21,7 +20,7 @@ use tokio::time::Instant;
 
 /// How long the command waits for the replicas to apply the change.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often the replicas are asked in this time.
+/// How often the replicas are polled while waiting.
 const ASK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `cluster rotate-secret`.
@@ -113,8 +112,7 @@ struct SecretNotAccepted {
     problems: Vec<String>,
 }
 
-/// Returns an error that names the members that do not accept the new secret: they could no longer
-/// connect.
+/// Returns an error naming the members that don't accept the new secret, because they would be locked out.
 fn check_all_accept(secret: &str, answers: &PeerAnswers) -> Result<(), SecretNotAccepted> {
     let mut problems = Vec::new();
     for (id, answer) in answers {

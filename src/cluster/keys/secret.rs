@@ -8,8 +8,7 @@ use std::io::Write;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-/// 32 random bytes that only the replicas of a cluster have. The file has them as 64 hexadecimal
-/// digits.
+/// 32 random bytes shared only by a cluster's replicas, stored in a file as 64 hex digits.
 #[derive(Clone)]
 pub struct Secret {
     bytes: Sensitive<[u8; 32]>,
@@ -28,8 +27,7 @@ pub enum SecretError {
     /// The file cannot be read or created.
     #[error("cluster.secret_path: {path}: {source}")]
     Io { path: PathBuf, source: std::io::Error },
-    /// The file is missing. While the secret is being changed, both files are needed, and none is
-    /// created.
+    /// The file is missing. During a rotation, both files must exist and neither is created.
     #[error(
         "{0} is not there: while cluster.previous_secret_path is set, both secrets must be; copy it from another replica"
     )]
@@ -42,7 +40,7 @@ pub enum SecretError {
     Same(PathBuf, PathBuf),
 }
 
-/// The secrets that a replica accepts: one, or two while the secret is being changed.
+/// The secrets that a replica accepts: normally one, or two during a rotation.
 #[derive(Clone, Debug)]
 pub(crate) struct Secrets {
     current: Secret,
@@ -89,7 +87,7 @@ impl Secrets {
         self.previous.as_ref()
     }
 
-    /// Returns one of the secrets. If there is no previous one, this is the current one.
+    /// Returns the given secret, falling back to the current one if there is no previous one.
     pub fn get(&self, which: SecretSlot) -> &Secret {
         match which {
             SecretSlot::Current => &self.current,
@@ -119,7 +117,7 @@ impl Secret {
         }
     }
 
-    /// Reads a file that has to exist.
+    /// Reads a file that must already exist.
     fn load(path: &Path) -> Result<Self, SecretError> {
         match quorumscale_util::text_file::read(path) {
             Ok(text) => {
@@ -136,7 +134,7 @@ impl Secret {
         hex::encode(&derive(&self.bytes, "fingerprint", b"")[..4])
     }
 
-    /// Returns the secret as it is in its file, for a new replica.
+    /// Returns the secret in its file format, for a new replica.
     pub fn reveal(&self) -> Sensitive<String> {
         Sensitive::new(hex::encode(*self.bytes))
     }
@@ -182,14 +180,14 @@ impl Secret {
                 tracing::info!("made the cluster's secret in {}: copy it to every replica that joins", path.display());
                 Ok(secret)
             }
-            // Another process created the file in the meantime: its secret is used.
+            // Another process created the file first, so use its secret.
             Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists => Self::load_or_create(path),
             Err(source) => Err(SecretError::Io { path: path.to_owned(), source }),
         }
     }
 
-    /// Writes a temporary file, then links it to its place: so a reader never sees half a secret,
-    /// and an existing secret is never overwritten.
+    /// Writes a temporary file and links it into place, so that readers never see a partial secret and an existing one
+    /// is never overwritten.
     fn write_new(&self) -> std::io::Result<()> {
         let directory = match self.path.parent() {
             Some(parent) if parent != Path::new("") => parent,

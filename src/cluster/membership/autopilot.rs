@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 /// How often the leader checks the replicas.
 const ROUND: Duration = Duration::from_secs(1);
-/// A member that answered within this time counts as alive.
+/// A member that responded within this time counts as alive.
 const ALIVE: Duration = Duration::from_secs(10);
 /// With fewer voters than this, the loss of one more would cost the quorum.
 pub const LEAST_MIN_QUORUM: usize = 3;
@@ -23,7 +23,7 @@ pub const LEAST_MIN_QUORUM: usize = 3;
 pub struct Autopilot {
     /// Whether dead replicas are removed at all.
     pub cleanup_dead_servers: bool,
-    /// A replica that has not answered the leader for this long counts as dead.
+    /// How long a replica must be out of contact with the leader to count as dead.
     pub dead_server_last_contact_threshold: Duration,
     /// The number of voters that autopilot always keeps. A value below `LEAST_MIN_QUORUM` has no
     /// effect.
@@ -60,14 +60,14 @@ impl DeadReplicaCleanup {
         Self { node: node.clone(), writer: writer.clone(), membership: membership.clone() }
     }
 
-    /// Removes dead replicas, one at a time, while this replica leads.
+    /// Removes dead replicas one at a time while this replica is the leader.
     pub async fn run(self) {
         let autopilot = self.node.options().autopilot;
         if !autopilot.cleanup_dead_servers {
             return;
         }
-        // When each member last answered this leader. A new leader starts with the current time, so
-        // that every member gets the full threshold.
+        // When each member last responded to this leader. A new leader starts from the current time, so that every
+        // member gets the full threshold.
         let mut heard = BTreeMap::new();
         loop {
             tokio::time::sleep(ROUND).await;
@@ -99,7 +99,7 @@ impl DeadReplicaCleanup {
         }
     }
 
-    /// Returns all members, or `None` if this replica does not lead.
+    /// Returns all members, or `None` if this replica is not the leader.
     fn servers(&self, heard: &mut BTreeMap<ReplicaId, Instant>) -> Option<Vec<Server>> {
         let metrics = self.node.metrics();
         if metrics.state != ServerState::Leader {

@@ -1,5 +1,5 @@
-//! Adds, promotes and removes replicas, and transfers leadership. The leader makes the change, and
-//! any replica accepts the request.
+//! Adds, promotes and removes replicas, and transfers leadership. Any replica accepts a request, and the leader carries
+//! it out.
 
 pub mod autopilot;
 pub mod refusal;
@@ -35,25 +35,23 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(75);
 /// The timeout for a change to be committed.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often a replica announces its new address until the others know it.
+/// How often a replica announces its new address until the others have it.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 /// How many log entries a learner may be behind when it becomes a voter.
 const PROMOTE_LAG: u64 = 1000;
 
-/// A requested change of the membership.
+/// A requested membership change.
 #[derive(Clone, Debug)]
 pub enum MembershipChange {
     Add(ReplicaId, String),
     Promote(ReplicaId),
     Remove(ReplicaId),
     Transfer(Option<ReplicaId>),
-    /// A member has a new address for its peers. The last field identifies the running process of
-    /// that member.
+    /// Changes a member's peer address. The last field is the member's incarnation.
     Readdress(ReplicaId, String, u64),
 }
 
-/// The replica that the change was about, or the current leader if it is another replica, or why
-/// the change is refused.
+/// The affected replica, a redirect to the current leader, or the reason for rejecting the change.
 pub type MembershipOutcome<E = Refusal> = Result<Result<ReplicaId, Option<ReplicaId>>, E>;
 
 /// Changes the membership, through the leader if that is another replica.
@@ -88,7 +86,7 @@ impl MembershipChanges {
         }
     }
 
-    /// Makes a change through the leader, wherever that is.
+    /// Applies a change through the current leader.
     pub async fn change(self: &Arc<Self>, change: MembershipChange) -> Result<ReplicaId, MembershipError> {
         if self.node.stopping().is_cancelled() {
             return Err(Unavailable::Stopping.into());
@@ -170,7 +168,7 @@ impl MembershipChanges {
         }
     }
 
-    /// Makes a change if this replica leads.
+    /// Applies a change if this replica is the leader.
     pub async fn change_here(&self, change: MembershipChange) -> MembershipOutcome {
         let metrics = self.node.metrics();
         if metrics.state != ServerState::Leader {
@@ -185,15 +183,14 @@ impl MembershipChanges {
         })
     }
 
-    /// Changes a member's address. An address that belonged to another replica is safe, because
-    /// every call names the replica that it is for. A copy of a replica that still runs at its old
-    /// address is refused: both would vote as one replica.
+    /// Changes a member's address. Reusing another replica's address is safe, because every call names its target. A
+    /// copy of a replica that is still running at its old address is rejected, since both would vote under one ID.
     async fn readdress_here(&self, metrics: &Metrics, id: ReplicaId, address: String, run: u64) -> MembershipOutcome {
         let Some(known) = metrics.membership_config.membership().get_node(&id.0).map(|node| &node.addr) else {
             return Err(Refusal::NotMember { id });
         };
-        // The member itself may answer at its old address, under another host name. The release
-        // before this one does not send which process announces itself.
+        // The member itself may respond at its old address under another host name. Older releases don't send their
+        // incarnation, so they skip this check.
         if run != 0 && self.prober.ask_member(id, known).await.is_ok_and(|there| there.incarnation != run) {
             return Err(Refusal::DuplicateReplica { id, address: known.clone() });
         }
@@ -202,11 +199,11 @@ impl MembershipChanges {
         Ok(committed(change).await?.map(|_| id))
     }
 
-    /// Announces this replica's address to the others if its configuration has another address than
-    /// the membership. Asks all members, because the leader cannot reach this replica, which
-    /// therefore may not know who leads. Repeats this while the process runs: this replica may be
-    /// added later with whatever address is right then, and a copy of it may have announced another
-    /// one.
+    /// Announces this replica's configured address if it differs from the one in the membership.
+    ///
+    /// All members are contacted, because the leader can't reach this replica, which therefore may not know the leader.
+    /// The check repeats for the life of the process: this replica may be added later under any address, and a copy of
+    /// it may announce a different one.
     pub async fn announce_address(self: Arc<Self>) {
         loop {
             let members = self.node.members();
@@ -226,8 +223,8 @@ impl MembershipChanges {
         if let Ok(Ok(_)) = self.change_here(change.clone()).await {
             return;
         }
-        // Asks the member at this replica's own old address last: nothing answers there, or it is
-        // the leader that this process is a copy of.
+        // Try the member at this replica's old address last. Either nothing is listening there, or it is the leader
+        // that this process was copied from.
         for id in members.keys().filter(|id| **id != self.node.id()).chain([&self.node.id()]) {
             match self.change_at(*id, change.clone(), None).await {
                 Ok(Ok(_)) => {
@@ -276,14 +273,14 @@ impl MembershipChanges {
         }
     }
 
-    /// Checks that a replica that is to be added answers, and has no data of another cluster.
+    /// Checks that a prospective member responds and holds no data from another cluster.
     async fn probe(&self, id: ReplicaId, address: &str) -> Result<(), Refusal> {
         let status = match self.prober.ask(id, address, PROBE_TIMEOUT).await {
             Ok(status) => status,
             Err(cause) => {
                 return Err(match self.node.links().problem(id, address) {
                     Some(ConnectProblem::OtherSecret) => Refusal::OtherSecret { cause },
-                    // The replica answered, and its text says what is wrong.
+                    // The replica responded, and its message explains the problem.
                     Some(ConnectProblem::OtherReplica) => Refusal::Rejected(cause),
                     None if cause.refusal.is_some() => Refusal::Rejected(cause),
                     _ => Refusal::NotRunning { id, cause },
@@ -351,8 +348,7 @@ impl MembershipChanges {
     async fn check_quorum_without(&self, metrics: &Metrics, id: ReplicaId) -> Result<(), Refusal> {
         let left: Vec<u64> =
             metrics.membership_config.membership().voter_ids().filter(|voter| *voter != id.0).collect();
-        // The voters are asked now: a change that the new majority cannot commit would block the
-        // cluster.
+        // Poll the voters now, because a change that the new majority can't commit would block the cluster.
         let answering = self.answering().await;
         let alive = left.iter().filter(|voter| answering.contains(&ReplicaId(**voter))).count();
         let needed = left.len() / 2 + 1;
@@ -365,21 +361,20 @@ impl MembershipChanges {
         Ok(())
     }
 
-    /// Returns the members that answer now.
+    /// Returns the members that currently respond.
     async fn answering(&self) -> BTreeSet<ReplicaId> {
         self.prober.ask_all().await.into_iter().filter(|(_, answer)| answer.is_ok()).map(|(id, _)| id).collect()
     }
 }
 
-/// Returns up to which index a member's log matches this leader's.
+/// Returns the index up to which a member's log matches the leader's.
 pub fn matched(metrics: &Metrics, id: ReplicaId) -> Option<u64> {
     metrics.replication.as_ref()?.get(&id.0)?.as_ref().map(|log_id| log_id.index)
 }
 
 type Written<T> = Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>;
 
-/// Waits for a change to be committed. Returns its result, or the current leader if it is another
-/// replica, or why the change failed.
+/// Waits for a change to be committed. Returns its result, a redirect to the current leader, or an error.
 async fn committed<T>(change: impl Future<Output = Written<T>>) -> Result<Result<T, Option<ReplicaId>>, Refusal> {
     match tokio::time::timeout(COMMIT_TIMEOUT, change).await {
         Ok(Ok(response)) => Ok(Ok(response)),

@@ -8,10 +8,10 @@ use crate::wire::ErrorCode;
 use crate::write::compat::ReleaseTooOld;
 use quorumscale_state::ReplicaId;
 
-/// An error of openraft, whose types are large.
+/// An openraft error, boxed because the types are large.
 type RaftFailure = Box<dyn std::error::Error + Send + Sync>;
 
-/// Why a membership change was refused or did not finish. Each text has the remedy.
+/// Why a membership change was rejected or didn't finish. Each message includes the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
     #[error("replica {leader} is the only voter, and a cluster needs one: add and promote another first")]
@@ -66,7 +66,7 @@ pub enum Refusal {
     NotCaughtUp { id: ReplicaId, reason: String },
     #[error("{cause}; start it first, with cluster.id {id} and this cluster's secret")]
     NotRunning { id: ReplicaId, cause: NoAnswer },
-    /// The replica that is to be added rejected the leader's request.
+    /// The prospective member rejected the leader's request.
     #[error(transparent)]
     Rejected(NoAnswer),
     #[error(transparent)]
@@ -81,7 +81,7 @@ pub enum Refusal {
     NotCommitted,
     #[error("replica {leader} did not say what became of it ({reason}): look at \"cluster status\"")]
     NoResponse { leader: ReplicaId, reason: String },
-    /// The refusal of a forwarded change, as the leader sent it.
+    /// The leader's rejection of a forwarded change.
     #[error("{text}")]
     ByLeader { code: ErrorCode, text: String },
 }

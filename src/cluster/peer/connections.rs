@@ -1,4 +1,4 @@
-//! Connections to other replicas. They stay open, and are made again when they break.
+//! Persistent connections to other replicas, which reconnect automatically.
 
 use super::MESSAGE_LIMIT;
 use super::identity::Sender;
@@ -19,17 +19,16 @@ use tokio_rustls::client::TlsStream;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
 
-/// The timeout for making a connection, including the TLS handshake.
+/// The timeout for connecting, including the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// A connection is closed if a ping on it is not answered in time. After a power failure of the
-/// other machine, nothing else would show that the connection is dead.
+/// A connection is closed if a ping times out. Nothing else would detect a dead connection after the peer loses power.
 const PING_INTERVAL: Duration = Duration::from_secs(2);
 const PING_TIMEOUT: Duration = Duration::from_secs(3);
-/// The HTTP/2 windows, large enough for a fast connection over a long distance.
+/// The HTTP/2 window sizes, large enough for a fast long-distance link.
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 8 << 20;
-/// How many connections are kept. Members and purposes need far fewer. When there are more, all are
-/// dropped, and made again when they are needed.
+/// The maximum number of cached connections, far more than a cluster needs. Beyond it, all are dropped and reopened on
+/// demand.
 const LINKS: usize = 256;
 
 /// A client for one replica.
@@ -40,7 +39,7 @@ type Transport = Channel;
 #[cfg(any(test, feature = "testing"))]
 type Transport = crate::testing::network::Transport;
 
-/// How connections are made.
+/// How connections are established.
 enum Dialer {
     Tls(PeerTls),
     #[cfg(any(test, feature = "testing"))]
@@ -65,7 +64,7 @@ pub enum ConnectProblem {
     Refused,
     /// The two replicas have different secrets.
     OtherSecret,
-    /// Another replica answers at this address.
+    /// A different replica is listening at this address.
     OtherReplica,
     /// Any other reason, as text.
     Other(String),
@@ -126,7 +125,7 @@ impl PeerConnections {
         }
     }
 
-    /// Returns the address of a member, or `None` if the replica is not known as one.
+    /// Returns a member's address, or `None` if the replica is not a known member.
     pub fn member_address(&self, id: ReplicaId) -> Option<String> {
         self.members.load().get(&id).cloned()
     }
@@ -153,7 +152,7 @@ impl PeerConnections {
         problems.get(&(target, address.to_owned())).cloned()
     }
 
-    /// Returns the same reason as an error for administrators.
+    /// Returns the last connection failure as an error for administrators.
     pub fn connect_error(&self, id: ReplicaId, address: &str) -> Option<ConnectError> {
         let problem = self.problem(id, address)?;
         Some(ConnectError { id, address: address.to_owned(), problem, secret_path: self.secret_path.clone() })
@@ -223,7 +222,7 @@ async fn dial(tls: &PeerTls, (target, address): &Peer) -> io::Result<TlsStream<T
     tokio::time::timeout(CONNECT_TIMEOUT, connect).await.map_err(late)?
 }
 
-/// Stores why a replica cannot be reached, and logs when that changes.
+/// Records why a replica is unreachable, and logs when the reason changes.
 fn note(
     problems: &Mutex<HashMap<Peer, ConnectProblem>>,
     peer: &Peer,

@@ -1,4 +1,4 @@
-//! The identities of the caller and of the called replica, in the metadata of every call.
+//! Adds and checks the source and target identities in the metadata of every call.
 
 use super::listen::PeerInfo;
 use super::tls;
@@ -14,8 +14,7 @@ const TARGET: &str = "quorumscale-target";
 const CLUSTER: &str = "quorumscale-cluster";
 /// Present if the caller's state has a record of the replica that it calls.
 const KNOWN: &str = "quorumscale-known";
-/// Present in a refusal if the caller's cluster was replaced by a recovered one. The value is the
-/// new cluster's id.
+/// Present in a rejection if a recovered cluster has replaced the caller's. The value is the new cluster's ID.
 const GIVEN_UP: &str = "quorumscale-given-up";
 
 /// Adds the identities to every call to one replica.
@@ -112,7 +111,7 @@ impl Checker {
     }
 }
 
-/// Returns whether a refusal says that the caller's cluster was replaced by a recovered one.
+/// Returns true if a rejection indicates that a recovered cluster has replaced the caller's.
 pub fn is_given_up(status: &Status) -> bool {
     status.metadata().contains_key(GIVEN_UP)
 }

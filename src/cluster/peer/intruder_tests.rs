@@ -45,13 +45,12 @@ fn self_made() -> Identity {
     (certificate.der().clone(), PrivatePkcs8KeyDer::from(key.serialize_der()).into())
 }
 
-/// Returns whether the server accepted the connection, and what the client received after the
-/// handshake.
+/// Returns whether the server accepted the connection, and the data that the client received after the handshake.
 async fn intrude(server: &PeerTls, connector: &TlsConnector) -> (bool, Vec<u8>) {
     let (near, far) = tokio::io::duplex(64 << 10);
     let serve = async {
         match server.acceptor().accept(far).await {
-            // The first thing that the server of a peer port sends is its HTTP/2 settings.
+            // A real peer server starts by sending its HTTP/2 settings.
             Ok(mut stream) => stream.write_all(b"settings").await.is_ok(),
             Err(_) => false,
         }
@@ -102,7 +101,7 @@ async fn old_secret_is_rejected_after_rotation() {
     assert!(!let_in && heard.is_empty(), "{heard:?}");
 }
 
-/// Returns the checker of replica 2 in a running cluster, and the cluster's id.
+/// Returns the checker of replica 2 in a running cluster, and the cluster ID.
 fn checker(secret: &Secret) -> (Checker, String) {
     let (_, keys) = Keyring::generate(secret, None);
     let cluster_id = keys.cluster_id.clone();

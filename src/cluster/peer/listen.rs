@@ -1,4 +1,4 @@
-//! The port for peers, which accepts connections from replicas that have the cluster's secret.
+//! The peer port, which accepts connections from replicas that have the cluster secret.
 
 use super::MESSAGE_LIMIT;
 use super::identity::Checker;
@@ -24,18 +24,17 @@ use tonic::transport::server::Connected;
 
 /// The timeout of a handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How many accepted connections wait for the server.
+/// The number of accepted connections that may queue for the server.
 const WAITING: usize = 16;
-/// The shortest time between two log messages about connections that are refused.
+/// The minimum interval between log messages about rejected connections.
 const STRANGERS_LOGGED_INTERVAL: Duration = Duration::from_secs(10);
 const PING_INTERVAL: Duration = Duration::from_secs(5);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 8 << 20;
-/// How many calls may be pending that the other replica cancelled before this one handled them: as
-/// many as a replica can have in progress. With more, HTTP/2 closes the whole connection with all
-/// its calls. The default of 20 was exceeded when a thousand clients registered at once on a busy
-/// machine.
+/// The maximum number of calls that a peer may cancel before they are handled, equal to the number it can have in
+/// flight. Beyond this, HTTP/2 closes the whole connection. The default of 20 was exceeded when a thousand clients
+/// registered at once on a busy host.
 const GIVEN_UP: usize = crate::write::IN_FLIGHT;
 
 /// The listening port.
@@ -63,7 +62,7 @@ impl Listener {
             .http2_max_pending_accept_reset_streams(Some(GIVEN_UP))
             .add_service(service(server, checker))
             .serve_with_incoming(tokio_stream::wrappers::ReceiverStream::new(accepted));
-        // If one of the two ends, the other is useless.
+        // Neither task is useful without the other.
         tokio::select! {
             () = accept => {}
             served = serve => if let Err(error) = served {
@@ -91,7 +90,7 @@ async fn accept(
         let (stream, address) = match socket.accept().await {
             Ok(connection) => connection,
             Err(error) => {
-                // Most likely there are too many open files. Waits until some are closed.
+                // The process has most likely run out of file descriptors. Wait for some to close.
                 tracing::warn!("cannot accept a peer's connection: {error}");
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
@@ -107,7 +106,7 @@ async fn accept(
             };
             drop(guest);
             match done {
-                // An error means that the server has ended.
+                // An error means that the server has stopped.
                 Ok(Some(stream)) => drop(accepted.send(Ok(stream)).await),
                 Ok(None) => {}
                 Err(error) => log_stranger(&strangers, address, &error),
@@ -116,8 +115,7 @@ async fn accept(
     }
 }
 
-/// Returns the connection of a replica. A machine that wants to join is served here, and counts as
-/// a handshake until it is finished.
+/// Accepts a replica's connection. An applicant is served inline instead, and counts as a handshake until it finishes.
 async fn receive(
     tls: &PeerTls,
     reception: &InvitationService,
@@ -140,7 +138,7 @@ async fn receive(
 /// The other end of an incoming connection.
 enum Visitor {
     Replica(PeerStream),
-    /// A machine that has an invitation.
+    /// An applicant with an invitation.
     Guest(TlsStream<TcpStream>),
 }
 

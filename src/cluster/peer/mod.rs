@@ -1,6 +1,6 @@
 //! Communication between replicas: gRPC over mutual TLS.
 //!
-//! [`tls`] proves that both replicas have the cluster's secret, and which replica each one is.
+//! [`tls`] proves that both replicas have the cluster secret, and which replica each one is.
 //! [`identity`] adds the caller, the called replica and the cluster to every call, so that an
 //! address which now belongs to another replica is noticed. [`connections`] keeps the connections
 //! open. [`network`] implements openraft's network, and [`voter_logs`] saves a new leader
@@ -28,6 +28,5 @@ pub use server::{PeerService, forwarded_span};
 pub use tls::certificate;
 pub use tls::{PeerTls, authority_pin};
 
-/// The size limit of a message: an append of the largest log entry, and some space for other
-/// fields.
+/// The maximum message size: an append with the largest log entry, plus room for the other fields.
 const MESSAGE_LIMIT: usize = 80 << 20;

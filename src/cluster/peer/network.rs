@@ -28,14 +28,14 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tonic::{Code, Status};
 
-/// The timeout for a follower's answer to an append. The follower's disk may be blocked for a
-/// second, and sending everything again would slow it down further.
+/// The timeout for a follower's response to an append. Its disk may stall for a second, and resending everything would
+/// slow it down further.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many heartbeats are sent on one stream.
 const HEARTBEATS_PER_STREAM: u32 = 100;
 /// The size of one message of a snapshot, in bytes.
 const CHUNK: usize = 256 << 10;
-/// How many messages of a snapshot wait for the network.
+/// The number of snapshot chunks buffered ahead of the network.
 const CHUNKS_AHEAD: usize = 4;
 
 type Error = RPCError<TypeConfig>;
@@ -89,13 +89,13 @@ pub struct RaftPeer {
     address: String,
     own: u64,
     target: u64,
-    /// The stream for heartbeats, while none is in progress.
+    /// The heartbeat stream, while it is idle.
     beats: Option<HeartbeatStream>,
     voter_logs: VoterLogs,
 }
 
-/// A stream that stays open for heartbeats, which are sent one at a time. A separate call for each
-/// heartbeat would need several times as much processor time on both replicas, ten times a second.
+/// A long-lived stream that carries heartbeats one at a time. A separate call for each would take several times as much
+/// CPU on both replicas, ten times a second.
 struct HeartbeatStream {
     requests: mpsc::Sender<wire::AppendRequest>,
     answers: tonic::Streaming<wire::AppendResponse>,
@@ -117,21 +117,20 @@ impl RaftPeer {
         })
     }
 
-    /// Sends a heartbeat and returns its answer. If this is canceled because the answer is late,
-    /// the stream is dropped, too: otherwise the late answer would be taken for that to the next
-    /// heartbeat.
+    /// Sends a heartbeat and returns the response. Cancellation drops the stream, so that a late response is not
+    /// mistaken for the response to the next heartbeat.
     async fn send_heartbeat(&mut self, request: AppendEntriesRequest<TypeConfig>) -> Result<AppendResult, Error> {
         let request = wire::AppendRequest::from(&request);
         let (sent, mut beats) = match self.beats.take() {
             Some(beats) => (beats.requests.send(request).await, beats),
             None => (Ok(()), self.open_heartbeat_stream(request).await?),
         };
-        // If the stream has ended, its last answer has the reason.
+        // If the stream has ended, its last response holds the reason.
         let answer = beats.answers.message().await.map_err(|status| error(&status))?;
         let answer = answer.filter(|_| sent.is_ok()).ok_or_else(|| network("the stream ended without an answer"))?;
         let appended = AppendResult::try_from(&answer).map_err(malformed)?;
         beats.left -= 1;
-        // No answers follow a refusal.
+        // No responses follow a rejection.
         if appended.is_ok() && beats.left > 0 {
             self.beats = Some(beats);
         }
@@ -146,7 +145,7 @@ impl RaftPeer {
         self.links.client(target, moved.as_deref().unwrap_or(&self.address), self.purpose)
     }
 
-    /// Waits for an answer, for at most `time_limit`.
+    /// Waits up to `time_limit` for a response.
     async fn bounded<T>(
         &self,
         action: RPCTypes,
@@ -174,8 +173,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
         answer.map(AppendEntriesResponse::from)
     }
 
-    /// Sends requests on one stream while Raft has any. A request does not wait for the answers to
-    /// earlier ones.
+    /// Pipelines Raft's requests on one stream, without waiting for earlier responses.
     fn stream_append<'s, S>(
         &'s mut self,
         mut input: S,
@@ -185,9 +183,8 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            // The first request is taken before the connection is made: Raft's back-off delays the
-            // stream of requests, and would have no effect if the connection is refused before a
-            // request is taken.
+            // Take the first request before connecting. Raft backs off by delaying the request stream, which would have
+            // no effect if the connection were refused before a request was taken.
             let Some(first) = input.next().await else { return Ok(futures::stream::empty().boxed()) };
             let (own, target) = (self.own, self.target);
             let time_limit = response_timeout(self.links.round_trips.to(ReplicaId(target)));
@@ -211,7 +208,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
                 let (mut answers, unanswered) = state?;
                 match next_answer(&mut answers, &unanswered, own, target).await? {
                     Ok(Ok(matching)) => Some((Ok(Ok(matching)), Some((answers, unanswered)))),
-                    // Answers after a refusal or a failure are meaningless.
+                    // Responses after a rejection or failure are meaningless.
                     end => Some((end, None)),
                 }
             });
@@ -278,8 +275,8 @@ impl RaftNetworkV2<TypeConfig> for RaftPeer {
     }
 }
 
-/// Returns the next answer on a stream. There is no timeout while all requests are answered,
-/// because a stream is idle while there is nothing to replicate.
+/// Returns the next response on a stream. There is no timeout while no request is outstanding, because the stream idles
+/// when there is nothing to replicate.
 async fn next_answer(
     answers: &mut tonic::Streaming<wire::AppendResponse>,
     unanswered: &AtomicUsize,
@@ -328,8 +325,8 @@ async fn send_chunks(
     }
 }
 
-/// Converts an error for Raft. Raft waits for a while before it tries a replica again that cannot
-/// be connected to or is not the expected one. After other errors, it tries again soon.
+/// Converts an error for Raft. Raft backs off before retrying a replica that is unreachable or has the wrong identity,
+/// and retries promptly after other errors.
 fn error(status: &Status) -> Error {
     if is_given_up(status) {
         // Several such replicas could form a second cluster for the same clients.

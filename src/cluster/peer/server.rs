@@ -1,4 +1,4 @@
-//! Answers the calls of other replicas.
+//! Serves calls from other replicas.
 
 use super::identity::Caller;
 use crate::invite::{InvitationService, Reception};
@@ -25,7 +25,7 @@ impl PeerService {
         Self { replica: Arc::downgrade(replica), reception: Arc::downgrade(&replica.reception) }
     }
 
-    /// Returns the service for machines that want to join.
+    /// Returns the service for applicants.
     pub fn reception(&self) -> InvitationService {
         InvitationService::new(self.reception.clone())
     }
@@ -35,7 +35,7 @@ impl PeerService {
     }
 }
 
-/// Returns the replica that makes a call.
+/// Returns the calling replica.
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
     request.extensions().get::<Caller>().copied().ok_or_else(|| Status::internal("no caller"))
 }
@@ -195,12 +195,12 @@ impl peer_server::Peer for PeerService {
 }
 
 impl wire::NotLeader {
-    /// Creates the answer with the current leader, if it is known.
+    /// Creates a response that names the current leader, if it is known.
     pub fn new(leader: Option<ReplicaId>) -> Self {
         Self { leader: leader.map_or(0, |id| id.0) }
     }
 
-    /// Returns the leader, as far as the answering replica knows.
+    /// Returns the leader according to the responding replica.
     pub fn hint(&self) -> Option<ReplicaId> {
         (self.leader != 0).then_some(ReplicaId(self.leader))
     }

@@ -41,12 +41,12 @@ pub struct PeerTls {
     in_use: Arc<ArcSwap<(SecretSlot, Ends)>>,
 }
 
-/// The configuration with a certificate by one authority.
+/// The TLS configuration for one authority's certificate.
 #[derive(Clone)]
 struct Ends {
     acceptor: TlsAcceptor,
     connector: TlsConnector,
-    /// For machines with an invitation, which have no certificate yet.
+    /// The configuration for applicants, which have no certificate yet.
     guests: Arc<ServerConfig>,
     /// The pin of the authority.
     pin: [u8; 32],
@@ -89,17 +89,17 @@ impl PeerTls {
         self.in_use.load().0
     }
 
-    /// Returns the acceptor for incoming connections of replicas.
+    /// Returns the acceptor for connections from replicas.
     pub fn acceptor(&self) -> TlsAcceptor {
         self.in_use.load().1.acceptor.clone()
     }
 
-    /// Returns the configuration for incoming connections of machines with an invitation.
+    /// Returns the configuration for connections from applicants.
     pub fn guests(&self) -> Arc<ServerConfig> {
         self.in_use.load().1.guests.clone()
     }
 
-    /// Returns the pin by which such a machine recognises this cluster: see [`authority_pin`].
+    /// Returns the pin by which applicants recognize this cluster. See [`authority_pin`].
     pub fn pin(&self) -> [u8; 32] {
         self.in_use.load().1.pin
     }
@@ -124,8 +124,7 @@ impl Ends {
         // A resumed session would skip the verification of the certificate.
         server.send_tls13_tickets = 0;
 
-        // The chain includes the authority's certificate, because a machine with an invitation only
-        // knows its pin.
+        // The chain includes the authority's certificate, because an applicant has only its pin.
         let pin = authority_pin(&authority).ok_or(rustls::Error::General("the authority has no public key".into()))?;
         let mut guests = ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])?

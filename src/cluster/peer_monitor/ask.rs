@@ -12,23 +12,23 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// The timeout for each member's answer, on a LAN.
+/// The timeout for each member's response on a LAN.
 const ASK_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often members are asked again that have not applied an index yet.
+/// How often to poll members that haven't applied an index yet.
 const ASK_AGAIN: Duration = Duration::from_millis(20);
 
-/// The status of a replica, or why it did not answer.
+/// A replica's status, or why it didn't respond.
 pub type PeerAnswer = Result<wire::StatusResponse, NoAnswer>;
-/// The answers of several replicas.
+/// The responses of several replicas.
 pub type PeerAnswers = BTreeMap<ReplicaId, PeerAnswer>;
 
 /// Why a replica did not send its status.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{text}")]
 pub struct NoAnswer {
-    /// The error with which the replica refused the request, or `None` if it did not answer.
+    /// The error code if the replica rejected the request, or `None` if it didn't respond.
     pub refusal: Option<ErrorCode>,
-    /// The reason for administrators.
+    /// The reason, for display to administrators.
     pub text: String,
 }
 
@@ -70,19 +70,19 @@ impl Prober {
         Self { node: node.clone(), clocks: clocks.clone(), local: local.clone() }
     }
 
-    /// Asks every member.
+    /// Requests the status of every member.
     pub async fn ask_all(&self) -> PeerAnswers {
         let members = self.node.members();
         self.ask_each(members.into_iter().map(|(id, (address, _))| (id, address))).await
     }
 
-    /// Asks these replicas.
+    /// Requests the status of these replicas.
     pub async fn ask_each(&self, replicas: impl IntoIterator<Item = (ReplicaId, String)>) -> PeerAnswers {
         let answers = replicas.into_iter().map(async |(id, address)| (id, self.ask_member(id, &address).await));
         join_all(answers).await.into_iter().collect()
     }
 
-    /// Asks one replica, which may be this one.
+    /// Requests the status of one replica, which may be this one.
     pub async fn ask_member(&self, id: ReplicaId, address: &str) -> PeerAnswer {
         if id == self.node.id() {
             return Ok(self.local.own_status(id).await);
@@ -91,7 +91,7 @@ impl Prober {
         self.ask(id, address, ASK_TIMEOUT + 3 * self.node.links().round_trips.to(id)).await
     }
 
-    /// Asks another replica, and stores the time of its clock and the round-trip time.
+    /// Requests another replica's status, and records its clock reading and the round-trip time.
     pub async fn ask(&self, id: ReplicaId, address: &str, time_limit: Duration) -> PeerAnswer {
         let question = self.question();
         let sent = Instant::now();
@@ -103,20 +103,20 @@ impl Prober {
         Ok(answer)
     }
 
-    /// Returns a status request with the time of this machine's clock.
+    /// Returns a status request stamped with the local time.
     pub fn question(&self) -> wire::StatusRequest {
         wire::StatusRequest { time_ms: self.clocks.own_ms() }
     }
 
-    /// Stores the time of another replica's clock.
+    /// Records another replica's clock reading.
     pub fn note_clock(&self, id: ReplicaId, time_ms: u64) {
         if id != self.node.id() {
             self.clocks.note(id, time_ms);
         }
     }
 
-    /// Waits until every member has applied the log up to `index`, for at most `time_limit`: a
-    /// member that does not answer may be down for good.
+    /// Waits until every member has applied the log up to `index`. Gives up after `time_limit`, because an unresponsive
+    /// member may be down permanently.
     pub async fn applied_everywhere(self: &Arc<Self>, index: u64, time_limit: Duration) {
         let this = self.clone();
         let task = self.node.runtime().spawn(timeout(time_limit, async move { this.ask_until_applied(index).await }));

@@ -28,7 +28,7 @@ use standby::Standby;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often all members are asked.
+/// How often all members are polled.
 const ROUND: Duration = Duration::from_secs(1);
 
 /// The task that polls all members.
@@ -57,9 +57,9 @@ impl PeerMonitor {
         }
     }
 
-    /// Asks all members, to measure the round trips. Without a quorum, the answers show the reason. A leader learns
-    /// whether the others reach it, and whether another replica should lead. A removed replica learns of its removal
-    /// here, because the leader no longer sends it anything.
+    /// Polls all members to measure round-trip times. The responses also explain a missing quorum, and show a leader
+    /// whether the others can reach it and whether another replica should lead. This is also how a replica detects its
+    /// own removal, since the leader stops contacting it.
     pub async fn run(self) {
         let (mut placement, mut standby) = (Placement::default(), Standby::default());
         while !self.quorum.is_removed() {

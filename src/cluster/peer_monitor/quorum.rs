@@ -10,22 +10,22 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// How long a replica without news of a quorum still counts as connected. An election, or a restart
-/// of the leader, takes less. Between regions, four round trips are added.
+/// How long a replica still counts as connected after its last contact with a quorum. This is longer than an election
+/// or a leader restart. Between regions, four round trips are added.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How often a follower asks its leader. A leader does not need to ask.
+/// How often a follower polls its leader. The leader doesn't need to poll.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The pause before a follower asks again after there was no answer.
+/// The delay before retrying a poll that got no response.
 const POLL_RETRY: Duration = Duration::from_millis(100);
-/// The shortest time for which a request is tried, even if no quorum was known before.
+/// The minimum time that a request is retried, even if there was no quorum when it started.
 const MIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// When this replica last had news of a quorum.
+/// Tracks this replica's last contact with a quorum.
 pub struct Quorum {
     contact: Mutex<Contact>,
     is_there: watch::Sender<bool>,
-    /// Whether this replica was removed. It then has no quorum again.
+    /// Whether this replica was removed, in which case it never regains quorum.
     removed: AtomicBool,
     /// Whether a test simulates the loss of the quorum.
     #[cfg(any(test, feature = "testing"))]
@@ -53,7 +53,7 @@ impl Default for Quorum {
 }
 
 impl Quorum {
-    /// Returns a receiver that has `true` while there is a quorum.
+    /// Returns a receiver that is `true` while there is a quorum.
     pub fn subscribe(&self) -> watch::Receiver<bool> {
         self.is_there.subscribe()
     }
@@ -71,14 +71,14 @@ impl Quorum {
         self.removed.load(Ordering::Relaxed)
     }
 
-    /// Sets that this replica was removed, and has no quorum again. Returns whether that is new.
+    /// Marks this replica as removed, so that it never regains quorum. Returns false if it was already marked.
     pub fn remove(&self) -> bool {
         let is_new = !self.removed.swap(true, Ordering::Relaxed);
         self.set(false);
         is_new
     }
 
-    /// Returns whether there was no news of a quorum for the whole [`TIMEOUT`].
+    /// Returns true if there has been no contact with a quorum for [`TIMEOUT`].
     pub fn is_lost(&self) -> bool {
         #[cfg(any(test, feature = "testing"))]
         if self.taken_away.load(Ordering::Relaxed) {
@@ -88,8 +88,7 @@ impl Quorum {
         contact.heard.elapsed() >= contact.timeout
     }
 
-    /// Returns whether a request that was started at `begun` and is not finished yet should be
-    /// given up.
+    /// Returns true if an unfinished request that started at `begun` should be abandoned.
     pub fn should_give_up(&self, begun: tokio::time::Instant) -> bool {
         #[cfg(any(test, feature = "testing"))]
         if self.taken_away.load(Ordering::Relaxed) {
@@ -98,7 +97,7 @@ impl Quorum {
         self.is_lost() && begun.elapsed() >= MIN_TIMEOUT
     }
 
-    /// Simulates the loss of the quorum, or ends that.
+    /// Starts or stops simulating a loss of quorum.
     #[cfg(any(test, feature = "testing"))]
     pub fn take_away(&self, taken_away: bool) {
         self.taken_away.store(taken_away, Ordering::Relaxed);
@@ -163,7 +162,7 @@ impl QuorumWatch {
             if self.quorum.is_lost() {
                 self.quorum.set(false);
             }
-            // A new leader is asked at once.
+            // Poll a new leader immediately.
             let leader = self.node.leader();
             let next_leader = async {
                 while changes.changed().await.is_ok() {
@@ -171,7 +170,7 @@ impl QuorumWatch {
                         return;
                     }
                 }
-                // Raft has ended, and so will this replica.
+                // Raft has stopped, and this replica is about to exit.
                 std::future::pending().await
             };
             tokio::select! {
@@ -182,7 +181,7 @@ impl QuorumWatch {
         }
     }
 
-    /// Returns when this replica has applied everything that it may have applied before it started.
+    /// Waits until this replica has reapplied everything that it may have applied before restarting.
     async fn recovered(&self) {
         let mut metrics = self.node.raft().metrics();
         let at_start = metrics.borrow_watched().last_log_index;
@@ -201,7 +200,7 @@ impl QuorumWatch {
         }
     }
 
-    /// Returns when a quorum last answered the leader, if the leader confirms that now.
+    /// Asks the leader when it last had contact with a quorum.
     async fn ask_leader(&self) -> Option<Instant> {
         let metrics = self.node.metrics();
         if metrics.state == ServerState::Leader {
@@ -218,9 +217,8 @@ impl QuorumWatch {
             set_removed(&self.node, &self.quorum);
             return None;
         }
-        // Both connections have to work: that of the leader to a quorum, and that of this replica
-        // to the leader. The second one fails if this replica was removed, or if the network only
-        // works in one direction.
+        // The leader must be in contact with both a quorum and this replica. The latter fails if this replica was
+        // removed or the network works in only one direction.
         let age = answer.quorum_age_ms?.max(answer.caller_age_ms?);
         asked.checked_sub(Duration::from_millis(age))
     }

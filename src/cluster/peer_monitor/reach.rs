@@ -1,8 +1,8 @@
-//! Detects connections that only work in one direction, for example because of a firewall. A
-//! replica that its leader reaches, but that cannot reach the leader, stores the log entries that
-//! it receives, but serves no clients, because it cannot ask the leader. It reports this problem. A
-//! leader that most others report as unreachable hands leadership over to a replica that they
-//! reach.
+//! Detects asymmetric connectivity, as caused by a firewall.
+//!
+//! A follower that receives from the leader but can't connect to it still stores log entries, but can't serve clients,
+//! and reports this as a problem. A leader that most other replicas report as unreachable transfers leadership to one
+//! they can reach.
 
 use super::{PeerAnswers, TIMEOUT};
 use crate::peer_monitor::Quorum;
@@ -17,12 +17,12 @@ use std::time::{Duration, Instant};
 /// A leader that was silent for longer may be dead, and about to be replaced.
 const LEADER_SILENCE: Duration = Duration::from_secs(2);
 
-/// The evaluation of the members' latest answers.
+/// The conclusions from the members' latest responses.
 #[derive(Clone, Default)]
 struct Findings {
-    /// Without a quorum: why this replica serves no clients although its leader reaches it.
+    /// Why this replica can't serve clients even though the leader reaches it. Set only without a quorum.
     cut_off: Option<Problem>,
-    /// While this replica leads: since when most of the others cannot reach it.
+    /// When most other replicas became unable to reach this leader.
     missed_since: Option<Instant>,
 }
 
@@ -38,7 +38,7 @@ impl Reachability {
         Self { node: node.clone(), quorum: quorum.clone(), last: Mutex::default() }
     }
 
-    /// Evaluates the latest answers of all members.
+    /// Evaluates the members' latest responses.
     pub async fn update(&self, answers: &PeerAnswers) {
         let (leads, has_quorum) = (*self.node.leadership().borrow(), self.quorum.is_there());
         let before = self.findings().missed_since;
@@ -49,13 +49,12 @@ impl Reachability {
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = found;
     }
 
-    /// Returns whether most of the others have not reached this leader for so long that it has to
-    /// hand leadership over.
+    /// Returns true if most other replicas have been unable to reach this leader for so long that it must step down.
     pub fn is_missed(&self) -> bool {
         self.findings().missed_since.is_some_and(|since| since.elapsed() >= TIMEOUT)
     }
 
-    /// Returns why this replica serves no clients although its leader reaches it, if that is so.
+    /// Returns why this replica can't serve clients even though the leader reaches it, if that is the case.
     pub fn cut_off(&self) -> Option<Problem> {
         self.findings().cut_off.filter(|_| !self.quorum.is_there())
     }
@@ -64,8 +63,8 @@ impl Reachability {
         self.last.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Determines from the members' answers, while there is no quorum, whether this replica cannot
-    /// reach its leader.
+    /// Determines from the members' responses whether the quorum is missing because this replica can't reach the
+    /// leader.
     async fn find_cut_off(&self, answers: &PeerAnswers) -> Option<Problem> {
         let hears_leader = self.quorum.is_lost() && self.has_recent_leader_contact().await;
         let leader = self.node.leader().filter(|leader| hears_leader && *leader != self.node.id())?;
@@ -101,8 +100,7 @@ impl Reachability {
     }
 }
 
-/// Returns the problem of a replica that receives messages from `leader` and reaches the replicas
-/// `reached`, including itself, if it has a problem.
+/// Diagnoses a replica that receives messages from `leader` and can connect to `reached`, which includes itself.
 fn classify(leader: ReplicaId, voters: &BTreeSet<ReplicaId>, reached: &BTreeSet<ReplicaId>) -> Option<ProblemKind> {
     if reached.contains(&leader) {
         return None;

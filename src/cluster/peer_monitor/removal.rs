@@ -4,13 +4,13 @@ use crate::peer_monitor::Quorum;
 use crate::raft::node::RaftNode;
 use std::path::{Path, PathBuf};
 
-/// Returns the path of a file that marks the data of a removed replica. Numbers of replicas are
-/// never used again, so the mark remains true for these data.
+/// Returns the path of the file that marks a removed replica's data. Replica IDs are never reused, so the marker stays
+/// valid.
 fn marker(data_dir: &Path) -> PathBuf {
     data_dir.join("removed")
 }
 
-/// Returns whether the replica with these data knows that it was removed.
+/// Returns true if this data directory is marked as belonging to a removed replica.
 pub fn was_removed(data_dir: &Path) -> bool {
     marker(data_dir).exists()
 }
@@ -25,7 +25,7 @@ pub fn removal_notice(node: &RaftNode) -> String {
     )
 }
 
-/// Sets that this replica was removed: it has no quorum again, and never starts an election.
+/// Marks this replica as removed, so that it never regains quorum or starts an election.
 pub fn set_removed(node: &RaftNode, quorum: &Quorum) {
     if quorum.remove() {
         node.raft().runtime_config().elect(false);

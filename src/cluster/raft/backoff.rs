@@ -3,8 +3,7 @@
 use crate::peer_monitor;
 use std::time::Duration;
 
-/// Increasing pauses of random length between attempts, so that many writes that wait for a new
-/// leader are not retried all at once.
+/// Exponential backoff with jitter, so that writes waiting for a new leader don't all retry at once.
 pub struct Backoff(Duration);
 
 impl Backoff {

@@ -62,7 +62,7 @@ impl Elections {
         Self { node: node.clone(), quorum: quorum.clone(), history: history.clone(), leaving: leaving.clone() }
     }
 
-    /// Sends heartbeats while this replica leads.
+    /// Sends heartbeats while this replica is the leader.
     pub async fn send_heartbeats(self: Arc<Self>) {
         loop {
             let timing = self.node.timing();

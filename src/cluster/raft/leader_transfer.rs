@@ -1,11 +1,9 @@
 //! Transfers leadership to another replica.
 //!
-//! Once Raft is told to transfer leadership, the leader refuses writes, even if the transfer fails
-//! (openraft 0.10.0-alpha.37). If the chosen replica does not take over, the others notice that
-//! there is no leader only after their election timeouts, which are longer for a replica that has
-//! seen a longer log: this takes seconds. So the leader first asks the chosen replica whether it
-//! answers, and if that replica does not lead after an election timeout, tells the next one to take
-//! over.
+//! Once a transfer starts, the leader rejects writes even if the transfer fails (openraft 0.10.0-alpha.37). If the
+//! chosen replica doesn't take over, the others notice only after their election timeouts, which are longer for a
+//! replica that has seen a longer log. That takes seconds. The leader therefore probes the chosen replica first, and
+//! moves on to the next one if it hasn't taken over within an election timeout.
 
 use crate::membership::{MembershipOutcome, matched};
 use crate::peer_monitor::Prober;
@@ -19,9 +17,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// The timeout for all attempts together, on a LAN.
+/// The total timeout for all attempts on a LAN.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout for a successor to answer that it is alive, on a LAN.
+/// The timeout for probing a successor on a LAN.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a stopping leader waits for another replica to take over, on a LAN.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -57,7 +55,7 @@ impl Handover {
         Self { node: node.clone(), prober: prober.clone(), history: history.clone() }
     }
 
-    /// Transfers leadership before this replica stops, if it leads and another voter can take over.
+    /// Transfers leadership before shutdown, if this replica is the leader and another voter can take over.
     pub async fn before_stopping(&self) {
         let metrics = self.node.metrics();
         let voters = metrics.membership_config.membership().voter_ids().count();
@@ -72,8 +70,7 @@ impl Handover {
         }
     }
 
-    /// Transfers leadership if this replica leads. With `None`, the most up-to-date voter takes
-    /// over.
+    /// Transfers leadership if this replica is the leader. With `None`, the most up-to-date voter takes over.
     pub async fn transfer(&self, to: Option<ReplicaId>) -> MembershipOutcome<TransferError> {
         let metrics = self.node.metrics();
         if metrics.state != ServerState::Leader {
@@ -102,8 +99,8 @@ impl Handover {
                     _ => TransferError::AllStopping,
                 });
             }
-            // A voter that froze a moment ago still counts as alive. If none answers in time, the
-            // order does not change.
+            // A voter that froze a moment ago still counts as alive, so probe first. If none responds in time, keep the
+            // order.
             for _ in 0..successors.len() {
                 if self.is_there(successors[0]).await {
                     break;
@@ -118,8 +115,7 @@ impl Handover {
         }
     }
 
-    /// Makes the first of these voters the leader, or the next one if it does not take over.
-    /// Returns the new leader.
+    /// Tries these voters in order until one takes over, and returns the new leader.
     pub async fn hand_to(&self, successors: &[ReplicaId]) -> Result<ReplicaId, TransferError> {
         let (begun, timing) = (Instant::now(), self.node.timing());
         let time_limit = timing.allow(TRANSFER_TIMEOUT, 8);
@@ -145,7 +141,7 @@ impl Handover {
         }
     }
 
-    /// Returns the other voters that answered this leader recently, the most up-to-date first.
+    /// Returns the other voters that responded recently, most up-to-date first.
     fn successors(&self, metrics: &Metrics) -> Vec<ReplicaId> {
         let voters = metrics.membership_config.membership().voter_ids().map(ReplicaId);
         let mut others: Vec<_> =
@@ -154,15 +150,14 @@ impl Handover {
         others
     }
 
-    /// Returns whether a replica answers now.
+    /// Returns true if a replica responds to a probe.
     async fn is_there(&self, id: ReplicaId) -> bool {
         let Some(address) = self.node.address(id) else { return false };
         let time_limit = self.node.timing().allow(PROBE_TIMEOUT, 3);
         timeout(time_limit, self.prober.ask_member(id, &address)).await.is_ok_and(|answer| answer.is_ok())
     }
 
-    /// Asks the new leader itself: if it cannot reach this replica, Raft here does not learn about
-    /// it.
+    /// Asks the new leader directly, because the local Raft instance won't learn of it if it can't reach this replica.
     async fn says_that_it_leads(&self, id: ReplicaId) -> bool {
         let Some(address) = self.node.address(id) else { return false };
         self.prober.ask_member(id, &address).await.is_ok_and(|answer| answer.leader == id.0)

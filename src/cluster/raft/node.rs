@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// A member that answered the leader within this time and four round trips is alive.
+/// A member counts as alive if it responded to the leader within this time plus four round trips.
 const ALIVE: Duration = Duration::from_secs(2);
 
 /// Raft has stopped on this replica, or is being stopped.
@@ -83,7 +83,7 @@ impl RaftNode {
         &self.runtime
     }
 
-    /// Returns a token that is canceled when Raft is told to stop.
+    /// Returns a token that is canceled when Raft starts shutting down.
     pub fn stopping(&self) -> &CancellationToken {
         &self.stopping
     }
@@ -120,14 +120,13 @@ impl RaftNode {
         self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|_| ReplicaStopped)
     }
 
-    /// Returns Raft's current metrics. They are copied at once, because Raft blocks while they are
-    /// borrowed.
+    /// Returns a copy of Raft's current metrics, because Raft blocks while they are borrowed.
     pub fn metrics(&self) -> Metrics {
         self.raft.metrics().borrow_watched().clone()
     }
 
-    /// Returns whether this replica leads. Reads Raft's own metrics, so that the answer is up to
-    /// date when a leadership transfer has finished.
+    /// Returns true if this replica is the leader. Reads Raft's own metrics, so the result is current as soon as a
+    /// leadership transfer finishes.
     pub fn is_leader(&self) -> bool {
         self.raft.metrics().borrow_watched().state == ServerState::Leader
     }
@@ -137,7 +136,7 @@ impl RaftNode {
         self.raft.server_metrics().borrow_watched().current_leader.map(ReplicaId)
     }
 
-    /// Returns when this replica learns of a new leader other than `leader`.
+    /// Waits until this replica learns of a leader other than `leader`.
     pub async fn replaced(&self, leader: ReplicaId) {
         let before = self.leader();
         let mut changes = self.raft.server_metrics();
@@ -190,7 +189,7 @@ impl RaftNode {
         }
     }
 
-    /// Returns true if this replica leads, but has probably been cut off from its quorum.
+    /// Returns true if this replica is the leader but has probably been cut off from its quorum.
     pub fn has_lease_expired(&self) -> bool {
         self.quorum_silence().is_some_and(|silence| silence >= self.timing().leader_lease)
     }
@@ -205,19 +204,19 @@ impl RaftNode {
         metrics.last_quorum_acked.filter(|_| metrics.state == ServerState::Leader).map(types::age)
     }
 
-    /// Returns when a quorum last answered this leader, or `None` if this replica does not lead.
+    /// Returns when a quorum last responded to this leader, or `None` if this replica is not the leader.
     pub fn quorum_heard(&self, metrics: &Metrics) -> Option<std::time::Instant> {
         if metrics.state != ServerState::Leader {
             return None;
         }
-        // A leader without other voters is its own quorum, and Raft does not record any answers.
+        // A sole voter is its own quorum, and Raft records no responses for it.
         if metrics.membership_config.membership().voter_ids().all(|voter| voter == self.id.0) {
             return Some(std::time::Instant::now());
         }
         metrics.last_quorum_acked.map(types::instant)
     }
 
-    /// Returns when each other member last answered, if this replica leads.
+    /// Returns when each other member last responded, if this replica is the leader.
     pub fn peer_contact(&self) -> Vec<PeerContact> {
         let metrics = self.metrics();
         let Some(heartbeats) = metrics.heartbeat.filter(|_| metrics.state == ServerState::Leader) else {
@@ -233,14 +232,13 @@ impl RaftNode {
         contact.collect()
     }
 
-    /// Returns whether enough voters answer this leader to elect another one.
+    /// Returns true if enough voters are responding to elect another leader.
     pub fn majority_answers(&self, metrics: &Metrics) -> bool {
         let voters: Vec<u64> = metrics.membership_config.membership().voter_ids().collect();
         voters.iter().filter(|voter| self.is_alive(metrics, ReplicaId(**voter))).count() * 2 > voters.len()
     }
 
-    /// Returns whether a member answered this leader recently, and its port has not refused
-    /// connections since.
+    /// Returns true if a member responded recently and its port hasn't refused a connection since.
     pub fn is_alive(&self, metrics: &Metrics, id: ReplicaId) -> bool {
         let heartbeat = metrics.heartbeat.as_ref().and_then(|h| h.get(&id.0).copied().flatten());
         let node = metrics.membership_config.membership().get_node(&id.0);
@@ -249,7 +247,7 @@ impl RaftNode {
         id == self.id || (!refuses && heartbeat.is_some_and(|at| types::age(at) < max_age))
     }
 
-    /// Returns whether a member reported that it stops, and has not started again since.
+    /// Returns true if a member announced its shutdown and hasn't restarted since.
     pub fn is_leaving(&self, id: ReplicaId) -> bool {
         self.feed.view().replica(id).is_some_and(|replica| replica.standing == Standing::Leaving)
     }

@@ -39,7 +39,7 @@ struct Poll<'a> {
 }
 
 impl Placement {
-    /// Transfers leadership if this replica leads and another one should.
+    /// Transfers leadership if this replica is the leader and another one is better placed.
     pub async fn place_leader(&mut self, node: &RaftNode, handover: &Handover, answers: &PeerAnswers) {
         let voters: Vec<ReplicaId> = node.metrics().membership_config.membership().voter_ids().map(ReplicaId).collect();
         let status = |id: &ReplicaId| answers.get(id)?.as_ref().ok().filter(|_| !node.is_leaving(*id));

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The largest round-trip time that timeouts adapt to.
 const MAX_ROUND_TRIP: Duration = Duration::from_secs(1);
-/// From this round-trip time on, saving round trips is worth additional messages.
+/// The round-trip time above which saving a round trip is worth extra messages.
 const DISTANT: Duration = Duration::from_millis(10);
 
 /// Returns the timeout for opening a stream or for a heartbeat's response. It allows for TCP's and TLS's handshakes and

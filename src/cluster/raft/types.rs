@@ -1,5 +1,5 @@
-//! openraft's types with the parameters of this project. They are not used outside the cluster
-//! module, and are neither stored nor sent: see [`crate::wire`].
+//! openraft's types, instantiated for this project. They are not used outside this crate, and are never stored or sent.
+//! See [`crate::wire`].
 
 use openraft::alias;
 use quorumscale_state::Outcome;
@@ -50,7 +50,7 @@ pub struct ApplyResponse(pub Option<Outcome>);
 /// A point in time in Raft's metrics.
 pub type RaftInstant = openraft::alias::SerdeInstantOf<TypeConfig>;
 
-/// Returns how long ago this was.
+/// Returns the time elapsed since `moment`.
 pub fn age(moment: RaftInstant) -> std::time::Duration {
     openraft::Instant::elapsed(&moment.into_inner())
 }

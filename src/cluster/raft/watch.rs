@@ -1,4 +1,4 @@
-//! Follows the changes of leader, and exits if Raft fails.
+//! Tracks leader changes, and exits if Raft fails.
 
 use crate::fatal::die;
 use crate::meters::METERS;
@@ -22,7 +22,7 @@ impl RaftWatch {
         Self { node: node.clone(), quorum: quorum.clone(), history: history.clone() }
     }
 
-    /// Watches Raft: publishes and logs who leads, and ends the process if Raft has failed.
+    /// Publishes and logs leader changes, and exits the process if Raft fails.
     pub async fn run(self) {
         let mut metrics = self.node.raft().server_metrics();
         let fatal = self.node.raft().metrics();
@@ -58,7 +58,7 @@ impl RaftWatch {
         }
     }
 
-    /// Ends the process if Raft closed its channels without a shutdown of this replica.
+    /// Exits the process if Raft closed its channels outside of a shutdown.
     async fn core_ended(&self) {
         // A shutdown cancels `stopping` around the same time.
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -69,7 +69,7 @@ impl RaftWatch {
     }
 }
 
-/// Returns the term and the leader. The term tells two elections apart that the same replica won.
+/// Returns the term and the leader. The term distinguishes two elections won by the same replica.
 fn term_and_leader(metrics: &openraft::metrics::RaftServerMetrics<TypeConfig>) -> Option<(u64, u64)> {
     metrics.current_leader.map(|leader| (metrics.vote.leader_id().term, leader))
 }

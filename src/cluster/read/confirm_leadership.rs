@@ -24,7 +24,7 @@ const MESSAGES: BatchLimits =
 
 type Queue = Batcher<Vote, bool>;
 
-/// Asks the voters to confirm that this replica leads.
+/// Asks the voters to confirm that this replica is the leader.
 pub struct Confirmations {
     node: Arc<RaftNode>,
     /// The pending confirmations for each voter.

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-/// A point in time by both clocks: one stops while the machine is suspended, and the other can be set.
+/// A point in time by both the monotonic clock, which stops during suspend, and the wall clock, which can be changed.
 #[derive(Clone, Copy)]
 pub struct Moment(Instant, SystemTime);
 

@@ -1,5 +1,5 @@
-//! Linearizable reads. The leader confirms with a quorum that it leads, and returns a log id. A
-//! state that is applied up to this log id contains every write that was acknowledged before.
+//! Linearizable reads. The leader confirms its leadership with a quorum and returns a log ID. A state applied up to
+//! that ID contains every previously acknowledged write.
 //!
 //! A follower's request counts as its own confirmation. With three voters, that completes the quorum, and the read takes
 //! a single round trip.
@@ -24,7 +24,7 @@ use tokio::time::Instant;
 
 /// The timeout of a read.
 const READ_TIMEOUT: Duration = Duration::from_secs(6);
-/// The timeout for the leader to confirm its leadership with a quorum and answer.
+/// The timeout for the leader to confirm its leadership and respond.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The interval between background reads. Even if a read takes two round trips of 300 ms, the newest proof stays less
 /// than a second old.
@@ -34,12 +34,12 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug, PartialEq)]
 enum ReadPosition {
     Id(LogId),
-    /// The answer of a leader of the first release, which only sends the index.
+    /// A response from release 0.1.0, which sends only the index.
     Index(u64),
 }
 
 impl ReadPosition {
-    /// Converts a leader's answer. Returns `None` if that replica does not lead any more.
+    /// Converts a leader's response. Returns `None` if that replica is no longer the leader.
     fn of(answer: &wire::ReadIndexResponse) -> Option<Self> {
         match answer.result.as_ref()? {
             wire::read_index_response::Result::Index(index) => {
@@ -130,8 +130,8 @@ impl Reader {
         }
     }
 
-    /// Returns the log id to wait for if this replica leads, and otherwise the leader. `witness` is the follower that
-    /// reads, and its vote after the read began.
+    /// Returns the log ID to wait for if this replica is the leader, and the current leader otherwise. `witness` is the
+    /// reading follower, with its vote after the read began.
     pub async fn read_position_here(
         &self,
         witness: Option<(ReplicaId, Vote)>,
@@ -141,7 +141,7 @@ impl Reader {
             return Ok(Err(None));
         }
         let read = async {
-            // This only provides the log id. openraft's lease is not trusted as a confirmation.
+            // This only provides the log ID. openraft's lease is not trusted as a confirmation.
             let id = match self.node.raft().get_read_linearizer(LinearizerOption::new(None, true)).await {
                 Ok(linearizer) => *linearizer.read_log_id().log_id(),
                 Err(RaftError::Fatal(_)) => return Err(ReplicaStopped),
@@ -150,7 +150,7 @@ impl Reader {
                 }
                 Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => return Ok(Err(None)),
             };
-            // The id is always that of an entry from the leader's current term.
+            // The ID always belongs to an entry from the leader's current term.
             let vote = Vote::new_committed(id.leader_id.term, id.leader_id.node_id);
             let witness = witness.filter(|(_, theirs)| theirs.leader_id() == vote.leader_id()).map(|(id, _)| id);
             Ok(if self.confirmations.confirm_leadership(vote, witness).await { Ok(id) } else { Err(None) })

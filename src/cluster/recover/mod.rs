@@ -1,10 +1,9 @@
-//! Creates a new cluster from a surviving replica when the majority is lost for good.
+//! Creates a new cluster from a surviving replica after the majority is permanently lost.
 //!
-//! This works on the data directory of a stopped replica. The whole log is applied, including
-//! entries that may not be committed, and the store is written again for a cluster of one replica
-//! with a new id. The new cluster knows the old id: replicas of the old cluster that start again
-//! are refused and stop, and their numbers are never used again. See `plan` for when a recovery is
-//! refused.
+//! Recovery runs on a stopped replica's data directory. It applies the whole log, including entries that may be
+//! uncommitted, and rewrites the store as a single-replica cluster with a new ID. The new cluster remembers the old ID,
+//! so old replicas that restart are rejected and exit, and their IDs are never reused. See `plan` for when a recovery
+//! is rejected.
 
 mod plan;
 
@@ -27,8 +26,7 @@ use std::time::Duration;
 #[doc(hidden)]
 pub use self::{Recovery as Recovering, RecoveryPlan as Plan};
 
-/// The timeout for a member's answer. It is long, because a member that is wrongly taken for dead
-/// could cost data.
+/// The timeout for a member's response. It is generous, because mistaking a live member for dead could lose data.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The surviving replica.
@@ -42,7 +40,7 @@ pub struct Survivors {
     pub previous_secret_path: Option<PathBuf>,
 }
 
-/// Why a cluster is not recovered. Nothing was changed.
+/// Why a recovery failed. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
     #[error("{0} has no replica's data: run this on a replica that survived, with its configuration")]
@@ -76,7 +74,7 @@ pub enum RecoverError {
     Store(#[from] StoreError),
 }
 
-/// A recovery that was prepared.
+/// A prepared recovery.
 pub struct Recovery {
     own: Survivors,
     secrets: Secrets,
@@ -118,7 +116,7 @@ impl Recovery {
         &self.plan
     }
 
-    /// Creates the new cluster. Returns its id, and the path of a copy of the previous data.
+    /// Creates the new cluster. Returns its ID and the path to a copy of the previous data.
     pub async fn run(self) -> Result<(String, PathBuf), RecoverError> {
         if let Some(refusal) = self.plan.refusal() {
             return Err(RecoverError::NotNeeded(refusal));

@@ -1,4 +1,4 @@
-//! Determines what a recovery would do, what it would lose, and whether it must be refused.
+//! Determines the effect of a recovery, the data it would lose, and whether it must be rejected.
 
 use crate::peer_monitor::PeerAnswer;
 use crate::store::StoreContents;
@@ -6,7 +6,7 @@ use quorumscale_state::ReplicaId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a recovery on one replica would do.
+/// The effect of recovering from one replica.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct RecoveryPlan {
@@ -28,14 +28,14 @@ pub struct RecoveryPlan {
     pub best: u64,
 }
 
-/// What one member has.
+/// The state of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct Survivor {
     pub id: u64,
     pub address: String,
     pub voter: bool,
-    /// Whether the member answers, and has its data.
+    /// Whether the member responds and still has its data.
     pub alive: bool,
     /// The index of its last log entry.
     pub last_index: Option<u64>,
@@ -43,7 +43,7 @@ pub struct Survivor {
     pub applied: Option<u64>,
     /// The leader, if the member knows one with a quorum.
     pub leader: Option<u64>,
-    /// Why the member does not answer.
+    /// Why the member didn't respond.
     pub problem: Option<String>,
 }
 
@@ -83,8 +83,7 @@ impl RecoveryPlan {
         }
     }
 
-    /// Returns why the recovery must not be done, and what to do instead, or `None` if it may be
-    /// done.
+    /// Returns why the recovery is not allowed and the alternative, or `None` if it may proceed.
     pub fn refusal(&self) -> Option<String> {
         let others: Vec<&Survivor> = self.members.iter().filter(|m| m.alive && m.id != self.replica).collect();
         let names: Vec<String> = others.iter().map(|m| format!("{} ({})", m.id, m.address)).collect();
@@ -147,7 +146,7 @@ impl Survivor {
                 last_index: answer.last_log.map(|id| id.index).or(answer.applied),
                 last_term: answer.last_log.map(|id| id.term),
                 applied: answer.applied,
-                // Only a leader to which a quorum answered recently reports that.
+                // Only a leader with recent quorum contact reports this.
                 leader: answer.quorum_age_ms.filter(|age| *age < QUORUM_AGE_MS).map(|_| answer.id),
                 ..self
             },
@@ -155,7 +154,7 @@ impl Survivor {
     }
 }
 
-/// A leader to which a quorum answered within this time has a quorum.
+/// A leader has a quorum if one responded within this time.
 const QUORUM_AGE_MS: u64 = 5000;
 
 #[cfg(test)]
@@ -229,7 +228,7 @@ mod tests {
 
     #[test]
     fn rejects_recovery_if_leader_has_quorum() {
-        // The answer that a replica gets that was down while the membership changed.
+        // The response seen by a replica that was down during a membership change.
         let (id, answer) = has(2, 9, 400);
         let leads = (id, answer.map(|answer| wire::StatusResponse { quorum_age_ms: Some(20), ..answer }));
         let plan = plan(&held(&[1, 2, 3, 4, 5], 4, 100, 97), vec![leads, gone(3), gone(4), gone(5)]);

@@ -1,4 +1,4 @@
-//! Starts a cluster: creates its first membership and the server's keys.
+//! Bootstraps a cluster by creating its initial membership and the server keys.
 
 use crate::fatal::FatalExit;
 use crate::keys::store::KeyStore;
@@ -20,31 +20,29 @@ use std::time::Duration;
 
 /// The timeout for asking a peer whether it belongs to a cluster.
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often this replica repeats the question to peers that did not answer.
+/// How often to retry peers that didn't respond.
 const ASK_INTERVAL: Duration = Duration::from_millis(200);
-/// After how many such rounds the log repeats that this replica waits for its peers.
+/// The number of retries between log messages about waiting for peers.
 const PROGRESS_INTERVAL: u32 = 50;
 
-/// The role of a replica at its start.
+/// A replica's role at startup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartRole {
-    /// A member of the cluster, or one of the first voters.
+    /// A member of the cluster, or one of the initial voters.
     Member,
     /// Not a member: an administrator has to add this replica.
     Waiting,
 }
 
-/// What the other first voters answered.
+/// The responses of the other initial voters.
 enum Peers {
-    /// None of the peers that answered belongs to a cluster. `waiting` has the reasons why the
-    /// others did not answer.
+    /// None of the responding peers belongs to a cluster. `waiting` lists why the others didn't respond.
     Empty { waiting: Vec<String> },
-    /// A peer belongs to a cluster. `with_us`: this replica is a member, and its leader will
-    /// contact it.
+    /// A peer belongs to a cluster. If `with_us` is true, this replica is a member and the leader will contact it.
     Cluster { with_us: bool },
 }
 
-/// Starts a new cluster, or finds the place of this replica in an existing one.
+/// Bootstraps a new cluster, or determines this replica's role in an existing one.
 pub struct Bootstrap {
     node: Arc<RaftNode>,
     keys: Arc<KeyStore>,
@@ -73,10 +71,9 @@ impl Bootstrap {
         }
     }
 
-    /// Determines the role of a replica whose store is empty: the only voter, one of the first
-    /// voters, or waiting to be added. Refuses a replica that lost its data: it may have
-    /// acknowledged log entries that it no longer has, and if it voted, those entries could be
-    /// lost.
+    /// Determines the role of a replica with an empty store: sole voter, initial voter, or waiting to be added. Rejects
+    /// a replica that lost its data, because it may have acknowledged entries that it no longer has, and its vote could
+    /// cause them to be lost.
     pub async fn found(&self) -> Result<StartRole, StartError> {
         if self.is_initialized().await? {
             self.check_same_cluster().await?;
@@ -99,9 +96,8 @@ impl Bootstrap {
                 Peers::Cluster { with_us: true } => return Ok(StartRole::Member),
                 Peers::Cluster { with_us: false } => return Ok(self.wait_to_be_added()),
             };
-            // All peers have to answer, and not only a majority: two replicas that lost their disks
-            // would otherwise start an empty cluster although the third, which only starts later,
-            // has all data.
+            // Every peer must respond, not just a majority. Otherwise two replicas that lost their disks could
+            // bootstrap an empty cluster before the third, which has all the data, starts.
             if waiting.is_empty() {
                 self.check_may_begin()?;
                 tracing::info!("beginning a cluster of {} replicas", peers.len());
@@ -130,7 +126,7 @@ impl Bootstrap {
         StartRole::Waiting
     }
 
-    /// Asks the other first voters whether a cluster exists already.
+    /// Asks the other initial voters whether a cluster already exists.
     async fn ask_peers(&self) -> Result<Peers, StartError> {
         let others = self.node.options().peers.iter().filter(|(id, _)| *id != self.node.id());
         let answers = join_all(others.map(|(id, address)| self.prober.ask(*id, address, ASK_TIMEOUT))).await;
@@ -156,9 +152,8 @@ impl Bootstrap {
         Ok(Peers::Empty { waiting })
     }
 
-    /// Refuses Raft requests from a replica that knows this one as a member while the store here is
-    /// empty. The leader would otherwise fill the store, and this replica would vote although it
-    /// has forgotten its vote and its log.
+    /// Rejects Raft requests from a replica that lists this one as a member while the local store is empty. The leader
+    /// would otherwise refill the store, and this replica would vote despite having lost its vote and log.
     pub async fn admit(&self, caller: ReplicaId, knows_us: bool) -> Result<(), tonic::Status> {
         if !knows_us || self.has_data.load(Ordering::Relaxed) {
             return Ok(());
@@ -172,7 +167,7 @@ impl Bootstrap {
         Err(tonic::Status::failed_precondition(reason))
     }
 
-    /// Returns an error if `cluster.initial_state` says that a cluster existed before.
+    /// Returns an error if `cluster.initial_state` indicates an existing cluster.
     fn check_may_begin(&self) -> Result<(), StartError> {
         let data_dir = &self.node.options().data_dir;
         if self.node.options().initial_state.may_begin(data_dir) {
@@ -220,8 +215,7 @@ impl Bootstrap {
         let members: BTreeMap<u64, BasicNode> =
             members.iter().map(|(id, address)| (id.0, BasicNode::new(address))).collect();
         match self.node.raft().initialize(members).await {
-            // In the meantime the leader of another replica's cluster has begun to replicate to
-            // this one.
+            // Another replica bootstrapped the cluster first, and its leader is already replicating to this one.
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
                 cluster_has_begun(&self.node.options().data_dir);
                 Ok(())
@@ -234,7 +228,7 @@ impl Bootstrap {
         StartError::Raft(error.to_string(), self.node.options().data_dir.clone())
     }
 
-    /// Creates the cluster's keys if this replica leads, and returns when the cluster has keys.
+    /// Waits until the cluster has keys, creating them if this replica is the leader.
     pub async fn provide_keys(self: Arc<Self>) {
         let mut leads = self.node.leadership();
         let mut applied = self.node.feed().applied();
@@ -271,8 +265,8 @@ impl Bootstrap {
         let removed = self.node.feed().removed();
         // The address of a removed replica may belong to another one now.
         let others = self.node.options().peers.iter().filter(|(id, _)| *id != self.node.id() && !removed.contains(id));
-        // The answers also have the times of the replicas' clocks. So these are known before this
-        // replica may lead and put its own time on commands.
+        // The responses also carry clock readings, so those are known before this replica can become leader and
+        // timestamp commands.
         let answers = join_all(others.map(|(id, address)| self.prober.ask(*id, address, ASK_TIMEOUT))).await;
         let refusal =
             answers.into_iter().filter_map(Result::err).find(|no| no.refusal == Some(ErrorCode::OtherCluster));

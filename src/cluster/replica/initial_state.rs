@@ -4,14 +4,13 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-/// The file in `data_dir` that allows one new cluster there, whatever the configuration says.
-/// `setup` creates it.
+/// A marker file in `data_dir` that permits a single bootstrap regardless of the configuration. `setup` creates it.
 pub const NEW_CLUSTER: &str = "new-cluster";
 
-/// The configuration key `cluster.initial_state`: what an empty `data_dir` means.
+/// The configuration key `cluster.initial_state`, which determines how to interpret an empty `data_dir`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum InitialState {
-    /// There was no cluster before: a new one starts.
+    /// No cluster exists yet, so a new one is bootstrapped.
     #[default]
     New,
     /// There is a cluster, and this replica has lost its data.

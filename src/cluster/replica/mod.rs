@@ -43,7 +43,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// How long a stopping replica tries to inform the others, on a LAN.
+/// How long a stopping replica tries to notify the others on a LAN.
 const LEAVE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The components that [`Cluster`](crate::Cluster) and the peer server call. No component refers back to the replica.
@@ -89,14 +89,14 @@ pub struct Replica {
     machinery: Mutex<Option<ShutdownHandles>>,
 }
 
-/// What has to be stopped, in this order.
+/// The components to stop at shutdown, in order.
 pub struct ShutdownHandles {
     pub runtime: OwnRuntime,
     pub store: Store,
 }
 
 impl Replica {
-    /// Creates the components, each after those that it depends on.
+    /// Creates the components in dependency order.
     fn new(node: RaftNode, keys: KeyStore, store: &Store, record_checker: &RecordChecker) -> io::Result<Self> {
         let (node, keys, leaving) = (Arc::new(node), Arc::new(keys), CancellationToken::new());
         let quorum = Arc::new(Quorum::default());
@@ -196,12 +196,12 @@ impl Replica {
         &self.leaving
     }
 
-    /// Stores what this replica has to stop when it shuts down.
+    /// Stores the handles needed at shutdown.
     pub fn own(&self, machinery: ShutdownHandles) {
         *self.machinery.lock().unwrap_or_else(PoisonError::into_inner) = Some(machinery);
     }
 
-    /// Begins to stop: see [`Cluster::leave`](crate::Cluster::leave).
+    /// Starts a graceful shutdown. See [`Cluster::leave`](crate::Cluster::leave).
     pub async fn leave(&self) {
         self.leaving.cancel();
         let metrics = self.node.metrics();
@@ -219,7 +219,7 @@ impl Replica {
             Err(_) => tracing::info!("stopping without telling the others first: no answer in time"),
         }
         self.handover.before_stopping().await;
-        // Otherwise this replica could be elected again shortly before it ends.
+        // Otherwise this replica could be reelected just before it exits.
         self.node.raft().runtime_config().elect(false);
     }
 

@@ -3,10 +3,10 @@
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
 
-/// How long the tasks of the runtime may take to end.
+/// How long to wait for the runtime's tasks to finish.
 const RUNTIME_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A runtime that may be dropped anywhere, also in an async context.
+/// A runtime that is safe to drop anywhere, including in an async context.
 pub struct OwnRuntime {
     runtime: Option<Runtime>,
     handle: Handle,

@@ -1,4 +1,4 @@
-//! Starts a replica's part of the cluster. Everything is checked before Raft runs.
+//! Starts a replica's cluster layer. All validation happens before Raft runs.
 
 use crate::fatal::die;
 use crate::feed::Feed;
@@ -24,8 +24,8 @@ use std::time::Duration;
 /// The number of threads for Raft, its store and its peers. Work in other parts of the server
 /// cannot delay these threads.
 const THREADS: usize = 2;
-/// How long the start waits until this replica is connected to its cluster and the cluster has its
-/// keys. After that, the replica starts without, and its status says so.
+/// How long startup waits for a quorum and the cluster's keys. After that, the replica starts without them and reports
+/// this in its status.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Starts a replica.
@@ -77,7 +77,7 @@ async fn assemble(options: Options, runtime: OwnRuntime) -> Result<Arc<Replica>,
     replica.own(ShutdownHandles { runtime, store });
     if let Some(listener) = listener {
         let checker = Checker { own: id, feed: replica.node.feed().clone() };
-        // If this task fails, the peers cannot reach this replica, so the process ends.
+        // Peers can't reach this replica if the task fails, so the process exits.
         let serving = listener.serve(PeerService::new(&replica), checker);
         replica.spawn(supervised_until(replica.node.stopping().clone(), serving));
     }
@@ -133,7 +133,7 @@ pub async fn run(replica: &Arc<Replica>) -> Result<(), StartError> {
     }
 }
 
-/// Determines this replica's role. This may take longer than the start waits.
+/// Determines this replica's role. This may outlast the startup timeout.
 async fn found_cluster(replica: Arc<Replica>, tell: tokio::sync::oneshot::Sender<Result<StartRole, StartError>>) {
     let result = replica.bootstrap.found().await;
     if let Err(Err(error)) = tell.send(result) {
@@ -141,8 +141,7 @@ async fn found_cluster(replica: Arc<Replica>, tell: tokio::sync::oneshot::Sender
     }
 }
 
-/// Starts an election at once if this replica is the only voter, without waiting for the election
-/// timeout.
+/// Starts an election immediately if this replica is the only voter, without waiting for the election timeout.
 async fn elect_alone(replica: &Replica) {
     let metrics = replica.node.metrics();
     let mut voters = metrics.membership_config.membership().voter_ids();
@@ -152,11 +151,11 @@ async fn elect_alone(replica: &Replica) {
     }
 }
 
-/// Returns when this replica is connected to its cluster and the cluster has its keys.
+/// Waits until this replica has a quorum and the cluster has keys.
 async fn wait_until_ready(replica: &Replica) {
     let feed = replica.node.feed();
     let (mut quorum, mut applied) = (replica.quorum.subscribe(), feed.applied());
-    // These channels close only when the replica ends.
+    // These channels close only when the replica stops.
     let _ = quorum.wait_for(|quorum| *quorum).await;
     while feed.view().server_keys().is_none() && applied.changed().await.is_ok() {}
 }
@@ -180,7 +179,7 @@ fn raft_config(options: &Options) -> Result<Config, StartError> {
         election_timeout_max: millis(longest.leader_lease + longest.election_delay.end),
         enable_pre_vote: Some(true),
         // After a restart, this replica would lead with an older state than before, because applied
-        // records are not synced to the disk.
+        // records are not synced to disk.
         enable_leader_restore: Some(false),
         install_snapshot_timeout: 600_000,
         max_payload_entries: 512,

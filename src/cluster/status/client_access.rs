@@ -1,4 +1,4 @@
-//! What `cluster status` reports about how clients reach the cluster, and the checks that the virtual IP relies on.
+//! The client access section of `cluster status`, and the checks that the virtual IP relies on.
 
 use crate::{Cluster, ProblemKind};
 use quorumscale_state::{LeaseHolder, ReplicaId};
@@ -22,7 +22,7 @@ pub struct ClientAccess {
     /// Why the other replicas cannot hold the virtual IP, each with the fix.
     #[serde(default)]
     pub virtual_ip_problems: Vec<String>,
-    /// Set while the loss of a replica would lock clients out: why, and the remedy.
+    /// The reason and the remedy, if losing one replica would lock clients out.
     #[serde(default)]
     pub single_point_of_failure: Option<String>,
     /// The replicas that clients depend on while there is a single point of failure.
@@ -31,7 +31,7 @@ pub struct ClientAccess {
 }
 
 impl Cluster {
-    /// Sets what `cluster status` reports about client access.
+    /// Sets the client access section of `cluster status`.
     pub fn set_client_access(&self, access: ClientAccess) {
         self.replica.reporter.set_client_access(access);
     }

@@ -103,7 +103,7 @@ impl LocalStatus {
         self.preferred_leader.lock().unwrap_or_else(PoisonError::into_inner).map(|id| id.0)
     }
 
-    /// Returns the id of the last entry in this replica's log.
+    /// Returns the ID of the last entry in this replica's log.
     fn last_log(&self) -> Option<wire::LogId> {
         wire::to_wire(self.node.raft().data_metrics().borrow_watched().last_log.as_ref())
     }

@@ -1,4 +1,4 @@
-//! The types of the answers to `cluster status`, `cluster rotate-secret` and `cluster verify`.
+//! The response types of `cluster status`, `cluster rotate-secret` and `cluster verify`.
 
 pub mod client_access;
 pub mod local;
@@ -10,32 +10,32 @@ use crate::{BackupStatus, ClientAccess};
 use quorumscale_state::ReplicaId;
 use std::time::Instant;
 
-/// What `cluster status` shows. Always an answer, also without a quorum.
+/// The output of `cluster status`. Available even without a quorum.
 #[derive(Clone, Debug, Default, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct ClusterStatus {
     pub cluster_id: String,
-    /// The replica that answered.
+    /// The replica that served the request.
     pub answered_by: u64,
-    /// `None`: there is none that this replica knows of.
+    /// The current leader, if the responding replica knows of one.
     pub leader: Option<u64>,
     pub has_quorum: bool,
-    /// How many more voters may fail now with the rest still a quorum.
+    /// The number of additional voters that can fail without losing quorum.
     pub failures_tolerated: usize,
     pub members: Vec<MemberStatus>,
-    /// Things an operator should know, a sentence each.
+    /// Warnings for the operator, one sentence each.
     pub warnings: Vec<String>,
-    /// Why the replica that answered takes no part in the cluster, and what to do. What it says of the cluster
-    /// beside that is old, or nothing.
+    /// Why the responding replica is not participating in the cluster, and the remedy. If this is set, the other fields
+    /// may be stale or empty.
     #[serde(default)]
     pub outside: Option<String>,
-    /// Why nothing can be written although there is a leader.
+    /// Why writes are rejected even though there is a leader.
     #[serde(default)]
     pub writes_refused: Option<String>,
-    /// Scheduled backups; `None`: no replica that answers has `cluster.backup`.
+    /// The status of scheduled backups, if any responding replica has `cluster.backup` configured.
     #[serde(default)]
     pub backup: Option<BackupStatus>,
-    /// How clients reach the cluster, once the replica that answered has checked.
+    /// How clients reach the cluster, once the responding replica has checked.
     #[serde(default)]
     pub client_access: Option<ClientAccess>,
     /// The replica that should lead whenever it is healthy (`cluster.preferred_leader`).
@@ -46,31 +46,31 @@ pub struct ClusterStatus {
     pub unstable: Option<String>,
 }
 
-/// One replica, as the one that answered sees it.
+/// The status of one replica, as seen by the responding replica.
 #[derive(Clone, Debug, Default, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 pub struct MemberStatus {
     pub id: u64,
-    /// Where its peers reach it.
+    /// The replica's peer address.
     pub address: String,
     /// `leader`, `follower` or `learner`.
     pub role: String,
     pub term: Option<u64>,
-    /// The log index that it has applied.
+    /// The last applied log index.
     pub applied: Option<u64>,
-    /// How many log entries it is behind the leader's commit.
+    /// The number of entries by which the replica trails the leader's commit index.
     pub lag: Option<u64>,
-    /// Streams of clients that it serves.
+    /// The number of client streams that the replica is serving.
     pub clients: Option<u64>,
     pub version: String,
-    /// A fingerprint of the cluster's secret that it uses; empty: not known.
+    /// The fingerprint of the cluster secret in use. Empty if unknown.
     #[serde(default)]
     pub secret: String,
-    /// Whether it answered just now, keeps up, and can serve clients.
+    /// Whether the replica responded, is up to date, and can serve clients.
     pub healthy: bool,
-    /// What is wrong with its machine, its data, or its way to the others.
+    /// Problems with the replica's host, data or connectivity.
     #[serde(default)]
     pub problems: Vec<Problem>,
-    /// The round-trip times that it measured to the other replicas.
+    /// The round-trip times from this replica to the others.
     #[serde(default)]
     pub round_trips: Vec<RoundTrip>,
 }
@@ -82,38 +82,38 @@ pub struct RoundTrip {
     pub microseconds: u64,
 }
 
-/// Something that is wrong with a replica.
+/// A problem with a replica.
 #[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 #[schemars(rename = "ReplicaProblem")]
 pub struct Problem {
     pub kind: ProblemKind,
-    /// What it is and what to do, for people.
+    /// A human-readable description, including the remedy.
     pub text: String,
 }
 
-/// What a [`Problem`] is about.
+/// The category of a [`Problem`].
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, schemars::JsonSchema, serde::Serialize, serde::Deserialize,
 )]
 #[serde(rename_all = "kebab-case")]
 pub enum ProblemKind {
-    /// Its records are not those of the others.
+    /// The replica's records differ from those of the other replicas.
     Differs,
-    /// The replicas differ, and none of the versions has a majority: nothing is written.
+    /// The replicas have diverged and no version has a majority, so writes are rejected.
     NoMajority,
-    /// Less than the reserve is free on its disk.
+    /// Free disk space is below the reserve.
     DiskLow,
-    /// Its disk needs long for a sync.
+    /// Disk syncs are slow.
     DiskSlow,
-    /// Its clock is not that of the others.
+    /// The replica's clock is out of sync with the others.
     ClockOff,
-    /// It does not have the cluster's secret.
+    /// The replica doesn't have the cluster secret.
     OtherSecret,
-    /// Its leader reaches it, but it does not reach its leader, and serves nobody.
+    /// The leader can reach the replica, but the replica can't reach the leader and serves no clients.
     LeaderUnreachable,
-    /// The same, and it does not reach a majority either.
+    /// The replica can reach neither the leader nor a majority, although the leader can reach it.
     CutOff,
-    /// Something that this release does not know; the text says what.
+    /// A kind that this release doesn't recognize. See the problem's text.
     #[serde(other)]
     Other,
 }
@@ -153,53 +153,52 @@ impl ProblemKind {
     }
 }
 
-/// What `cluster rotate-secret` shows.
+/// The output of `cluster rotate-secret`.
 #[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct Rotation {
     /// The new secret's fingerprint.
     pub secret: String,
-    /// Replicas that did not use it yet when the command gave up waiting.
+    /// The replicas that had not switched to the new secret when the command timed out.
     pub pending: Vec<u64>,
 }
 
-/// What `cluster verify` shows.
+/// The output of `cluster verify`.
 #[derive(Clone, Debug, Default, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct Verification {
-    /// The log index at which they were compared.
+    /// The log index at which the replicas were compared.
     pub index: u64,
-    /// Every member answered, and no difference was found.
+    /// Whether every member responded and no differences were found.
     pub equal: bool,
-    /// Whether more than half of those that answered have the same.
+    /// Whether more than half of the responding replicas agree.
     pub majority: bool,
     pub replicas: Vec<VerifiedReplica>,
 }
 
-/// What one replica has.
+/// The verification result for one replica.
 #[derive(Clone, Debug, Default, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub struct VerifiedReplica {
     pub id: u64,
-    /// `None`: it gave no answer.
+    /// The number of records, if the replica responded.
     pub records: Option<u64>,
-    /// Of all its records in memory: equal on equal replicas. Empty without an answer.
+    /// The hash of all records in memory, which is equal on consistent replicas. Empty if the replica didn't respond.
     pub hash: String,
-    /// The kinds of records that differ from the majority's; without a majority, from anybody's.
+    /// The record kinds that differ from the majority or, if there is no majority, from any other replica.
     pub differs: Vec<String>,
-    /// The kinds of records that differ between its disk and its memory.
+    /// The record kinds that differ between the replica's disk and memory.
     pub differs_on_disk: Vec<String>,
-    /// Why it could not be compared.
+    /// Why the replica could not be compared.
     pub problem: Option<String>,
 }
 
-/// What a leader knows about the connection to another member.
+/// The state of the leader's connection to another member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerContact {
     pub id: ReplicaId,
-    /// When the member last answered this leader, or `None` if it has not answered since this
-    /// replica leads.
+    /// When the member last responded, or `None` if it hasn't since this replica became leader.
     pub last: Option<Instant>,
-    /// The member's port refuses connections: its process has ended, but its machine runs.
+    /// True if the member's port refuses connections, meaning that its host is up but its process has exited.
     pub refused: bool,
 }

@@ -1,13 +1,12 @@
-//! Explains why a replica is not part of a cluster that may work without it, and what to do.
+//! Explains why a replica is not participating in a cluster that may be running without it, and how to fix that.
 
 use crate::peer_monitor::{PeerAnswers, Quorum, Reachability, TIMEOUT, removal_notice};
 use crate::raft::node::RaftNode;
 use crate::wire;
 use std::time::Duration;
 
-/// Returns the reason and the next step, or `None` if this replica is part of the cluster, as
-/// far as it knows. `answers` are those of the members. If this replica does not know any
-/// members yet, they are those of the replicas in its configuration.
+/// Returns the reason and the next step, or `None` if this replica appears to be part of the cluster. `answers` come
+/// from the members or, if none are known yet, from the configured peers.
 pub fn outside(node: &RaftNode, quorum: &Quorum, reach: &Reachability, answers: &PeerAnswers) -> Option<String> {
     if quorum.is_removed() {
         return Some(removal_notice(node));
@@ -33,8 +32,8 @@ pub fn outside(node: &RaftNode, quorum: &Quorum, reach: &Reachability, answers: 
     }
 }
 
-/// Returns what has to happen before this replica is in a cluster. `member` is the answer of a
-/// replica that is in one.
+/// Describes the step that this replica is waiting for before it can join. `member` is the response of a replica that
+/// is already in a cluster.
 fn awaited(node: &RaftNode, answers: &PeerAnswers, member: Option<&wire::StatusResponse>) -> Option<String> {
     let peers = &node.options().peers;
     if peers.iter().all(|(id, _)| *id == node.id()) {
@@ -71,8 +70,7 @@ fn awaited(node: &RaftNode, answers: &PeerAnswers, member: Option<&wire::StatusR
     }
 }
 
-/// Returns whether this is the answer of a leader that has a quorum, but whose requests the asking
-/// replica does not receive.
+/// Returns true if the response comes from a leader that has a quorum but whose requests don't reach the caller.
 fn leads_without_us(answer: &wire::StatusResponse) -> bool {
     let is_fresh = |age: Option<u64>| age.is_some_and(|age| Duration::from_millis(age) < TIMEOUT);
     answer.role == "leader" && is_fresh(answer.quorum_age_ms) && !is_fresh(answer.caller_age_ms)

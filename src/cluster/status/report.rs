@@ -10,7 +10,7 @@ use quorumscale_state::ReplicaId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// How often all replicas are asked at most, until no election changes the leader in the meantime.
+/// The maximum number of polling rounds. A round is repeated if the leader changes during it.
 const ROUNDS: usize = 3;
 /// How many log entries a healthy member may be behind.
 pub const HEALTHY_LAG: u64 = 1000;
@@ -60,9 +60,9 @@ impl StatusReporter {
         }
     }
 
-    /// Asks all replicas, and repeats that if the leader changed in the meantime: replicas that
-    /// answered before the election name the old leader, and would seem to follow none. A replica
-    /// that knows no members asks those in its configuration.
+    /// Polls all replicas, and retries if the leader changed in the meantime. Otherwise, replicas that responded before
+    /// the election would name the old leader and appear not to follow the new one. If no members are known, polls the
+    /// configured peers.
     async fn ask_under_one_leader(&self) -> PeerAnswers {
         if self.node.members().is_empty() {
             return self.prober.ask_each(self.node.options().peers.clone()).await;
@@ -114,8 +114,7 @@ impl StatusReporter {
         }
     }
 
-    /// Returns the problems of another replica that this replica knows and the other one cannot
-    /// report itself.
+    /// Returns the problems that this replica has observed with another one, which can't report them itself.
     fn known_problems(&self, id: ReplicaId, address: &str) -> Vec<Problem> {
         let differs = self.integrity.wrong().remove(&id).map(|kinds| Problem {
             kind: ProblemKind::Differs,
@@ -157,7 +156,7 @@ impl StatusReporter {
     }
 }
 
-/// Returns why the leader refuses writes, if it does.
+/// Returns why the leader is rejecting writes, if it is.
 fn refusal(leader: &wire::StatusResponse) -> Option<String> {
     let refuses = |kind: &str| matches!(ProblemKind::named(kind), ProblemKind::NoMajority | ProblemKind::DiskLow);
     leader.problems.iter().find(|problem| refuses(&problem.kind)).map(|problem| problem.text.clone())

@@ -1,4 +1,4 @@
-//! Adds a checksum to the records that Raft depends on: log entries, the vote, log ids, and the
+//! Adds a checksum to the records that Raft depends on: log entries, the vote, log IDs, and the
 //! applied index. RocksDB's checksums protect the content of its files. This one protects a record
 //! from where it is encoded to where it is decoded.
 //!

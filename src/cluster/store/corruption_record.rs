@@ -1,11 +1,11 @@
-//! Stores on disk that replicas were found to differ, so that this is known after a restart.
+//! Persists the finding that replicas have diverged, so that it survives a restart.
 
 use super::disk::{ColumnFamily, Disk};
 use std::io;
 
-/// The key of the reason why this data must not be used.
+/// The key that stores why this data must not be used.
 const CORRUPT: &[u8] = b"condemned";
-/// The key of the reason why writes are refused.
+/// The key that stores why writes are rejected.
 const HALTED: &[u8] = b"halted";
 
 pub fn mark_corrupt(disk: &Disk, reason: &str) {

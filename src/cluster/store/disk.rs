@@ -1,5 +1,4 @@
-//! RocksDB: its column families, its options, and the identity of the data. A failed write ends the
-//! process.
+//! Wraps RocksDB: its column families, its options, and the identity of the data. A failed write exits the process.
 //!
 //! Simulated replicas use a simulated disk instead, which can lose writes.
 
@@ -25,8 +24,8 @@ const WAL_LIMIT: u64 = 128 << 20;
 /// seconds of the log under the highest load; larger ones would only use more memory.
 const MEMORY_TABLE: usize = 4 << 20;
 
-/// Each memtable of the state has keys from its whole range, so each compaction rewrites all records. With RocksDB's default
-/// of 4, that takes a twentieth of the processor time at 100,000 nodes.
+/// Each memtable of the state spans the whole key range, so every compaction rewrites all records. With RocksDB's
+/// default of 4, that takes 5% of the CPU time at 100,000 nodes.
 const FLUSHES_PER_COMPACTION: i32 = 16;
 
 /// The size in bytes at which RocksDB starts a new file for its own messages (`LOG`). It keeps two
@@ -36,8 +35,8 @@ const ENGINE_LOG_LIMIT: usize = 4 << 20;
 /// How many files the database keeps open.
 const OPEN_FILES: i32 = 256;
 
-/// How long to wait for a database that another process has open. A replica that is stopping has 5
-/// s to end, and its successor may already be started in this time.
+/// How long to wait for another process to release the database. A stopping replica has 5 s to exit, and its successor
+/// may start during that time.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// A key and its value.
@@ -48,11 +47,11 @@ pub type Pair = (Box<[u8]>, Box<[u8]>);
 pub enum ColumnFamily {
     /// Log entries. The key is the index, 8 bytes big-endian.
     Log,
-    /// The vote, the purged and committed log ids, and the replica that the data belongs to.
+    /// The vote, the purged and committed log IDs, and the replica that the data belongs to.
     LogMeta,
     /// The records of the state.
     State,
-    /// The applied log id, the membership, and the name of a snapshot that is being installed.
+    /// The applied log ID, the membership, and the name of a snapshot that is being installed.
     StateMeta,
 }
 
@@ -92,7 +91,7 @@ impl ColumnFamily {
 /// The open database.
 pub struct Disk {
     engine: Engine,
-    /// Records up to where the log is synced. A simulated disk has none.
+    /// Records how far the log is synced. A simulated disk has no marker.
     mark: Option<SyncMarker>,
 }
 
@@ -358,8 +357,7 @@ impl Batch<'_> {
         }
     }
 
-    /// Writes the changes. They can be read at once, and survive a power failure after
-    /// [`Disk::sync`].
+    /// Writes the changes. They are visible immediately, and durable after [`Disk::sync`].
     pub fn write(self) {
         let written = match self {
             Self::RocksDb(db, batch) => db.write(batch),

@@ -11,8 +11,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use tokio::sync::oneshot;
 
-/// How many writes may wait for a sync. Raft never has this many; further ones would block until a
-/// sync is done.
+/// The maximum number of writes waiting for a sync. Raft never has this many; further writes would block.
 const WAITING: usize = 65_536;
 
 /// A job for the thread: a write that waits for a sync, or the request to stop.
@@ -22,8 +21,7 @@ pub enum SyncJob {
     Stop,
 }
 
-/// The thread that syncs. Dropping this waits until the thread has synced all waiting writes and
-/// has ended.
+/// The sync thread. Dropping this waits for the thread to sync all pending writes and exit.
 pub struct Flusher {
     queue: SyncQueue,
     thread: Option<JoinHandle<()>>,
@@ -59,7 +57,7 @@ impl Flusher {
 
 impl Drop for Flusher {
     fn drop(&mut self) {
-        // An error means that the thread has already ended.
+        // An error means that the thread has already exited.
         let _ = self.queue.send(SyncJob::Stop);
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
             tracing::error!("the thread that syncs the store panicked");
@@ -76,14 +74,14 @@ impl SyncQueue {
         }
     }
 
-    /// Calls `callback` when everything that is written by now is synced.
+    /// Calls `callback` once everything written so far is synced.
     pub fn append(&self, callback: IOFlushed<TypeConfig>) {
         if let Err(SyncJob::Append(callback)) = self.send(SyncJob::Append(callback)) {
             callback.io_completed(Err(stopped()));
         }
     }
 
-    /// Returns when everything that is written by now is synced.
+    /// Waits until everything written so far is synced.
     pub async fn synced(&self) -> io::Result<()> {
         let (done, wait) = oneshot::channel();
         self.send(SyncJob::Other(done)).map_err(|_| stopped())?;
@@ -95,8 +93,8 @@ fn stopped() -> io::Error {
     io::Error::other("the store is closed")
 }
 
-/// Does the same as [`run`] on a simulated disk. A sync takes some simulated time, and covers what
-/// was written when it began.
+/// The equivalent of [`run`] for a simulated disk. A sync takes simulated time and covers the writes made before it
+/// began.
 #[cfg(any(test, feature = "testing"))]
 async fn run_simulated(
     disk: crate::store::simulated::SimDisk,
@@ -134,7 +132,7 @@ fn run(disk: &Disk, syncs: &SyncLatency, jobs: &Receiver<SyncJob>) {
         for job in waiting.drain(..) {
             match job {
                 SyncJob::Append(callback) => callback.io_completed(Ok(())),
-                // The waiting task may have been cancelled.
+                // The waiting task may have been canceled.
                 SyncJob::Other(done) => drop(done.send(())),
                 SyncJob::Stop => return,
             }

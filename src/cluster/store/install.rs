@@ -65,7 +65,7 @@ impl SnapshotReceiver {
     }
 }
 
-/// Receives a snapshot into a file, checks it, and syncs it to the disk.
+/// Receives a snapshot into a file, checks it, and syncs it to disk.
 async fn receive(
     snapshots: &Snapshots,
     mut chunks: Streaming<wire::SnapshotChunk>,

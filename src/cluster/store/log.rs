@@ -23,7 +23,7 @@ const VOTE: &[u8] = b"vote";
 const PURGED: &[u8] = b"purged";
 const COMMITTED: &[u8] = b"committed";
 
-/// The log, the vote, and the purged and committed log ids.
+/// The log, the vote, and the purged and committed log IDs.
 pub struct RaftLog {
     reader: LogReader,
     flushes: SyncQueue,
@@ -120,8 +120,7 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        // Deletes from where the last purge ended. Ranges that start at 0 would accumulate in
-        // RocksDB.
+        // Delete from where the last purge ended. Ranges starting at 0 would accumulate in RocksDB.
         let from = self.first()?;
         if upto.index < from {
             return Ok(());
@@ -194,8 +193,8 @@ impl RaftLogReader<TypeConfig> for LogReader {
     }
 }
 
-/// Reads the whole log, the vote and the log ids, so that damage is found when a replica starts and
-/// not when another one asks for the data.
+/// Reads the whole log, the vote and the log IDs, so that corruption is found at startup instead of when a peer
+/// requests the data.
 pub fn check(disk: &Arc<Disk>) -> io::Result<()> {
     let reader = LogReader { disk: disk.clone(), recent: Arc::default() };
     if let Some(bytes) = disk.get(ColumnFamily::LogMeta, VOTE)? {

@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 /// their entries from the disk.
 const LIMIT: usize = 1 << 20;
 
-/// The size that is assumed for an entry in addition to its command.
+/// The assumed overhead of an entry, in addition to its command.
 const ENVELOPE: usize = 64;
 
-/// The end of the log without gaps: all entries of the log from the first one in the cache on.
+/// A contiguous tail of the log.
 #[derive(Default)]
 pub struct LogCache(Mutex<Entries>);
 
@@ -41,7 +41,7 @@ impl LogCache {
         }
     }
 
-    /// Removes the entries from `index` on, which were truncated from the log.
+    /// Removes the entries at and after `index`, which were truncated from the log.
     pub fn truncate(&self, index: u64) {
         let mut kept = self.lock();
         while kept.entries.back().is_some_and(|(last, _)| last.log_id.index >= index) {

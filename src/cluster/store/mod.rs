@@ -57,7 +57,7 @@ const DATA_FORMAT: u32 = 1;
 /// The name of the database in the data directory.
 const DIRECTORY: &str = "store";
 
-/// How long closing waits until nothing else uses the database.
+/// How long closing waits for other users of the database to finish.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The remedy for data that cannot be trusted.
@@ -77,7 +77,7 @@ pub enum StoreError {
     /// The disk is full. The data is intact.
     #[error("the disk of {path} is full ({reason}): free space on it, then start again")]
     Full { path: PathBuf, reason: String },
-    /// A limit or a permission is in the way. The data is intact.
+    /// A resource limit or file permission prevents access. The data is intact.
     #[error("cannot open the store in {path}: {reason}; {remedy}, then start again")]
     Setting { path: PathBuf, reason: String, remedy: &'static str },
     /// A newer release wrote the data.
@@ -144,14 +144,14 @@ impl Store {
         Self::open_watched(data_dir, id, SyncLatency::new(Duration::ZERO))
     }
 
-    /// Opens the store like [`Store::open`], and measures how long the disk needs for syncs.
+    /// Opens the store like [`Store::open`], and measures its sync latency.
     pub fn open_watched(
         data_dir: &Path,
         id: ReplicaId,
         syncs: SyncLatency,
     ) -> Result<(Self, StateMachine, Arc<Feed>), StoreError> {
-        // The keys in the store are encrypted, but other users of this machine should not be able
-        // to read who is in the tailnet either.
+        // The keys in the store are encrypted, but other local users shouldn't be able to list the tailnet's users and
+        // nodes either.
         let create = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
         create.map_err(|e| StoreError::opening(data_dir, &e))?;
         Self::with(Disk::open(&data_dir.join(DIRECTORY))?, data_dir, id, syncs)
@@ -186,7 +186,7 @@ impl Store {
         Ok((Self { disk, recent, flusher, snapshots, syncs }, machine, feed))
     }
 
-    /// Returns the measurements of the disk's syncs.
+    /// Returns the sync latency measurements.
     pub fn syncs(&self) -> &Arc<SyncLatency> {
         &self.syncs
     }
@@ -196,13 +196,13 @@ impl Store {
         RaftLog::new(self.disk.clone(), self.recent.clone(), self.flusher.queue())
     }
 
-    /// Returns the files of the snapshots.
+    /// Returns the snapshot files.
     pub fn snapshots(&self) -> &Snapshots {
         &self.snapshots
     }
 
-    /// Syncs and closes the store. Everything else that uses the store must have stopped: if the
-    /// database is still open when the process ends, the process crashes.
+    /// Syncs and closes the store. All other users of the store must have stopped, because the process crashes if the
+    /// database is still open at exit.
     pub fn close(self) {
         drop(self.flusher);
         let begun = Instant::now();

@@ -25,12 +25,12 @@ pub struct OfflineStore {
 /// The content of a replica's store.
 #[derive(Clone, Debug)]
 pub struct StoreContents {
-    /// The id of the last log entry.
+    /// The ID of the last log entry.
     pub last: Option<LogId>,
     /// The index up to which the replica knew the log to be committed.
     pub committed: u64,
     pub applied: u64,
-    /// The highest term that the replica knows.
+    /// The highest term that the replica has seen.
     pub term: u64,
     /// The membership of the newest entry, committed or not.
     pub membership: Membership,
@@ -42,11 +42,11 @@ pub struct InitialContents {
     pub state: State,
     /// The log begins after this index.
     pub index: u64,
-    /// A term that is higher than any that was used.
+    /// A term higher than any used before.
     pub term: u64,
-    /// The address of the only voter, whose number is that of the store.
+    /// The address of the sole voter, which has the store's replica ID.
     pub address: String,
-    /// Numbers of removed replicas, which are never used again.
+    /// The IDs of removed replicas, which are never reused.
     pub removed: BTreeSet<ReplicaId>,
 }
 
@@ -98,8 +98,8 @@ impl OfflineStore {
         self.replace_all(seed).await.map_err(|error| self.damaged(&error))
     }
 
-    /// Installs a snapshot. If that is interrupted, the next start finishes it. From the first step
-    /// on, the previous log is not used any more.
+    /// Installs a snapshot. If interrupted, the next start finishes it. The previous log is unused from the first step
+    /// onward.
     async fn replace_all(&self, seed: InitialContents) -> io::Result<()> {
         let vote = wire::Vote { term: seed.term, replica: self.id.0, committed: false };
         let last = LogId::from(&wire::LogId { term: seed.term, replica: self.id.0, index: seed.index });

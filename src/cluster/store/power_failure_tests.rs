@@ -1,5 +1,4 @@
-//! Tests with the store as it is after a power failure: pages of the write-ahead log that were not
-//! synced are missing.
+//! Tests recovery from a power failure, after which unsynced pages of the write-ahead log are missing.
 
 use super::disk::{ColumnFamily, Disk};
 use super::tests::{crashed_copy, entry, filled};
@@ -101,7 +100,7 @@ fn recovers_unless_synced_page_is_lost() {
     for page in synced_pages {
         for loss in [Loss::CutAt(page.start), Loss::Zeroed(vec![page])] {
             let image = loss.image(dir.path());
-            // The store is refused every time.
+            // The store is rejected every time.
             for _ in 0..2 {
                 let error = Store::open(image.path(), ReplicaId(1)).err().unwrap_or_else(|| panic!("{loss:?}"));
                 assert!(matches!(error, StoreError::Lost { .. }), "{loss:?}: {error}");
@@ -113,7 +112,7 @@ fn recovers_unless_synced_page_is_lost() {
     store.close();
 }
 
-/// RocksDB takes zeros between two records for unused space, and continues after them.
+/// RocksDB treats zeros between two records as unused space and continues past them.
 #[test]
 fn detects_gap_at_record_boundary() {
     let dir = tempfile::tempdir().unwrap();

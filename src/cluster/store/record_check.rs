@@ -1,5 +1,5 @@
-//! Checks that the records on disk match those in memory, and that those in memory match what was
-//! applied. Also stores the result if they do not.
+//! Checks the records on disk against those in memory, and those in memory against the applied commands. Persists any
+//! mismatch.
 
 use super::disk::{ColumnFamily, Disk, Pair};
 use super::{corruption_record, state_machine};
@@ -15,9 +15,9 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 pub struct RecordChecker {
     disk: Weak<Disk>,
     feed: Arc<Feed>,
-    /// Locked while a batch is written to the disk but not yet published in memory.
+    /// Locked while a batch is written to disk but not yet published in memory.
     batch_lock: Arc<Mutex<()>>,
-    /// What a faulty disk stores in place of every applied position.
+    /// The bytes that a simulated faulty disk stores instead of each applied position.
     #[cfg(test)]
     damaged_applied: Arc<std::sync::OnceLock<Vec<u8>>>,
 }
@@ -27,9 +27,9 @@ pub struct RecordChecker {
 pub struct RecordCheck {
     /// Kinds whose records on disk differ from those in memory.
     pub disk: BTreeSet<&'static str>,
-    /// Kinds whose records in memory differ from what the log's commands produced.
+    /// Kinds whose records in memory differ from the result of the log's commands.
     pub memory: BTreeSet<&'static str>,
-    /// What is wrong with the applied position that is stored on disk.
+    /// The problem with the applied position on disk, if any.
     pub applied: Option<String>,
 }
 
@@ -94,20 +94,19 @@ impl RecordChecker {
         Ok(audit)
     }
 
-    /// Stores on disk that this replica must not be used any more, and why. The next start is
-    /// refused.
+    /// Persistently marks this replica as unusable, with a reason. The next start fails.
     pub fn mark_corrupt(&self, reason: &str) -> io::Result<()> {
         corruption_record::mark_corrupt(&*self.disk()?, reason);
         Ok(())
     }
 
-    /// Stores on disk why writes are refused, or that they are allowed.
+    /// Persists the reason for rejecting writes, or clears it.
     pub fn halt(&self, reason: Option<&str>) -> io::Result<()> {
         corruption_record::halt(&*self.disk()?, reason);
         Ok(())
     }
 
-    /// Returns why writes are refused, as stored before this replica started.
+    /// Returns the reason for rejecting writes that the previous run stored.
     pub fn halted(&self) -> io::Result<Option<String>> {
         corruption_record::halted(&*self.disk()?)
     }
@@ -150,8 +149,7 @@ impl RecordChecker {
     }
 }
 
-/// Compares the keys of the next records of disk and memory, which are both in the order of their
-/// keys.
+/// Compares the next keys from disk and memory, which are both iterated in key order.
 fn order(left: Option<&Pair>, right: Option<&Row>) -> Ordering {
     match (left, right) {
         (Some((key, _)), Some(row)) => (**key).cmp(&row.key),

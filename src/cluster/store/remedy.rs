@@ -1,7 +1,7 @@
-//! What to do about an error of the store whose cause is a setting of the machine. The data is intact then, and replacing
-//! the disk or the replica would not help.
+//! Remedies for store errors caused by the host's configuration. The data is intact in these cases, so replacing the
+//! disk or the replica wouldn't help.
 
-/// RocksDB passes on the operating system's text, but not its error number. The first match counts.
+/// RocksDB passes on the operating system's message but not its error number. The first match wins.
 const REMEDIES: [(&str, &str); 6] = [
     ("Too many open files in system", "raise this machine's limit of open files (sysctl fs.file-max)"),
     ("Too many open files", "raise the limit of open files (LimitNOFILE= of a service, ulimit -n)"),
@@ -11,12 +11,12 @@ const REMEDIES: [(&str, &str); 6] = [
     ("Read-only file system", "look for disk errors in the kernel log, and mount the data directory for writing"),
 ];
 
-/// Returns `None` if the text of the error names no such cause.
+/// Returns the remedy for an error message, or `None` if it doesn't match a known cause.
 pub fn for_setting(error: &str) -> Option<&'static str> {
     REMEDIES.iter().find(|(cause, _)| error.contains(cause)).map(|(_, remedy)| *remedy)
 }
 
-/// Returns what to do after a failed write or sync.
+/// Returns the remedy for a failed write or sync.
 pub fn for_write(error: &str) -> &'static str {
     for_setting(error).unwrap_or("free space on the disk, or repair or replace it")
 }

@@ -80,7 +80,7 @@ impl Tables {
     }
 }
 
-/// The disk of one machine. It remains when the replica on the machine ends.
+/// A simulated disk, which outlives the replica that uses it.
 #[derive(Clone, Default)]
 pub struct SimDisk(Arc<Mutex<Inner>>);
 
@@ -96,11 +96,11 @@ struct Inner {
     usual: Duration,
     stall: Duration,
     syncs: u32,
-    /// The changes of the log since the last call of `take_news`.
+    /// The log changes since the last call to `take_news`.
     news: Vec<News>,
 }
 
-/// A change of the log.
+/// A change to the log.
 pub enum News {
     Entry(u64, Arc<[u8]>),
     /// A snapshot replaced the state. The value is the new record of the applied position.
@@ -139,7 +139,7 @@ impl SimDisk {
         self.finish_sync(begun);
     }
 
-    /// Starts a sync of everything that is written by now.
+    /// Starts a sync of everything written so far.
     pub(crate) fn begin_sync(&self) -> Sync {
         let inner = self.lock();
         Sync { covers: inner.written.clone(), batches: inner.forgotten + inner.log.len() }

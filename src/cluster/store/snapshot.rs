@@ -19,12 +19,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 const MAGIC: &[u8; 8] = b"QScale\x00\x01";
 /// The version of the file format and of the header.
 const FORMAT: u32 = 1;
-/// The length limit of a frame: that of the largest log entry.
+/// The maximum frame length, which matches the largest log entry.
 const FRAME_LIMIT: u32 = 64 << 20;
-/// The size limit of a file from a peer, which limits how much disk space a faulty peer can use.
+/// The maximum size of a file from a peer, which bounds the disk space that a faulty peer can use.
 const FILE_LIMIT: u64 = 16 << 30;
-/// How many files are kept: the latest one, and the one before, which may still be being sent to a
-/// peer.
+/// The number of files kept: the latest, and the previous one, which may still be in transit to a peer.
 const KEPT: usize = 2;
 /// The zstd level. Speed is more important than size, because a replica waits for the snapshot.
 const COMPRESSION: i32 = 1;
@@ -83,7 +82,7 @@ impl Snapshots {
         SnapshotFile::open(&self.dir.join(name))
     }
 
-    /// Writes a new snapshot, syncs it to the disk, and makes it the current one.
+    /// Writes a new snapshot, syncs it to disk, and makes it the current one.
     pub fn write(&self, state: &State, applied: &AppliedPosition) -> io::Result<SnapshotFile> {
         let temporary = self.temporary();
         let mut file = BufWriter::new(File::create_new(&temporary)?);
@@ -177,7 +176,7 @@ impl SnapshotFile {
         &self.applied
     }
 
-    /// Reads and checks the whole file. An error says what is wrong.
+    /// Reads and verifies the whole file.
     pub fn check(&self) -> io::Result<()> {
         let mut rows = Rows::open(self)?;
         rows.by_ref().for_each(drop);
@@ -209,7 +208,7 @@ impl IncomingSnapshot {
         self.file.write_all(bytes)
     }
 
-    /// Checks the whole file, and syncs it to the disk.
+    /// Checks the whole file, and syncs it to disk.
     pub fn finish(mut self) -> io::Result<SnapshotFile> {
         if self.left > 0 {
             return Err(io::Error::other(format!("{} bytes are missing", self.left)));
@@ -326,7 +325,7 @@ impl<'a> Frames<'a> {
         Ok(Some(bytes))
     }
 
-    /// Returns the number of records, if the hash is right.
+    /// Verifies the hash and returns the number of records.
     fn end(mut self) -> io::Result<u64> {
         let mut rows = [0; 8];
         self.take(&mut rows)?;
@@ -345,8 +344,7 @@ impl<'a> Frames<'a> {
     }
 }
 
-/// The records of a snapshot. After the iteration has ended, [`Rows::finish`] tells whether it was
-/// complete.
+/// An iterator over a snapshot's records. Call [`Rows::finish`] afterward to check that the snapshot was complete.
 pub struct Rows<'a> {
     frames: Option<Frames<'a>>,
     applied: AppliedPosition,

@@ -1,5 +1,4 @@
-//! The state machine: applies the log's commands to the state, writes the records to the disk,
-//! publishes views, and answers the callers.
+//! The state machine, which applies log commands, writes the records to disk, publishes views, and responds to callers.
 
 use super::disk::{Batch, ColumnFamily, Disk, DiskSnapshot};
 use super::log_cache::LogCache;
@@ -21,9 +20,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How many entries are written to the disk and published together.
+/// How many entries are written to disk and published together.
 const STEP_ENTRIES: usize = 1024;
-/// The size of the records in bytes at which a batch is written earlier.
+/// The total record size in bytes at which a batch is written early.
 const STEP_BYTES: usize = 4 << 20;
 
 pub const APPLIED: &[u8] = b"applied";
@@ -33,7 +32,7 @@ pub const APPLIED: &[u8] = b"applied";
 pub struct AppliedPosition {
     pub last: Option<LogId>,
     pub membership: StoredMembership,
-    /// Numbers of removed replicas, which are never used again.
+    /// The IDs of removed replicas, which are never reused.
     pub removed: BTreeSet<ReplicaId>,
 }
 
@@ -48,7 +47,7 @@ pub struct StateMachine {
     recent: Arc<LogCache>,
 }
 
-/// Entries that are applied, but not yet written to the disk and published.
+/// Entries that are applied, but not yet written to disk and published.
 #[derive(Default)]
 struct ApplyBatch {
     /// The records that the entries changed, by stored key; `None` if they were deleted. Each
@@ -60,7 +59,7 @@ struct ApplyBatch {
     entries: usize,
     changes: Vec<Change>,
     answers: Vec<(ApplyResponder<TypeConfig>, ApplyResponse)>,
-    /// How long applying took so far.
+    /// The time spent applying so far.
     took: Duration,
 }
 
@@ -74,7 +73,7 @@ impl StateMachine {
         let written = stored_hash(&record)?;
         let applied: AppliedPosition = record.try_into()?;
         let state = load(&disk, written.as_ref())?;
-        // The state's hash is of the records in this release's form.
+        // The state's hash covers the records in this release's format.
         if written.as_ref() != Some(state.state_hash()) {
             rewrite_older_forms(&disk, &state, &applied)?;
         }
@@ -99,7 +98,7 @@ impl StateMachine {
         entries.into_iter().try_for_each(|entry| step.take(state, applied, entry).map(drop))
     }
 
-    /// Replaces all records on disk, while Raft does not run.
+    /// Replaces all records on disk. Raft must not be running.
     pub fn reset(&self, state: &State, applied: &AppliedPosition) -> io::Result<()> {
         install::write_records(&self.disk, &self.snapshots.write(state, applied)?).map(drop)
     }
@@ -124,7 +123,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut step = ApplyBatch::default();
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
-            // Only the leader has callers that wait for an answer.
+            // Only the leader has callers waiting for a response.
             if let Some(age) = responder.as_ref().and_then(|_| self.recent.age(entry.log_id.index)) {
                 METERS.commit.record(age);
             }
@@ -225,8 +224,8 @@ impl ApplyBatch {
         }
     }
 
-    /// Writes the records and the applied index to the disk in one batch, then publishes them, then
-    /// answers the callers. So a caller finds its change in the view.
+    /// Writes the records and the applied index in one batch, publishes them, and only then responds to the callers, so
+    /// that each caller finds its change in the view.
     fn finish(self, machine: &StateMachine) {
         if self.entries == 0 {
             return;
@@ -318,8 +317,8 @@ fn read_applied(bytes: &[u8]) -> io::Result<wire::Applied> {
     Ok(wire::Applied::decode(bytes).map_err(wire::WireError::from)?)
 }
 
-/// Checks the stored applied position. `disk` is the content of the disk when the state in memory
-/// was applied up to `index` and its records had this hash. Returns what is wrong, if anything is.
+/// Checks the stored applied position, and describes the problem if there is one. `disk` is a snapshot taken when the
+/// state in memory was at `index` and had the given hash.
 pub fn check_applied(disk: &DiskSnapshot<'_>, index: u64, state_hash: &StateHash) -> io::Result<Option<String>> {
     let Some(bytes) = disk.get(ColumnFamily::StateMeta, APPLIED)? else {
         return Ok((index > 0).then(|| "the record of what is applied is gone".into()));
@@ -369,8 +368,7 @@ fn load(disk: &Disk, written: Option<&StateHash>) -> io::Result<State> {
         return Err(error);
     }
     match (state, written) {
-        // If a record cannot be read, the hash is incomplete, but the other error says where the
-        // record is.
+        // An unreadable record also makes the hash mismatch, but the other error identifies the record.
         (Ok(state), Some(written)) if found != *written => {
             drop(state);
             let kinds: Vec<_> = written.differences(&found).into_iter().collect();

@@ -1,5 +1,5 @@
-//! Stores up to where the database is synced, in a separate file. With it, a database that lost
-//! acknowledged data can be distinguished from one whose last writes were never synced.
+//! Records how far the database is synced, in a separate file. This distinguishes a database that lost acknowledged
+//! data from one whose last writes were never synced.
 //!
 //! A write-ahead log whose end is missing looks the same as a shorter one. Data is synced before it
 //! is acknowledged, and after each sync the database's sequence number is written to this file. The
@@ -38,7 +38,7 @@ impl SyncMarker {
         File::open(dir)?.sync_all()
     }
 
-    /// Stores that everything up to this sequence number is synced.
+    /// Records that everything up to this sequence number is synced.
     pub fn set(&self, sequence: u64) {
         let mut bytes = [0; 8 + CHECKSUM];
         bytes[..8].copy_from_slice(&sequence.to_be_bytes());

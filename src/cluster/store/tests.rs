@@ -1,4 +1,4 @@
-//! Runs openraft's test suite on the store, and tests what the suite does not cover.
+//! Runs openraft's test suite on the store, and tests the cases that the suite doesn't cover.
 
 use super::*;
 use crate::raft::types::{Entry, LoggedProposal, TypeConfig};
@@ -241,7 +241,7 @@ fn detects_disk_memory_mismatch_by_kind() {
     store.close();
 }
 
-/// Changes a command as a test has requested for this replica.
+/// Applies the fault that a test has requested for this replica to a command.
 pub fn inject_fault(feed: &Feed, state: &mut State, entry: Entry) -> Entry {
     use crate::feed::InjectedFault;
     let EntryPayload::Normal(LoggedProposal(bytes)) = &entry.payload else { return entry };
@@ -385,7 +385,7 @@ fn missing_entry_or_corrupt_vote_fails_start() {
     assert!(error.contains("the vote is damaged"), "{error}");
 }
 
-/// Copies a store to the state after a SIGKILL, and returns the path of the write-ahead log.
+/// Copies a store as a SIGKILL would leave it, and returns the path of the write-ahead log.
 pub fn crashed_copy(from: &Path) -> (TempDir, std::path::PathBuf) {
     let copy = tempfile::tempdir().unwrap();
     let to = copy.path().join("store");
@@ -497,7 +497,7 @@ fn corrupt_table_fails_scrub_and_start() {
     filled(&mut machine, 2000);
     drop(machine);
     store.close();
-    // The start writes the content of the write-ahead log to tables.
+    // Startup flushes the write-ahead log to tables.
     let (store, machine, _) = Store::open(dir.path(), ReplicaId(1)).unwrap();
     assert_eq!(machine.record_checker().audit(|_| true).unwrap(), RecordCheck::default());
     let tables = std::fs::read_dir(dir.path().join("store")).unwrap().map(|file| file.unwrap().path());

@@ -1,12 +1,11 @@
-//! Finds gaps in the write-ahead log that RocksDB does not find itself.
+//! Finds gaps in the write-ahead log that RocksDB misses.
 //!
-//! After a power failure, any page that was not synced may be missing, while later ones exist.
-//! RocksDB finds most of these gaps by its checksums, but not one that begins between two records:
-//! it takes the zeros there for unused space, and continues with the next block. It also does not
-//! compare the end of one log file with the beginning of the next. The sequence numbers of a record
-//! follow those of the record before it. So this module compares them before the database is
-//! opened, and marks the log as damaged where some are missing. RocksDB then recovers the log up to
-//! that place.
+//! After a power failure, any unsynced page may be missing while later ones survive. RocksDB's checksums catch most
+//! such gaps, but not one that begins between two records: it treats the zeros as unused space and continues with the
+//! next block. It also doesn't compare the end of one log file with the start of the next.
+//!
+//! Sequence numbers are consecutive across records, so this module checks them before the database is opened and marks
+//! the log as damaged at the first gap. RocksDB then recovers the log up to that point.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read};
@@ -54,7 +53,7 @@ pub fn mark(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the log files, the oldest first.
+/// Returns the log files, oldest first.
 fn log_files(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(dir)? {
@@ -115,7 +114,7 @@ fn for_each_record(mut file: impl Read, mut each: impl FnMut(Record) -> io::Resu
     }
 }
 
-/// Makes a log file invalid from `end` on, unless something is written there.
+/// Invalidates a log file starting at `end`, unless data is already written there.
 fn damage(path: &Path, end: u64) -> io::Result<()> {
     let left = BLOCK as u64 - end % BLOCK as u64;
     // A block has no header at its end if there is no room for one.

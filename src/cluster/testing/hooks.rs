@@ -1,4 +1,4 @@
-//! Hooks that the product's code consults. They have no effect until a test installs them, because Cargo also enables
+//! Test hooks that production code consults. They have no effect until a test installs them, because Cargo also enables
 //! the `testing` feature in the binary that end-to-end tests run.
 
 use std::cell::Cell;

@@ -1,4 +1,4 @@
-//! A cluster for the tests of other modules.
+//! An in-memory cluster for other crates' tests.
 
 use crate::keys::secret::{Secret, Secrets};
 use crate::peer::{PeerConnections, PeerTls};
@@ -62,7 +62,7 @@ impl Cluster {
         self.replica.clocks.off.store(offset, std::sync::atomic::Ordering::Relaxed);
     }
 
-    /// Simulates the loss of the quorum, or ends that.
+    /// Starts or stops simulating a loss of quorum.
     pub fn set_quorum(&self, is_there: bool) {
         self.replica.quorum.take_away(!is_there);
     }

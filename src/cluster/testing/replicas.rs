@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-/// The timeout for conditions without a promised time. Only a test that hangs takes this long.
+/// The timeout for conditions that have no guaranteed deadline. Only a hung test takes this long.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub fn settings() -> Settings {
@@ -21,7 +21,7 @@ pub fn settings() -> Settings {
     }
 }
 
-/// Replicas with ids from 1. Each has its own directory and port.
+/// Replicas with IDs starting at 1. Each has its own directory and port.
 pub struct TestReplicas {
     pub dir: TempDir,
     pub addresses: Vec<String>,
@@ -32,8 +32,7 @@ pub struct TestReplicas {
 impl TestReplicas {
     pub fn new(places: u64, voters: u64) -> Self {
         super::survive_fatal_errors();
-        // A random loopback address, so that no other process gets the ports of a replica that is
-        // stopped.
+        // Use a random loopback address, so that no other process takes a stopped replica's port.
         let host = std::net::Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), rand::random_range(1..255));
         let sockets: Vec<_> = (0..places).map(|_| std::net::TcpListener::bind((host, 0)).unwrap()).collect();
         let addresses = sockets.iter().map(|s| s.local_addr().unwrap().to_string()).collect();
@@ -69,7 +68,7 @@ impl TestReplicas {
         }
     }
 
-    /// Waits until three replicas have a quorum and keys. On a slow machine, they start without.
+    /// Waits until three replicas have a quorum and keys. On a slow host, startup can finish before they do.
     async fn in_touch(&self) {
         let ready = |id: &u64| *self.at(*id).quorum().borrow() && self.at(*id).noise_key().is_some();
         eventually("all are in touch", || [1, 2, 3].iter().all(ready)).await;
@@ -129,7 +128,7 @@ impl TestReplicas {
         futures::future::join_all(running.into_iter().map(Cluster::shutdown)).await;
     }
 
-    /// Waits until one of these replicas leads, and returns it.
+    /// Waits until one of these replicas is the leader, and returns it.
     pub async fn leader_of(&self, ids: &[u64]) -> u64 {
         let find = || ids.iter().copied().find(|id| self.at(*id).is_leader() && *self.at(*id).quorum().borrow());
         let mut found = None;
@@ -141,9 +140,8 @@ impl TestReplicas {
         found.unwrap()
     }
 
-    /// Returns a replica's status as soon as `is_so` is true, or the last status after the timeout.
-    /// A replica that does not answer within a second is missing in the status, so one call may not
-    /// be enough.
+    /// Polls a replica's status until `is_so` returns true or the timeout expires, and returns the last status. One
+    /// call may not be enough, because the status omits replicas that take over a second to respond.
     pub async fn status_when(&self, id: u64, is_so: impl Fn(&ClusterStatus) -> bool) -> ClusterStatus {
         let begun = Instant::now();
         loop {
@@ -173,8 +171,7 @@ pub fn user(name: &str) -> Command {
     }
 }
 
-/// Creates a user, and retries like a client with an idempotency key, which recognises its own
-/// earlier success.
+/// Creates a user, retrying with an idempotency key so that an earlier success is recognized.
 pub async fn create(cluster: &Cluster, name: &str) {
     let begun = Instant::now();
     loop {

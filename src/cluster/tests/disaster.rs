@@ -123,7 +123,7 @@ async fn restore_drops_old_replicas_files() {
     replicas.stop_all().await;
 }
 
-/// Waits until there is a scheduled backup on another replica than `than`, and returns it.
+/// Waits for a scheduled backup on a replica other than `than`, and returns it.
 async fn backup_of_another(replicas: &TestReplicas, asked: u64, than: u64) -> LastBackup {
     let is_there = |status: &ClusterStatus| status.backup.as_ref()?.last.clone().filter(|last| last.replica != than);
     let status = replicas.status_when(asked, |status| is_there(status).is_some()).await;

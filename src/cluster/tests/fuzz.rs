@@ -1,4 +1,4 @@
-//! Fuzz tests with messages of peers, data on disk, and log entries.
+//! Fuzzes peer messages, on-disk data and log entries.
 
 use super::golden::samples;
 use crate::raft::types;
@@ -85,7 +85,7 @@ fn state() -> State {
     state
 }
 
-/// How many commands one run applies at most. Short runs allow many of them.
+/// The maximum number of commands per run. Short runs allow more iterations.
 const MAX_COMMANDS: usize = 8;
 
 /// No command may make a replica panic: every replica applies the same log, and would panic again

@@ -1,13 +1,11 @@
-//! Tests that this release reads what earlier releases wrote.
+//! Tests that this release can read data written by earlier releases.
 //!
-//! `tests/fixtures/golden/VERSION` has what release VERSION writes to the disk and to the network:
-//! a log entry for every kind of command, the outcomes and the records after a log of all of them
-//! (`forms.json` has their exact bytes), a snapshot, every message between replicas, and the data
-//! directory of a replica. These tests read the files of all versions.
+//! `tests/fixtures/golden/VERSION` holds the data that release VERSION writes to disk and to the network: a log entry
+//! for every kind of command, the outcomes and records that result from applying them all (`forms.json` has the exact
+//! bytes), a snapshot, every peer message, and a replica's data directory. These tests read the files of all versions.
 //!
-//! `QUORUMSCALE_GOLDEN=write cargo test --lib golden` writes the files of the version in
-//! Cargo.toml. It is run before that version is released, and never afterwards, because what a
-//! release wrote does not change any more.
+//! `QUORUMSCALE_GOLDEN=write cargo test -p quorumscale-cluster --lib golden` writes the files for the version in
+//! Cargo.toml. Run it before that version is released and never afterward, because a release's output can't change.
 
 pub(super) mod samples;
 
@@ -91,8 +89,7 @@ fn forms(state: &State) -> BTreeMap<String, String> {
     state.rows().map(form).collect()
 }
 
-/// Returns whether `here` contains everything that is in `there`. Additional fields are allowed,
-/// different values are not.
+/// Returns true if `here` contains everything in `there`. Extra fields are allowed, but different values are not.
 fn says(here: &Value, there: &Value) -> bool {
     match (here, there) {
         (Value::Object(here), Value::Object(there)) => {

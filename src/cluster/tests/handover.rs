@@ -5,7 +5,7 @@ use super::*;
 use quorumscale_state::{Proposal, RequestId, Standing, Time};
 use tokio_util::sync::CancellationToken;
 
-/// The promised limit for how long a planned leadership transfer delays writes.
+/// The longest that a planned leadership transfer may delay writes.
 const TRANSFER: Duration = Duration::from_millis(50);
 
 fn running(replicas: &TestReplicas, id: u64) -> Arc<Replica> {
@@ -14,8 +14,7 @@ fn running(replicas: &TestReplicas, id: u64) -> Arc<Replica> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn planned_transfer_delays_writes_briefly() {
-    // Other processes on this machine only make the times longer, so a result that is too long is
-    // measured again.
+    // Other processes can only slow this down, so measure again if the result is too long.
     let mut usual = held_up().await;
     for _ in 0..4 {
         if usual > TRANSFER * 5 {
@@ -25,8 +24,7 @@ async fn planned_transfer_delays_writes_briefly() {
     assert!(usual <= TRANSFER * 5, "promised in {TRANSFER:?}, usually took {usual:?}");
 }
 
-/// Returns for how long no replica acknowledges a write around a leadership transfer: the median of
-/// several transfers.
+/// Returns the median time for which a leadership transfer blocks all writes.
 async fn held_up() -> Duration {
     let replicas = TestReplicas::three_with(|options| {
         options.heartbeat_interval = Options::HEARTBEAT_INTERVAL;
@@ -97,7 +95,7 @@ async fn transfer_falls_back_to_next_successor() {
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let (dead, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     replicas.stop(dead).await;
-    // This is the situation when the chosen replica ended just before the transfer.
+    // Simulates the chosen replica exiting just before the transfer.
     let leads = running(&replicas, leader).handover.hand_to(&[ReplicaId(dead), ReplicaId(other)]).await;
     assert_eq!(leads, Ok(ReplicaId(other)));
     create(replicas.at(leader), "alice").await;
@@ -119,7 +117,7 @@ async fn leaving_replica_announces_and_steps_down() {
     let leaving = replicas.at(leader).leaving();
     replicas.at(leader).leave().await;
     assert!(leaving.is_cancelled());
-    // `leave` waits for both, but not for long.
+    // `leave` waits only briefly for both.
     eventually("it leads no more", || !replicas.at(leader).is_leader()).await;
     let standing = || replicas.at(other).view().replica(ReplicaId(leader)).unwrap().standing;
     eventually("the others know", || standing() == Standing::Leaving).await;

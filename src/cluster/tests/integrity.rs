@@ -1,4 +1,4 @@
-//! Tests with replicas that differ, faulty disks and memory, and machines with other problems.
+//! Tests diverged replicas, faulty disks and memory, and other host problems.
 
 use super::*;
 use crate::feed::InjectedFault;
@@ -31,7 +31,7 @@ impl TestReplicas {
     }
 }
 
-/// Waits until a write is refused with a reason that contains `part`, and returns the reason.
+/// Waits until a write is rejected with a reason that contains `part`, and returns the reason.
 async fn refused(cluster: &Cluster, part: &str) -> String {
     let begun = Instant::now();
     for n in 0.. {
@@ -378,8 +378,7 @@ async fn foreign_data_error_names_both_clusters() {
     replicas.start_all(&[1, 2, 3]).await;
     create(replicas.at(1), "alice").await;
     replicas.stop(3).await;
-    // Another cluster with the same secret, whose only replica also has the number 3, at another
-    // address.
+    // Another cluster with the same secret, whose only replica also has ID 3 but a different address.
     let mut other = replicas.options(3);
     other.data_dir = replicas.dir.path().join("other");
     other.peers = vec![(ReplicaId(3), replicas.address(4))];
@@ -408,7 +407,7 @@ async fn clone_of_running_replica_exits() {
     assert!(copied.unwrap().success());
     replicas.start_all(&[3]).await;
 
-    // The fourth address stands for another machine.
+    // The fourth address represents another host.
     let elsewhere = Options {
         data_dir: copy,
         listen_addr: Some(replicas.address(4).parse().unwrap()),

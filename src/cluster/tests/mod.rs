@@ -226,8 +226,7 @@ async fn unjoined_replica_reports_why_it_waits() {
     assert!(outside.contains("waits for other replicas") && outside.ends_with(&missing), "{outside}");
     replicas.stop_all().await;
 
-    // This is the situation after a snapshot was restored on the first replica: the second one's
-    // configuration still names both as first voters.
+    // Simulates a restore on the first replica: the second one's configuration still lists both as initial voters.
     let mut replicas = TestReplicas::new(2, 1);
     replicas.start_all(&[1]).await;
     replicas.voters = 2;
@@ -306,7 +305,7 @@ async fn detects_refused_port_of_dead_replica() {
     let mut replicas = TestReplicas::three().await;
     let leader = replicas.leader_of(&[1, 2, 3]).await;
     let dead = leader % 3 + 1;
-    // The leader may change, so the replicas are asked until one of them has the answer.
+    // The leader may change, so poll the replicas until one reports the refused port.
     let others = [leader, dead % 3 + 1];
     let contact =
         |replicas: &TestReplicas| others.iter().flat_map(|id| replicas.at(*id).peer_contact()).find(|c| c.id.0 == dead);

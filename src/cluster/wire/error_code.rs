@@ -1,12 +1,11 @@
-//! Error codes that replicas send each other, so that the caller can recognise an error.
+//! Error codes that let a calling replica recognize an error.
 
 use crate::wire::{ErrorCode, ErrorDetail};
 use prost::Message;
 use tonic::{Code, Status};
 
 impl ErrorCode {
-    /// Parts of the error texts of the first release, which sends no codes, and which itself looks
-    /// for these texts.
+    /// Fragments of the error messages of release 0.1.0, which sends no codes and matches on these strings itself.
     const TEXTS: [(ErrorCode, &str); 2] =
         [(ErrorCode::OtherCluster, "belongs to cluster"), (ErrorCode::DuplicateReplica, "two processes have its data")];
 
@@ -29,7 +28,7 @@ impl ErrorCode {
         Self::read(detail.code, status.message())
     }
 
-    /// Returns a status that refuses a call. The call must not have changed anything.
+    /// Returns a status that rejects a call. The call must not have had any effect.
     pub fn refuse(self, text: impl Into<String>) -> Status {
         let detail = ErrorDetail { code: self.into() };
         Status::with_details(Code::FailedPrecondition, text, detail.encode_to_vec().into())

@@ -69,12 +69,12 @@ impl From<&LogId> for types::LogId {
     }
 }
 
-/// Converts an optional log id for a message.
+/// Converts an optional log ID to its wire form.
 pub fn to_wire(id: Option<&types::LogId>) -> Option<LogId> {
     id.map(LogId::from)
 }
 
-/// Converts an optional log id from a message.
+/// Converts an optional log ID from its wire form.
 pub fn from_wire(id: Option<&LogId>) -> Option<types::LogId> {
     id.map(types::LogId::from)
 }
@@ -165,7 +165,7 @@ impl TryFrom<AppendRequest> for AppendEntriesRequest<types::TypeConfig> {
     }
 }
 
-/// A follower's answer to an append: up to where its log matches, or why it refused.
+/// A follower's response to an append: how far its log matches, or why it rejected the request.
 pub type AppendResult = Result<Option<types::LogId>, StreamAppendError<types::TypeConfig>>;
 
 impl From<&AppendResult> for AppendResponse {
@@ -246,7 +246,7 @@ impl TryFrom<&TransferRequest> for TransferLeaderRequest<types::TypeConfig> {
     }
 }
 
-/// The answer of the replica that leadership should move to.
+/// The target replica's response to a leadership transfer.
 pub type TransferResult = Result<(), TransferLeaderError<types::TypeConfig>>;
 
 impl From<&TransferResult> for TransferResponse {

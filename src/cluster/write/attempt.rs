@@ -1,4 +1,4 @@
-//! The outcome of one attempt to write, and its form between replicas.
+//! The outcome of a write attempt, and its wire form.
 
 use crate::{Unavailable, wire};
 use quorumscale_state::{Outcome, ReplicaId};
@@ -9,14 +9,13 @@ pub enum WriteAttempt {
         index: u64,
         outcome: Outcome,
     },
-    /// Nothing was written, because another replica leads, or none.
+    /// Nothing was written, because this replica is not the leader.
     NotLeader(Option<ReplicaId>),
-    /// Nothing was written, because the leader refuses writes for this reason.
+    /// Nothing was written, because the leader is rejecting writes for this reason.
     Refused(String),
-    /// The command may have been written, or may still be. Only a retry with the same request id is
-    /// safe.
+    /// The command may have been written, or may still be. Only a retry with the same request ID is safe.
     InDoubt,
-    /// Nothing was written, because some member's release does not know the command.
+    /// Nothing was written, because a member's release doesn't support the command.
     Unknown(wire::Mixed),
 }
 

@@ -5,7 +5,7 @@ use crate::raft::node::RaftNode;
 use quorumscale_state::{Command, Proposal, ReplicaId, STRICT_ACCESS_FORMAT};
 use std::sync::Arc;
 
-/// The command format that every release knows.
+/// The command format that every release supports.
 const FIRST_FORMAT: u32 = 1;
 
 /// Checks commands against the members' releases.
@@ -18,13 +18,12 @@ impl ReleaseGate {
         Self { node: node.clone() }
     }
 
-    /// Checks that every member can apply a command, including members that are down now. A replica
-    /// stops when it reaches a log entry that it cannot apply.
+    /// Checks that every member can apply a command, including members that are down. A replica stops when it reaches a
+    /// log entry that it can't apply.
     ///
-    /// Each replica writes the newest format that it knows into its record when it starts. If it is
-    /// later started with an older release, it stops at the first entry that it does not know, and
-    /// reports why. A member without a record has never run in this cluster, and does not block the
-    /// command.
+    /// At startup, each replica writes the newest format it supports to its record. If it is later downgraded, it stops
+    /// at the first unknown entry and reports why. A member without a record has never run in this cluster and doesn't
+    /// block the command.
     pub fn check_known(&self, command: &Command) -> Result<(), Unavailable> {
         match self.too_old_for(command.format()) {
             Some(replica) => {
@@ -50,8 +49,8 @@ impl ReleaseGate {
         }
     }
 
-    /// Returns true if every other member has reported that it knows this format. A member that has not reported yet
-    /// counts if the log already has such a command.
+    /// Returns true if every other member has reported support for this format. A member that hasn't reported yet
+    /// counts if the log already contains such a command.
     pub fn supports(&self, format: u32) -> bool {
         let view = self.node.feed().view();
         if view.command_format() >= format {
@@ -62,18 +61,18 @@ impl ReleaseGate {
         self.node.members().keys().all(knows)
     }
 
-    /// Returns a member that does not know this format, if there is one.
+    /// Returns a member that doesn't support this format, if any.
     fn too_old_for(&self, needed: u32) -> Option<Arc<quorumscale_state::Replica>> {
         if needed <= FIRST_FORMAT {
             return None;
         }
         let view = self.node.feed().view();
-        // The membership is looked at last: this runs several times for each write, and as a rule no replica is old.
+        // Check the membership last: this runs several times per write, and usually no replica is outdated.
         let mut old = view.replicas().filter(|replica| replica.command_format < needed && replica.id != self.node.id());
         old.find(|replica| self.node.members().contains_key(&replica.id)).cloned()
     }
 
-    /// Checks that a replica that is to be added can apply the whole log.
+    /// Checks that a prospective member can apply the whole log.
     pub fn check_release(&self, id: ReplicaId, version: &str, command_format: u32) -> Result<(), ReleaseTooOld> {
         let needed = self.node.feed().view().command_format();
         if command_format.max(FIRST_FORMAT) >= needed {
@@ -83,7 +82,7 @@ impl ReleaseGate {
     }
 }
 
-/// A replica that is to be added cannot apply the whole log.
+/// A prospective member can't apply the whole log.
 #[derive(Debug, thiserror::Error)]
 #[error("replica {id} runs {version}, which does not know all that this cluster has written: upgrade it first")]
 pub struct ReleaseTooOld {

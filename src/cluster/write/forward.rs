@@ -13,12 +13,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tonic::{Code, Status};
 
-/// Extra time for an answer to cross the network.
+/// Extra time for a response to cross the network.
 const NETWORK_MARGIN: Duration = Duration::from_millis(500);
 
-/// Limits for messages to the leader. With only one in flight, a command that comes second would
-/// wait for two round trips. Messages wait for further commands for a shorter time than the
-/// leader's batches do, because the commands wait there, too.
+/// Batch limits for messages to the leader. With only one in flight, a second command would wait two round trips. The
+/// batching delay is shorter than the leader's, because the commands wait there as well.
 const MESSAGES: BatchLimits = BatchLimits {
     in_flight: 2,
     items: 256,
@@ -42,7 +41,7 @@ impl Forwarder {
         Self { node: node.clone(), current: Mutex::default() }
     }
 
-    /// Forwards a proposal to the leader once. Commands that come at the same time share a message.
+    /// Forwards a proposal to the leader once. Concurrent commands share a message.
     pub async fn forward(
         &self,
         leader: ReplicaId,
@@ -65,8 +64,8 @@ impl Forwarder {
         let call = tokio::time::timeout(left.min(ATTEMPT_TIMEOUT) + NETWORK_MARGIN, call);
         let answer = tokio::select! {
             answer = call => answer,
-            // The replaced leader may be frozen, and will probably not answer. The new leader
-            // recognises the proposal by its request id, and knows whether it was written.
+            // The old leader may be frozen and is unlikely to respond. The new leader recognizes the proposal by its
+            // request ID and can determine whether it was written.
             () = self.node.replaced(leader) => return WriteAttempt::InDoubt,
         };
         answer.ok().flatten().unwrap_or(WriteAttempt::InDoubt)
@@ -126,7 +125,7 @@ fn read(leader: ReplicaId, response: wire::ForwardResponse) -> WriteAttempt {
     })
 }
 
-/// Returns whether the leader refused a call before it changed anything.
+/// Returns true if the leader rejected a call before it had any effect.
 fn was_rejected(status: &Status) -> bool {
     matches!(status.code(), Code::FailedPrecondition | Code::InvalidArgument | Code::PermissionDenied)
 }

@@ -1,4 +1,4 @@
-//! Writes commands through the log, on whichever replica leads, and applies each at most once.
+//! Writes commands to the log through the current leader, and applies each at most once.
 
 pub mod attempt;
 pub mod compat;
@@ -34,15 +34,14 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::Instrument;
 
-/// How many writes one replica has in progress at a time; further ones wait. This limits how many
-/// outcomes the state has to remember for this replica.
+/// The maximum number of writes in flight per replica; further ones wait. This bounds the outcomes that the state must
+/// remember for each replica.
 pub const IN_FLIGHT: usize = 4096;
-/// How long a write is tried before the caller gets an error that its outcome is unknown.
+/// How long a write is retried before it fails with an unknown outcome.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The timeout of one attempt. After that, the leader may be down, and the write is tried again.
+/// The timeout of one attempt. After it, the leader is presumed down and the write is retried.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a write is retried while the leader refuses writes: in this time, leadership may move
-/// to another replica.
+/// How long a write is retried while the leader rejects writes, which gives leadership time to move.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest time that a forwarded command may wait at the leader.
 const FORWARDED_TIMEOUT: Duration = Duration::from_secs(30);
@@ -50,10 +49,9 @@ const FORWARDED_TIMEOUT: Duration = Duration::from_secs(30);
 /// stop replication permanently.
 pub const PROPOSAL_LIMIT: usize = 32 << 20;
 
-/// Limits for the batches of writes that a leader appends to its log. One batch is in flight at a
-/// time, and the next has everything that arrives in the meantime. So the busier the leader is, the
-/// more writes share one disk sync. When many batches follow each other, the next one waits for
-/// more writes, because a batch costs all replicas together as much as two registrations. Between
+/// Limits for the batches that a leader appends to its log. One batch is in flight at a time, and the next collects
+/// everything that arrives in the meantime, so a busier leader shares each disk sync among more writes. Under sustained
+/// load, the next batch waits for more writes, because a batch costs the cluster as much as two registrations. Between
 /// regions, batches are pipelined.
 const BATCHES: BatchLimits = BatchLimits {
     in_flight: 1,
@@ -65,7 +63,7 @@ const BATCHES: BatchLimits = BatchLimits {
 /// Batches the commands that a leader appends to its log.
 type ProposalBatcher = Batcher<LoggedProposal, Result<WriteResult<TypeConfig>, ReplicaStopped>>;
 
-/// The write path: proposes commands on this replica if it leads, and forwards them otherwise.
+/// The write path, which proposes commands locally on the leader and forwards them otherwise.
 pub struct Writer {
     node: Arc<RaftNode>,
     quorum: Arc<Quorum>,
@@ -102,7 +100,7 @@ impl Writer {
         }
     }
 
-    /// Applies a command. The write continues if the caller is cancelled.
+    /// Applies a command. The write continues if the caller is canceled.
     pub async fn write(self: &Arc<Self>, asked: RequestContext, command: Command) -> Result<Done, WriteError> {
         // A spawned task does not inherit the ID.
         let (this, trace) = (self.clone(), TraceId::current());
@@ -167,8 +165,8 @@ impl Writer {
             if left.is_zero() {
                 return Err(if in_doubt { timed_out() } else { Unavailable::NoQuorum }.into());
             }
-            // Without a quorum, the proposal is not sent to the last leader: it might never answer,
-            // and the outcome would be unknown for a write that can be refused now.
+            // Without a quorum, don't send the proposal to the last leader. It might never respond, leaving the outcome
+            // unknown for a write that can be rejected cleanly now.
             let known = self.node.leader();
             let leader = hint.take().or(known).filter(|_| !self.quorum.is_lost());
             let attempt = match leader {
@@ -202,7 +200,7 @@ impl Writer {
         }
     }
 
-    /// Makes one attempt, if this replica leads. `time_limit` is the rest of the request's time.
+    /// Makes one attempt, if this replica is the leader. `time_limit` is the request's remaining time.
     pub async fn propose_here(
         &self,
         mut proposal: Proposal,
@@ -247,7 +245,7 @@ impl Writer {
         }
     }
 
-    /// Returns a refusal, if this replica leads. Only the leader may refuse a write.
+    /// Rejects a write if this replica is the leader. Only the leader may do so.
     fn refused_here(&self, reason: String) -> WriteAttempt {
         match self.node.leader() {
             Some(leader) if leader == self.node.id() => WriteAttempt::Refused(reason),
@@ -283,9 +281,8 @@ impl Writer {
         self.propose_here(proposal, time_limit).await.unwrap_or(WriteAttempt::InDoubt)
     }
 
-    /// Returns the time for a new proposal: this machine's time, limited to near the other
-    /// replicas' clocks, but never earlier than a time that this replica or an earlier leader has
-    /// already used.
+    /// Returns the timestamp for a new proposal: the local time, clamped to stay near the other replicas' clocks, and
+    /// never earlier than one that this replica or a previous leader has used.
     pub fn stamp(&self) -> Time {
         let now = self.clocks.now().max(self.node.feed().view().clock());
         let before = self.last_stamp.fetch_max(now.0, Ordering::Relaxed);
@@ -302,8 +299,7 @@ async fn write_raft(raft: Raft, batch: Vec<LoggedProposal>) -> Vec<Result<WriteR
             Err(_) => (0..count).map(|_| Err(ReplicaStopped)).collect(),
         }
     };
-    // After this timeout, no caller waits for these answers, and the next batch must not wait for
-    // them.
+    // After this timeout, no caller is waiting for the results, and they must not hold up the next batch.
     tokio::time::timeout(ATTEMPT_TIMEOUT, answers).await.unwrap_or_default()
 }
 

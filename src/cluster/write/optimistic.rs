@@ -4,17 +4,15 @@ use crate::{Cluster, RequestContext, Unavailable, WriteError};
 use quorumscale_state::{Command, Done, Refused, State};
 use std::sync::Arc;
 
-/// How often a write is decided. If the policy changed during each of these attempts, it probably
-/// keeps changing.
+/// The maximum number of attempts. A policy that changed during all of them is likely to keep changing.
 const MAX_ATTEMPTS: usize = 5;
 
 impl Cluster {
-    /// Writes the command that `decide` returns for a state that has every write acknowledged
-    /// before the call.
+    /// Calls `decide` with a linearizable view and writes the command that it returns.
     ///
-    /// A command that depends on the policy names the policy's version, and is refused as stale if
-    /// another version is in force when it is applied. `decide` is then called again with the new
-    /// state. The outer error is that of `decide`, or says that there was no state to read.
+    /// A command that depends on the policy includes the policy's version, and is rejected as stale if another version
+    /// is active when it is applied. `decide` is then called again with the new state. The outer error comes from
+    /// `decide` or from a failed read.
     pub async fn write_optimistic<E: From<Unavailable>>(
         &self,
         asked: &RequestContext,
@@ -53,8 +51,8 @@ mod tests {
         Command::SetPolicy { text: text.into(), author: String::new(), expected_version }
     }
 
-    /// Writes a policy that has to replace the version that was read, while other writes replace
-    /// that version `others` times. Returns the outcome, and how often the write was decided.
+    /// Writes a policy conditional on the version that was read, while concurrent writes replace that version `others`
+    /// times. Returns the outcome and the number of attempts.
     async fn write_among(others: usize) -> (Result<Done, WriteError>, usize) {
         let (cluster, mut decided) = (cluster(), 0);
         let decide = |view: &Arc<State>| -> Result<Command, Unavailable> {

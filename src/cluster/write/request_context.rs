@@ -2,14 +2,13 @@
 
 use quorumscale_state::Origin;
 
-/// The origin of a write, and the key by which a repetition is recognised.
+/// A write's origin and idempotency key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RequestContext {
-    /// The `Idempotency-Key` of a request from outside. A repetition within a day changes nothing,
-    /// and returns the outcome of the first request.
+    /// The `Idempotency-Key` of an external request. A retry within a day changes nothing and returns the original
+    /// outcome.
     pub idempotency_key: Option<String>,
-    /// On whose behalf the write is made, for the audit record. With `None`, the cluster itself
-    /// makes the write, and it is not recorded.
+    /// The actor to record in the audit log. `None` marks an internal write, which is not audited.
     pub origin: Option<Origin>,
 }
 

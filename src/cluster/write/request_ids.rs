@@ -4,7 +4,7 @@ use quorumscale_state::RequestId;
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
-/// Assigns ids to the requests of this process, and tracks which of them are in progress.
+/// Assigns IDs to this process's requests, and tracks those in progress.
 pub struct RequestIds {
     incarnation: u64,
     open: Mutex<OpenRequests>,
@@ -15,7 +15,7 @@ struct OpenRequests {
     sequences: BTreeSet<u64>,
 }
 
-/// A request in progress. It is dropped when its caller has the answer.
+/// A request in progress. It is dropped once its caller has the result.
 pub struct RequestGuard<'a> {
     pub id: RequestId,
     requests: &'a RequestIds,
@@ -26,8 +26,7 @@ impl RequestIds {
         Self { incarnation, open: Mutex::new(OpenRequests { last: 0, sequences: BTreeSet::new() }) }
     }
 
-    /// Assigns an id to a new request. All requests before the oldest one in progress count as
-    /// acknowledged.
+    /// Assigns an ID to a new request. All requests before the oldest one in progress count as acknowledged.
     pub fn begin(&self) -> RequestGuard<'_> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         open.last += 1;

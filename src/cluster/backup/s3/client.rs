@@ -23,7 +23,7 @@ use tokio_util::io::ReaderStream;
 const LIMITS: RequestLimits = RequestLimits { time: Duration::from_secs(20), body: 4 << 20 };
 /// The slowest transfer that is allowed to finish, in bytes per second.
 const MIN_RATE: u64 = 32 << 10;
-/// The size limit of S3 for an object that is uploaded in one request.
+/// S3's size limit for a single-request upload.
 const MAX_OBJECT: u64 = 5 << 30;
 /// The number of pages after which a listing fails, each with up to `PAGE` keys.
 const MAX_PAGES: usize = 100;

@@ -545,7 +545,7 @@ fn after(command: &Command) -> Option<Command> {
 pub struct Sample {
     pub name: &'static str,
     pub bytes: Vec<u8>,
-    /// Decodes bytes, and encodes what this release understands of them again.
+    /// Decodes the bytes and re-encodes the fields that this release understands.
     pub read: fn(&[u8]) -> Result<Vec<u8>, prost::DecodeError>,
 }
 
