@@ -37,19 +37,19 @@ pub enum Ask {
 pub enum Answer {
     Done(Done),
     Refused(Refused),
-    /// The replica reported that nothing was written.
+    /// The replica confirmed that nothing was written.
     Never,
     /// It is unknown whether the request had an effect.
     Unknown,
     Read(Arc<State>),
-    /// The stream ended. The value says whether it had been opened.
+    /// The stream ended. The value is true if it had opened successfully.
     Streamed(bool),
 }
 
-/// The answers that the clients have not received yet.
+/// The responses that have not been delivered to the clients yet.
 pub type Answers = Arc<Mutex<Vec<(ClientId, u64, Answer)>>>;
 
-/// Sends a request to a replica, and stores the answer with the client's number for the request.
+/// Sends a request to a replica, and stores the response under the client's request number.
 pub async fn ask(edges: Edges, ask: Ask, client: ClientId, request: u64, answers: Answers) {
     let answer = match ask {
         Ask::Write { key, command } => {
@@ -57,7 +57,7 @@ pub async fn ask(edges: Edges, ask: Ask, client: ClientId, request: u64, answers
                 Ok(done) => Answer::Done(done),
                 Err(WriteError::Refused(refused)) => Answer::Refused(refused),
                 Err(WriteError::Unavailable(Unavailable::Timeout(_) | Unavailable::Stopping)) => Answer::Unknown,
-                // All other errors say that nothing was written.
+                // All other errors guarantee that nothing was written.
                 Err(WriteError::Unavailable(_)) => Answer::Never,
             }
         }
@@ -79,21 +79,21 @@ async fn stream(edges: &Edges, node: NodeId, node_key: NodeKey, hold: Duration) 
     Answer::Streamed(true)
 }
 
-/// A registered machine of the tailnet.
+/// A registered node.
 #[derive(Clone, Copy, Debug)]
 pub struct Device {
     pub node: NodeId,
     pub node_key: NodeKey,
 }
 
-/// What the clients have learned from earlier answers.
+/// The data that the clients have collected from earlier responses.
 #[derive(Default)]
 pub struct Knowledge {
     count: u64,
     users: Vec<UserId>,
     /// Auth keys that may still be valid, with their hashes.
     keys: Vec<(String, SecretHash)>,
-    /// The machine of each client.
+    /// Each client's node.
     pub devices: BTreeMap<ClientId, Device>,
     policy: u64,
 }
@@ -144,7 +144,7 @@ impl Knowledge {
         }
     }
 
-    /// Stores what an answer contains.
+    /// Records the data in a response.
     pub fn learn(&mut self, client: ClientId, ask: &Ask, answer: &Answer) {
         match (ask, answer) {
             (_, Answer::Done(Done::User(user))) => self.users.push(user.id),
@@ -180,13 +180,13 @@ fn registration(n: u64) -> Registration {
     }
 }
 
-/// A client.
+/// A simulated client.
 #[derive(Default)]
 pub struct Client {
     pub busy: Option<Busy>,
     /// When the client makes its next request.
     pub next: u64,
-    /// A request that the client will repeat, possibly at another replica.
+    /// A request that the client will retry, possibly on another replica.
     pub again: Option<Ask>,
 }
 

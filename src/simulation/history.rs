@@ -1,21 +1,20 @@
-//! Checks the clients' requests and answers for linearizability.
+//! Checks the clients' requests and responses for linearizability.
 //!
-//! The committed log gives the order of the writes. Every write that was answered must be in the
-//! log with the same outcome, at a position that is possible in real time. Every read must show the
-//! state at one position of the log. If all of this is true, the history is linearizable. Writes
-//! that timed out may or may not be in the log.
+//! The committed log defines the order of writes. Every completed write must be in the log with the same outcome, at a
+//! position consistent with real time. Every read must return the state at some position in the log. If all of this
+//! holds, the history is linearizable. Writes that timed out may or may not be in the log.
 
 use super::clients::{Answer, Ask, ClientId};
 use super::reference::{Logged, Reference, Violation};
 use quorumscale_state::{Command, Done, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A request and its answer.
+/// A request and its response.
 pub struct Operation {
     pub client: ClientId,
     pub ask: Ask,
     pub begun: u64,
-    /// When the request was answered, or `None` if its outcome is unknown.
+    /// When the request completed, or `None` if its outcome is unknown.
     pub ended: Option<u64>,
     pub answer: Answer,
 }
@@ -108,7 +107,7 @@ fn name(command: &Command) -> Option<String> {
     })
 }
 
-/// Checks that commands are not in the log if every attempt was answered as not written.
+/// Checks that a command is absent from the log if every attempt was reported as not written.
 fn check_never(history: &[Operation], by_name: &BTreeMap<String, Vec<(u64, Outcome)>>) -> Result<(), Violation> {
     let mut never: BTreeMap<String, bool> = BTreeMap::new();
     for op in history {
@@ -126,8 +125,7 @@ fn check_never(history: &[Operation], by_name: &BTreeMap<String, Vec<(u64, Outco
     Ok(())
 }
 
-/// Checks that no command is applied twice, that ids and names are unique, and that a single-use
-/// key is used only once.
+/// Checks that no command is applied twice, that IDs and names are unique, and that a single-use key is used only once.
 fn check_once(reference: &Reference) -> Result<(), Violation> {
     let mut done: BTreeMap<String, &Done> = BTreeMap::new();
     let mut reusable: BTreeMap<&str, bool> = BTreeMap::new();

@@ -1,10 +1,8 @@
-//! Replaces the functions of the operating system that simulated replicas use for the time, random
-//! bytes and waiting.
+//! Intercepts the operating system's clock, randomness and wait functions for simulated replicas.
 //!
-//! All code in a replica, including its dependencies, calls libc for these. This test binary
-//! defines the three functions itself. On the thread of the simulation they return simulated
-//! values, and on all other threads they call libc. So the product's code does not need to know
-//! about a simulated clock, and no dependency can bypass it.
+//! All code in a replica, including its dependencies, calls libc for these. This test binary defines the three
+//! functions itself. They return simulated values on the simulation's thread and call libc on all others. Production
+//! code therefore needs no clock abstraction, and no dependency can bypass the simulation.
 #![allow(unsafe_code)]
 
 use std::cell::{Cell, RefCell};
@@ -14,12 +12,11 @@ use std::task::{Poll, Waker};
 
 thread_local! {
     static SIMULATED: Cell<bool> = const { Cell::new(false) };
-    /// The clocks of the machine that runs now, in nanoseconds.
+    /// The clocks of the currently running machine, in nanoseconds.
     static MONOTONIC: Cell<u64> = const { Cell::new(0) };
     static REALTIME: Cell<u64> = const { Cell::new(0) };
     static RANDOM: Cell<u64> = const { Cell::new(0) };
-    /// For how many milliseconds the idle runtime wants to wait. A negative value means that it
-    /// waits for nothing.
+    /// The idle runtime's timeout in milliseconds. A negative value means no timeout.
     static IDLE: Cell<Option<c_int>> = const { Cell::new(None) };
     static WAITS_FOR_IDLE: RefCell<Option<Waker>> = const { RefCell::new(None) };
     static STOPPED: RefCell<Option<String>> = const { RefCell::new(None) };
@@ -43,8 +40,7 @@ pub fn set_clocks(monotonic: u64, realtime: u64) {
     REALTIME.set(realtime);
 }
 
-/// Returns when the runtime that polls this future is idle, with the number of milliseconds until
-/// its next timer. Returns `None` if there is no timer.
+/// Waits until the current runtime is idle. Returns the milliseconds until its next timer, or `None` if it has none.
 pub async fn idle() -> Option<u32> {
     IDLE.set(None);
     let wait = std::future::poll_fn(|context| match IDLE.get() {
@@ -57,20 +53,20 @@ pub async fn idle() -> Option<u32> {
     u32::try_from(wait.await).ok()
 }
 
-/// Simulates the end of a process: stores the reason, and stops the replica that runs.
+/// Simulates a process exit: records the reason and stops the running replica.
 fn stop_replica(why: &str) -> ! {
     note_stop(why);
     panic!("the replica stops: {why}");
 }
 
-/// Stores the first reason why a replica stopped by itself.
+/// Records the first reason why a replica exited unprompted.
 pub fn note_stop(why: &str) {
     STOPPED.with_borrow_mut(|stopped| {
         stopped.get_or_insert_with(|| why.to_owned());
     });
 }
 
-/// Returns why a replica has stopped by itself, if one has.
+/// Returns why a replica exited unprompted, if one has.
 pub fn stopped() -> Option<String> {
     STOPPED.with_borrow(Clone::clone)
 }
@@ -159,7 +155,7 @@ unsafe extern "C" fn epoll_wait(epoll: c_int, events: *mut c_void, capacity: c_i
         // SAFETY: the caller's own arguments.
         return unsafe { real(epoll, events, capacity, timeout) };
     }
-    // A runtime that only looks whether there is something has work to do.
+    // A zero timeout means that the runtime is only polling and still has work to do.
     if timeout != 0 {
         IDLE.set(Some(timeout));
         if let Some(waker) = WAITS_FOR_IDLE.take() {

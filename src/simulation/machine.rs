@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 /// The uptime of every machine at the beginning of the simulation, in nanoseconds.
 const UPTIME: u64 = 1_000_000_000 * MS;
-/// The date at the beginning of the simulation, in nanoseconds since 1970.
+/// The date at the start of the simulation, in nanoseconds since the Unix epoch.
 const DAY: u64 = 1_790_000_000_000 * MS;
 /// How long a node whose stream ended still counts as online.
 pub const OFFLINE_GRACE: Duration = Duration::from_secs(5);
@@ -31,14 +31,14 @@ pub struct Machine {
     pub id: MachineId,
     pub disk: SimDisk,
     pub credentials: Credentials,
-    /// The error of the machine's clock in nanoseconds.
+    /// The clock's offset in nanoseconds.
     pub skew: i64,
-    /// By how many parts per million the machine's clock is too fast.
+    /// How fast the clock runs ahead, in parts per million.
     pub drift: i64,
     pub process: Option<Process>,
     /// Whether the process is stopped by a signal.
     pub frozen: bool,
-    /// How many processes this machine has had.
+    /// The number of processes started on this machine.
     pub starts: u64,
 }
 
@@ -48,7 +48,7 @@ pub struct Process {
     slot: Slot,
     /// The time of the process's next timer.
     pub wake_at: u64,
-    /// Whether the process has received something to do.
+    /// Whether the process has pending work.
     pub dirty: bool,
     /// The applied index at the last check.
     pub applied: Option<u64>,
@@ -56,7 +56,7 @@ pub struct Process {
 
 type Slot = Arc<Mutex<Up>>;
 
-/// The parts of a process that are available. They are added while the process starts.
+/// The components of a process, which become available as it starts.
 #[derive(Clone, Default)]
 pub struct Up {
     pub replica: Option<SimulatedReplica>,
@@ -122,7 +122,7 @@ impl Machine {
         self.process.as_ref().map(Process::up).unwrap_or_default()
     }
 
-    /// Ends the process at once.
+    /// Kills the process immediately.
     pub fn end(&mut self) {
         self.frozen = false;
         drop(self.process.take());
@@ -157,7 +157,7 @@ impl Edges {
     }
 }
 
-/// Does the same as `server::run`, without sockets.
+/// The equivalent of `server::run`, without sockets.
 async fn boot(disk: SimDisk, net: Net, credentials: Credentials, options: Options, up: Slot) -> Result<(), StartError> {
     let dialer = Box::new(Dialer { net: net.clone(), from: options.id.0 });
     let replica = SimulatedReplica::build(options, credentials, disk, dialer).await?;

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// A fault, or the end of one.
 #[derive(Clone, Debug)]
 pub enum Fault {
-    /// SIGKILL: the kernel still writes what the process has written.
+    /// SIGKILL. The kernel still flushes the process's writes.
     Kill(MachineId),
     /// A power failure: a random part of the unsynced writes is lost.
     LosePower(Vec<MachineId>),
@@ -25,7 +25,7 @@ pub enum Fault {
     Weather(Weather),
     SlowDisk(MachineId),
     QuickDisk(MachineId),
-    /// The error of the machine's clock in nanoseconds, from now on.
+    /// Sets the machine's clock offset, in nanoseconds.
     Skew(MachineId, i64),
     Transfer,
     Snapshot(MachineId),
@@ -59,7 +59,7 @@ impl Nemesis {
         }
     }
 
-    /// Chooses a fault for one of these machines, and what ends it after some time.
+    /// Chooses a fault for one of these machines, and when and how it ends.
     pub fn choose(&mut self, machines: &[MachineId]) -> (Fault, Option<(u64, Fault)>) {
         let one = machines[self.rng.random_range(0..machines.len())];
         let after = self.for_a_while();
@@ -137,7 +137,7 @@ impl Nemesis {
         self.rng.random_range(0..=unsynced)
     }
 
-    /// Chooses how long a machine is down before it starts again by itself.
+    /// Chooses how long a machine stays down before it restarts.
     pub fn down(&mut self) -> u64 {
         self.for_a_while()
     }

@@ -1,5 +1,4 @@
-//! The network between simulated replicas: messages of a call arrive after some time, are delayed,
-//! or are lost.
+//! The network between simulated replicas, which delivers, delays or drops messages.
 //!
 //! The messages in one direction of a call arrive in order, as with HTTP/2 over TCP. Different
 //! calls can overtake each other. If a message is delayed for too long, its call breaks, as with a
@@ -23,7 +22,7 @@ pub const MS: u64 = 1_000_000;
 const KEEP_ALIVE: u64 = 5_000 * MS;
 /// The timeout for a new connection.
 const CONNECT: u64 = 2_000 * MS;
-/// How often the delivery of a delayed message is tried again.
+/// The interval between attempts to deliver a delayed message.
 const AGAIN: u64 = 50 * MS;
 
 /// A direction of a call.
@@ -39,7 +38,7 @@ pub enum What {
     Response(Box<http::response::Parts>),
     Frame(Frame<Bytes>),
     End,
-    /// One end cancelled the call.
+    /// One end canceled the call.
     Reset,
 }
 
@@ -51,14 +50,14 @@ pub enum Presence {
     Frozen,
     /// The port refuses connections.
     NoProcess,
-    /// Nothing answers.
+    /// The machine doesn't respond at all.
     Off,
 }
 
 /// The quality of the network.
 #[derive(Clone, Copy, Debug)]
 pub struct Weather {
-    /// The shortest and the longest time that a message takes, in nanoseconds.
+    /// The minimum and maximum message latency, in nanoseconds.
     pub latency: (u64, u64),
     /// One in this many messages is lost, and breaks its call.
     pub lost_of: Option<u32>,
@@ -128,13 +127,13 @@ struct Call {
 struct Traffic {
     waiting: VecDeque<(u64, What)>,
     held_up_since: Option<u64>,
-    /// Whether no further message gets through.
+    /// True if all further messages are dropped.
     dead: bool,
 }
 
 /// A task that the network leaves to the `world`.
 pub enum Task {
-    /// A call has reached a machine that runs.
+    /// A call has reached a running machine.
     Accept {
         call: CallId,
         from: MachineId,
@@ -202,7 +201,7 @@ impl Net {
         self.lock().send(call, lane, what);
     }
 
-    /// Cancels a call, because the caller does not wait for an answer any more.
+    /// Cancels a call whose caller has stopped waiting.
     pub fn hang_up(&self, id: CallId) {
         let mut state = self.lock();
         let Some(call) = state.calls.get_mut(&id) else { return };

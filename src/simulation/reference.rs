@@ -104,7 +104,7 @@ impl Reference {
         format!("{kinds:?}")
     }
 
-    /// Checks and adds the entries that a machine has applied from one index to another.
+    /// Checks and records the entries that a machine has applied between two indexes.
     fn take(&mut self, machine: MachineId, from: u64, to: u64) -> Result<(), Violation> {
         let mirror = self.mirrors.entry(machine).or_default();
         let later = mirror.split_off(&(to + 1));

@@ -18,7 +18,7 @@ const FRESH: u64 = 2;
 const TIMEOUT: Duration = Duration::from_secs(600);
 /// The seeds that have found an error before, each with a comment that describes it.
 const SEEDS: &str = include_str!("seeds.txt");
-/// How many runs may be necessary to detect a deliberate fault.
+/// The maximum number of runs allowed for detecting a deliberate fault.
 const TO_FIND: u64 = 40;
 
 /// Runs one simulation. The tests below start this in separate processes.
@@ -47,7 +47,7 @@ fn one_seed() {
         println!("broken: {panic}");
         std::process::exit(2);
     }));
-    // Uses a new thread, so that its random numbers start with the simulation.
+    // Use a new thread, so that its thread-local random state is seeded by the simulation.
     match std::thread::spawn(move || world::run(plan)).join() {
         Ok(Ok(report)) => {
             println!("trace {} of {} events", report.trace.0, report.trace.1);

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// Registers a node of user 1, who is alice.
+/// Registers a node owned by alice (user 1).
 async fn register(cluster: &Cluster, number: u8, ephemeral: bool) -> NodeId {
     let prefix = format!("{number:012x}");
     let hash = SecretHash::of(&prefix);
@@ -102,7 +102,7 @@ async fn what_is_due_happens_once_and_on_time_though_leaders_change() {
     replicas.at(2).write(Command::SetNodeExpiry { id: expiring, expiry }).await.unwrap();
     replicas.at(1).linearizable().await.unwrap();
     let seen = count(replicas.at(1));
-    // Transfers leadership about every second, also around the times at which something is due.
+    // Transfer leadership about once a second, including around the times when work is due.
     while Time::now() < begun + Duration::from_secs(12) {
         let leader = replicas.leader_of(&[1, 2, 3]).await;
         let _ = replicas.at(leader).transfer_leader(None).await;

@@ -58,7 +58,7 @@ impl Connection for Line {
     }
 }
 
-/// Returns the status for a call that ended without an answer.
+/// Returns the status for a call that ended without a response.
 pub fn broken() -> tonic::Status {
     tonic::Status::unknown("the connection broke")
 }
@@ -144,7 +144,7 @@ impl hyper::body::Body for Arriving {
     }
 }
 
-/// The port on which a replica receives calls of its peers.
+/// The port on which a replica receives calls from its peers.
 #[derive(Clone)]
 pub struct Port {
     pub replica: SimulatedReplica,

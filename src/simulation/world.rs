@@ -1,4 +1,4 @@
-//! Runs a cluster with its clients and faults. Everything follows from one seed.
+//! Runs a cluster with its clients and faults, deterministically from one seed.
 
 mod regions;
 
@@ -25,11 +25,11 @@ const FAULT_PHASE: u64 = 30_000 * MS;
 /// remain for 130 s.
 const RECOVERY: u64 = 200_000 * MS;
 const CLIENTS: usize = 6;
-/// The timeout for a request to be answered, five times the promised one.
+/// The request timeout, five times the guaranteed limit.
 const ANSWERED: u64 = 60_000 * MS;
 /// How many machines can join in one run.
 const JOINERS: u64 = 2;
-/// The limit for deliveries and turns at one point in time. More than this means an endless loop.
+/// The maximum number of deliveries and turns at one instant. Exceeding it indicates an infinite loop.
 const TURNS: usize = 200_000;
 
 /// The parameters of a run.
@@ -37,7 +37,7 @@ const TURNS: usize = 200_000;
 pub struct Plan {
     pub seed: u64,
     pub fault: DiskFault,
-    /// An empty directory for the files of snapshots.
+    /// An empty directory for snapshot files.
     pub dir: PathBuf,
     /// Whether every event is printed.
     pub print: bool,
@@ -52,7 +52,7 @@ pub struct Report {
     pub committed: u64,
 }
 
-/// The result of a run that broke a guarantee.
+/// The result of a run that violated a guarantee.
 #[derive(Debug)]
 pub struct Failure {
     pub why: Violation,
@@ -100,7 +100,7 @@ pub fn run(plan: Plan) -> Result<Report, Failure> {
 
 impl World {
     fn new(plan: Plan) -> Self {
-        // This has to be first, so that all random numbers on this thread follow from the seed.
+        // This must come first, so that all randomness on this thread derives from the seed.
         super::host::simulate(plan.seed);
         let secret = ClusterSecret::random();
         let mut rng = StdRng::seed_from_u64(plan.seed);
@@ -246,7 +246,7 @@ impl World {
         }
     }
 
-    /// Runs all machines that have something to do.
+    /// Runs all machines that have pending work.
     fn turns(&mut self) -> Result<bool, Violation> {
         let mut any = false;
         for (id, machine) in &mut self.machines {
@@ -402,7 +402,7 @@ impl World {
         });
     }
 
-    /// Ends the processes that have shut down, and plans their restart.
+    /// Cleans up the processes that have shut down, and schedules their restart.
     fn stop_processes(&mut self) {
         let stopped = std::mem::take(&mut *self.stopped.lock().unwrap_or_else(PoisonError::into_inner));
         for id in stopped {
@@ -487,7 +487,7 @@ impl World {
         self.clients[client].busy = Some(Busy { request, ask, machine: id, start, since: self.now });
     }
 
-    /// Gives the answers to the clients, and checks that no client waits for too long.
+    /// Delivers responses to the clients, and checks that none has waited too long.
     fn hear(&mut self) -> Result<(), Violation> {
         let answers = std::mem::take(&mut *self.answers.lock().unwrap_or_else(PoisonError::into_inner));
         for (client, request, answer) in answers {
@@ -539,8 +539,7 @@ impl World {
         }
     }
 
-    /// Returns whether all members have the same state and a quorum, and no sessions of ended
-    /// processes remain.
+    /// Returns true if all members have the same state and a quorum, and no sessions of exited processes remain.
     fn is_whole(&mut self) -> bool {
         let Some(members) = self.membership() else { return false };
         if self.clients.iter().any(|client| client.busy.is_some()) || !self.agenda.is_empty() {

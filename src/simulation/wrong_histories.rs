@@ -1,6 +1,5 @@
-//! Invented histories that a correct cluster could not produce. The check must find the error in
-//! each of them. A history consists of a log, and of the clients' requests and answers with their
-//! times.
+//! Handwritten histories that a correct cluster could not produce, each of which the checker must reject. A history
+//! consists of a log and the clients' timed requests and responses.
 
 use super::clients::{Answer, Ask};
 use super::history::{self, Count, Operation};
@@ -13,7 +12,7 @@ use quorumscale_state::{
 use quorumscale_tailcfg::{CapVer, Hostinfo, MachineKey, NodeKey};
 use std::sync::Arc;
 
-/// A log, with requests and answers.
+/// A log with its requests and responses.
 #[derive(Default)]
 struct Story {
     reference: Reference,
@@ -52,7 +51,7 @@ impl Story {
         self.reference.commands.last().map_or(1, |last| last.index + 1)
     }
 
-    /// Adds a write from `begun` to `ended`, with its answer.
+    /// Adds a write that runs from `begun` to `ended`, with its response.
     fn asked(&mut self, (begun, ended): (u64, u64), command: Command, answer: Answer) {
         let ask = Ask::Write { key: None, command };
         self.history.push(Operation { client: self.history.len(), ask, begun, ended: Some(ended), answer });
@@ -211,8 +210,7 @@ fn a_request_that_was_done_twice_is_found() {
     story.log_wrongly(11, user("alice"), made(2, "alice"));
     story.found_out("had two outcomes");
 
-    // The command is repeated with another request id, as by a client that retries at another
-    // replica.
+    // The command is repeated with a new request ID, as when a client retries on another replica.
     let mut story = Story::new();
     story.log_wrongly(11, user("alice"), made(1, "alice"));
     story.log_wrongly(12, user("alice"), made(2, "alice"));
