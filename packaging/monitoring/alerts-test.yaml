@@ -20,7 +20,7 @@ tests:
           - exp_labels: { severity: warning, job: quorumscale, instance: "b:9090" }
             exp_annotations:
               summary: "The replica at b:9090 does not answer."
-              action: "Its clients have moved. Look at its machine; to replace it, see \"A machine died\" in docs/guides/operations.md."
+              action: "Its clients have moved. Look at its machine; to replace it, see \"A replica is down\" in docs/guides/operations.md."
       - { eval_time: 2m15s, alertname: QuorumscaleNoFailureTolerated, exp_alerts: [] }
       - eval_time: 3m30s
         alertname: QuorumscaleNoFailureTolerated
@@ -102,7 +102,7 @@ tests:
           - exp_labels: { severity: critical, job: quorumscale, instance: "c:9090" }
             exp_annotations:
               summary: "The disk of c:9090 is full up to its reserve: the replica takes no writes."
-              action: "Make room on the disk of data_dir: \"The disk\" in docs/guides/operations.md."
+              action: "Make room on the disk of data_dir: \"Disk problems\" in docs/guides/operations.md."
 
   - name: a certificate ends
     interval: 1m

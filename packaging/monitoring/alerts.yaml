@@ -9,7 +9,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The replica at {{ $labels.instance }} does not answer."
-          action: "Its clients have moved. Look at its machine; to replace it, see \"A machine died\" in docs/guides/operations.md."
+          action: "Its clients have moved. Look at its machine; to replace it, see \"A replica is down\" in docs/guides/operations.md."
 
       - alert: QuorumscaleNoQuorum
         expr: quorumscale_cluster_quorum{job="quorumscale"} == 0
@@ -57,7 +57,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The disk of {{ $labels.instance }} is full up to its reserve: the replica takes no writes."
-          action: "Make room on the disk of data_dir: \"The disk\" in docs/guides/operations.md."
+          action: "Make room on the disk of data_dir: \"Disk problems\" in docs/guides/operations.md."
 
       - alert: QuorumscaleDiskSlow
         expr: quorumscale_disk_slow{job="quorumscale"} == 1
@@ -65,7 +65,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} needs long for a sync."
-          action: "\"The disk\" in docs/guides/operations.md."
+          action: "\"Disk problems\" in docs/guides/operations.md."
 
       - alert: QuorumscaleClockOff
         expr: abs(quorumscale_clock_off_seconds{job="quorumscale"}) > 5

@@ -193,3 +193,15 @@ fn referenced_commands_exist() {
     }
     assert!(dead.is_empty(), "{dead:#?}");
 }
+
+#[test]
+fn alerts_cite_existing_sections() {
+    let (_, alerts) = read("packaging/monitoring/alerts.yaml".into());
+    let sections = anchors(&read("docs/guides/operations.md".into()).1);
+    let citations: Vec<_> = alerts.match_indices(r#"\" in docs/guides/operations.md"#).collect();
+    assert!(!citations.is_empty(), "the alerts cite no sections");
+    for (end, _) in citations {
+        let title = alerts[..end].rsplit('"').next().unwrap();
+        assert!(sections.contains(&anchor(title)), "operations.md has no section {title:?}");
+    }
+}
