@@ -142,7 +142,11 @@ fn every_kind_of_command_has_a_golden_file() {
     let version = root().join(env!("CARGO_PKG_VERSION"));
     for name in file_names(&samples::log()) {
         let path = version.join("commands").join(format!("{name}.json"));
-        assert!(path.exists(), "{} is missing: run QUORUMSCALE_GOLDEN=write cargo test --lib golden", path.display());
+        assert!(
+            path.exists(),
+            "{} is missing: run QUORUMSCALE_GOLDEN=write cargo test -p quorumscale-cluster golden",
+            path.display()
+        );
     }
     assert!(samples::log().iter().all(|proposal| proposal.command.format() <= quorumscale_state::COMMAND_FORMAT));
 }
@@ -258,7 +262,7 @@ fn the_messages_of_an_earlier_release_mean_the_same_to_this_one() {
     }
     let all: BTreeSet<_> = samples::messages().into_iter().map(|sample| sample.name).collect();
     let files = fs::read_dir(root().join(env!("CARGO_PKG_VERSION")).join("messages")).unwrap();
-    assert_eq!(all.len(), files.count(), "run QUORUMSCALE_GOLDEN=write cargo test --lib golden");
+    assert_eq!(all.len(), files.count(), "run QUORUMSCALE_GOLDEN=write cargo test -p quorumscale-cluster golden");
 }
 
 fn machine(log: &[Proposal], dir: &Path) -> (Store, StateMachine, Arc<crate::feed::Feed>) {

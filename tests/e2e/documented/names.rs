@@ -197,11 +197,12 @@ fn referenced_commands_exist() {
 #[test]
 fn alerts_cite_existing_sections() {
     let (_, alerts) = read("packaging/monitoring/alerts.yaml".into());
-    let sections = anchors(&read("docs/guides/operations.md".into()).1);
-    let citations: Vec<_> = alerts.match_indices(r#"\" in docs/guides/operations.md"#).collect();
+    let citations: Vec<_> = alerts.match_indices(r#"\" in "#).collect();
     assert!(!citations.is_empty(), "the alerts cite no sections");
-    for (end, _) in citations {
+    for (end, separator) in citations {
         let title = alerts[..end].rsplit('"').next().unwrap();
-        assert!(sections.contains(&anchor(title)), "operations.md has no section {title:?}");
+        let (page, _) = alerts[end + separator.len()..].split_once(".md").unwrap();
+        let (page, text) = read(format!("{page}.md"));
+        assert!(anchors(&text).contains(&anchor(title)), "{page} has no section {title:?}");
     }
 }
