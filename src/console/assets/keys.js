@@ -127,7 +127,7 @@ export default async function keys(app) {
                 await draw();
               }),
           ]),
-          "Nobody is signed in.",
+          "No active sessions.",
         ),
       ),
     );

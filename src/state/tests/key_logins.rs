@@ -86,8 +86,8 @@ fn after(world: &World, had: (NodeId, &Owner), outcome: Outcome) -> After {
     }
 }
 
-/// As in Headscale, a machine can have one node per user, and a key never takes over another user's node. Regression
-/// test: a tagged key that bob created used to take over alice's node.
+/// As in Headscale, a machine can have one node per user, and a key never takes over another user's node.
+/// That includes a tagged key that another user created.
 #[test]
 fn key_login_selects_node_by_owner() {
     let table = [

@@ -148,7 +148,7 @@ fn ephemeral_ttl_starts_after_first_poll() {
     assert!(world.state.node(id).is_none());
 }
 
-/// Regression test: `tailscaled --state=mem:` is a new machine on every start, and its nodes used to accumulate.
+/// `tailscaled --state=mem:` is a new machine on every start, so its nodes must not accumulate.
 #[test]
 fn client_can_request_ephemeral_node() {
     let mut world = World::new();

@@ -67,7 +67,7 @@ fn expired_key_is_rejected() {
     assert_eq!(world.refused(with_key("k", registration(1))), Refused::AuthKeyExpired);
 }
 
-/// Regression test: a container with `TS_AUTHKEY` used to be logged out after its key was deleted.
+/// A container with `TS_AUTHKEY` stays logged in after its key is deleted.
 #[test]
 fn unchanged_machine_needs_no_valid_key() {
     let mut world = World::new();
@@ -101,7 +101,7 @@ fn unchanged_machine_cannot_extend_expiry() {
     assert_eq!(world.refused(with_key("once", registration(1))), Refused::AuthKeyUsed);
 }
 
-/// Regression test: a container that restarted every week with a valid key still expired at its original time.
+/// A container that restarts with a valid key gets a new expiry.
 #[test]
 fn only_valid_key_renews_expiry() {
     let mut world = World::with(Settings { node_expiry: Duration::from_secs(600), ..settings() });
@@ -216,7 +216,7 @@ fn requested_tags_must_match_key() {
     assert_eq!(world.get(id).owner, Owner::Tags(tags(&["tag:a", "tag:b", "tag:c"])));
 }
 
-/// Regression test: `up --authkey --advertise-tags` used to log out registered machines.
+/// `up --authkey --advertise-tags` must not log out a registered machine.
 #[test]
 fn existing_node_ignores_requested_tags() {
     let mut world = World::new();
