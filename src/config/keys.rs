@@ -20,7 +20,8 @@ pub(super) enum Status {
     WorksAsMap,
     /// Ignored because it doesn't apply to this server. The reason is logged.
     Harmless(&'static str),
-    /// An optional feature that is not implemented. Any value other than `defaults` causes a warning.
+    /// Turns on a feature of Headscale or a fork that we don't offer (see "Limitations" in the README). Any value other
+    /// than `defaults` causes a warning rather than an error, so that existing configuration files still load.
     Missing {
         why: &'static str,
         /// Headscale's default, and the value in its example file.
