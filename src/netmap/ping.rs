@@ -5,6 +5,7 @@
 //! stream's Noise connection if possible.
 
 use super::{Hub, frame, lock};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use quorumscale_state::{NodeId, SessionId};
 use quorumscale_tailcfg::MachineKey;
@@ -17,7 +18,7 @@ use tokio::time::Instant;
 
 /// The URL's host if the client didn't send one. The Go client then opens a new connection, which may reach another
 /// replica.
-const ANY_HOST: &str = "unused";
+pub(super) const ANY_HOST: &str = "unused";
 
 /// The outcome of a ping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,24 +93,40 @@ impl Hub {
     }
 }
 
-/// Builds a ping message. It is also marked as a keep-alive, so clients ignore all other fields.
+/// `tailcfg.PingRequest`. Tailscale's Rust client requires all fields but the payload, although it responds only to c2n
+/// requests.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct PingRequest<'a> {
+    #[serde(rename = "URL")]
+    url: &'a str,
+    #[serde(rename = "URLIsNoise")]
+    is_noise: bool,
+    types: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    payload: Option<String>,
+}
+
+impl PingRequest<'_> {
+    /// Builds the message. It is also marked as a keep-alive, so clients ignore all other fields.
+    fn message(self, zstd: bool) -> Bytes {
+        #[derive(Serialize)]
+        #[serde(rename_all = "PascalCase")]
+        struct Message<'a> {
+            keep_alive: bool,
+            ping_request: PingRequest<'a>,
+        }
+        let message = Message { keep_alive: true, ping_request: self };
+        frame::frame(&serde_json::to_vec(&message).expect("all keys are strings"), zstd)
+    }
+}
+
+/// Builds a message that asks the client to request `url`.
 pub(super) fn message(url: &str, zstd: bool) -> Bytes {
-    #[derive(Serialize)]
-    #[serde(rename_all = "PascalCase")]
-    struct Message<'a> {
-        keep_alive: bool,
-        ping_request: PingRequest<'a>,
-    }
-    /// `tailcfg.PingRequest`. Tailscale's Rust client requires all three fields, although it never responds.
-    #[derive(Serialize)]
-    struct PingRequest<'a> {
-        #[serde(rename = "URL")]
-        url: &'a str,
-        #[serde(rename = "URLIsNoise")]
-        is_noise: bool,
-        #[serde(rename = "Types")]
-        types: &'a str,
-    }
-    let message = Message { keep_alive: true, ping_request: PingRequest { url, is_noise: true, types: "" } };
-    frame::frame(&serde_json::to_vec(&message).expect("all keys are strings"), zstd)
+    PingRequest { url, is_noise: true, types: "", payload: None }.message(zstd)
+}
+
+/// Builds a message that asks the client to handle an HTTP request, and to post the response to `url`.
+pub(super) fn c2n_message(url: &str, request: &str, zstd: bool) -> Bytes {
+    PingRequest { url, is_noise: true, types: "c2n", payload: Some(BASE64_STANDARD.encode(request)) }.message(zstd)
 }

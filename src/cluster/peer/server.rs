@@ -169,6 +169,10 @@ impl peer_server::Peer for PeerService {
         Ok(Response::new(wire::SaveBackupResponse {}))
     }
 
+    async fn ask_node(&self, request: Request<wire::NodeRequest>) -> Result<Response<wire::NodeResponse>, Status> {
+        self.replica()?.local_nodes.forwarded(request.into_inner()).await.map(Response::new)
+    }
+
     async fn membership(
         &self,
         request: Request<wire::MembershipRequest>,

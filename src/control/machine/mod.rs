@@ -5,6 +5,7 @@
 //! Routing ignores the authority, because clients use several different ones.
 
 mod auth_key;
+mod c2n;
 mod error_text;
 mod feature;
 mod home_relay;
@@ -102,7 +103,10 @@ fn maps(cluster: &Cluster, hub: &Hub, limits: Limits) -> Router {
 }
 
 fn ping_routes(hub: &Hub) -> Router {
-    Router::new().route("/machine/ping/{name}", head(ping::endpoint)).with_state(hub.clone())
+    Router::new()
+        .route("/machine/ping/{name}", head(ping::endpoint))
+        .route("/machine/c2n/{name}", post(c2n::endpoint))
+        .with_state(hub.clone())
 }
 
 fn certificates(cluster: &Cluster, certificates: Live<Certificates>, limits: Limits) -> Router {
@@ -115,7 +119,8 @@ fn certificates(cluster: &Cluster, certificates: Live<Certificates>, limits: Lim
         .with_state(Arc::new(publisher))
 }
 
-/// Tailscale control plane endpoints that this server does not implement. Keep in sync with README.md.
+/// Tailscale control plane endpoints that this server does not implement. Keep in sync with
+/// docs/contributing/protocol.md.
 const UNSUPPORTED: [(&str, &str); 2] =
     [("/machine/audit-log", "client audit logs"), ("/machine/c2n", "c2n requests from clients")];
 
