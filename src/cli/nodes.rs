@@ -1,7 +1,9 @@
 //! The `nodes` commands.
 
 mod attributes;
+mod health;
 mod show;
+mod update_client;
 mod wireguard;
 
 pub(super) use wireguard::warn_about_peer_dns;
@@ -12,7 +14,7 @@ use super::context::Context;
 use super::error::Error;
 use super::{go_format, users};
 use clap::{Args, Subcommand};
-use quorumscale_api::types::{Node, WireguardConfig};
+use quorumscale_api::types::{Node, NodeHealthStatus, WireguardConfig};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -30,7 +32,7 @@ enum Command {
     /// List advertised and approved routes
     #[command(visible_aliases = ["lsr", "routes"])]
     ListRoutes(RouteFilter),
-    /// Show a node and the warnings that its client displays
+    /// Show a node and its client's messages and health warnings
     Get(Selector),
     /// Register a pending node to a user (deprecated: use "auth register")
     #[command(hide = true)]
@@ -52,6 +54,12 @@ enum Command {
     Tag(Tag),
     /// Replace a node's approved routes
     ApproveRoutes(ApproveRoutes),
+    /// Update the Tailscale client on one node, or on many in batches
+    ///
+    /// Each node must be connected and must allow updates ("tailscale set --auto-update"). It installs the latest version
+    /// that is available to it. For several nodes, the command waits for each batch to reconnect, stops if an update
+    /// fails, and reports the result for each node.
+    UpdateClient(Box<update_client::UpdateClient>),
     /// Manage a node's posture attributes
     Attributes(attributes::Group),
     /// Add a plain WireGuard peer, such as a router or a commercial VPN server
@@ -215,6 +223,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
             let path = args.selector.path("/approve_routes");
             update(context, "setting approved routes", &path, &body).await
         }
+        Command::UpdateClient(args) => update_client::run(context, &args).await,
         Command::Attributes(group) => attributes::run(context, group).await,
         Command::AddWireguard(args) => wireguard::add(context, &args).await,
         Command::WireguardConfig(selector) => {
@@ -275,6 +284,17 @@ async fn get(context: &mut Context<'_>, selector: &Selector) -> Result<(), Error
         lines.extend(warnings.iter().map(|warning| format!("Warning: {warning}")));
         payload["endpoints"] = json!(endpoints);
         payload["warnings"] = json!(warnings);
+    }
+    let health = if node.online { health::fetch(&client, selector).await } else { None };
+    match health {
+        Some(health) if health.status == NodeHealthStatus::Reported => {
+            lines.extend(health::lines(&health));
+            payload["health"] = json!({ "omitted": health.omitted, "warnings": health.warnings });
+        }
+        Some(health) if health.status == NodeHealthStatus::Unavailable => {
+            context.warn(&format!("the node's health is unknown: {}", health.message));
+        }
+        _ => {}
     }
     let attributes = attributes::custom(&client, selector).await?;
     if !attributes.is_empty() {

@@ -2,8 +2,10 @@
 
 pub mod addresses;
 pub mod attributes;
+pub mod client_update;
 mod connection;
 pub mod defaults;
+pub mod health;
 pub mod logins;
 mod peers;
 pub mod pending;
@@ -43,6 +45,30 @@ pub fn operations() -> Vec<Operation> {
             connection::show,
         )
         .needs(Permission::ReadNodes),
+        Operation::get("/node/{nodeId}/health", "getNodeHealth", "Shows a node's health warnings", health::show)
+            .description(
+                "Asks the node's client. If it does not report its health, `status` and `message` explain why.",
+            )
+            .needs(Permission::ReadNodes),
+        Operation::get(
+            "/node/{nodeId}/client_update",
+            "getNodeClientUpdate",
+            "Checks whether a node's client can be updated",
+            client_update::show,
+        )
+        .needs(Permission::ReadNodes),
+        Operation::post(
+            "/node/{nodeId}/client_update",
+            "updateNodeClient",
+            "Starts an update of a node's client",
+            client_update::create,
+        )
+        .description(
+            "Returns when the update is running. The status is 409 if the node is offline or declines, and 424 if its \
+             updater does not start.",
+        )
+        .errors(client_update::ERRORS)
+        .needs(Permission::UpdateClients),
         Operation::get(
             "/node/{nodeId}/peers",
             "getNodePeers",

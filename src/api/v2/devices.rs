@@ -3,7 +3,8 @@
 use super::device::{Device, Renderer, Routes};
 use super::device_filter::DeviceFilter;
 use super::tags;
-use crate::auth::{Permission, Principal};
+use crate::auth::{self, Permission, Principal};
+use crate::nodes::client_update::{self, ErrorStyle, StartUpdate};
 use crate::nodes::{self, SetRoutes, SetTags};
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
@@ -46,6 +47,19 @@ pub fn operations() -> Vec<Operation> {
         Operation::post("/device/{id}/ip", "setDeviceIp", "Changes a device's IPv4 address", set_ip)
             .needs(Permission::ManageNetwork)
             .or(Permission::ManageNodes),
+        Operation::post("/device/{id}/update-client", "updateDeviceClient", "Updates a device's client", update_client)
+            .description(
+                "Returns when the update is running. The status is 404 if the device is offline or does not start the \
+                 update, and `message` explains why.",
+            )
+            .errors(&[502, 504])
+            .needs(Permission::UpdateClients),
+        Operation::get(
+            "/device/{id}/update-status",
+            "getDeviceUpdateStatus",
+            "Shows whether a device's client is updating",
+            update_status,
+        ),
         Operation::get("/device/{id}/routes", "getDeviceRoutes", "Shows a device's routes", show_routes)
             .needs(Permission::ReadRoutes),
         Operation::post("/device/{id}/routes", "setDeviceRoutes", "Replaces the approved routes", set_routes)
@@ -243,6 +257,32 @@ async fn set_ip(
     let invalid = |_| ApiError::bad_request(format!("{ipv4:?} is not an IPv4 address, such as 100.64.0.7"));
     let command = Command::SetNodeAddresses { id, addresses: vec![IpAddr::V4(ipv4.parse().map_err(invalid)?)] };
     nodes::write(&options, ctx, "setting the address", id, command).await.map(|_| Json(types::Empty {}))
+}
+
+async fn update_client(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(id): Path<String>,
+    OptionalBody(request): OptionalBody<StartUpdate>,
+) -> Result<Json<types::Empty>, ApiError> {
+    let view = options.cluster.linearizable().await?;
+    client_update::start(&options, ctx, &view, device(&view, &id)?, request, ErrorStyle::NotFound).await
+}
+
+#[derive(JsonSchema, Serialize)]
+struct DeviceUpdateStatus {
+    /// `updating` from the start of an update until the device reports another version, for up to 10 minutes.
+    #[schemars(extend("enum" = ["updating", "not-updating"]))]
+    status: &'static str,
+}
+
+async fn update_status(
+    State(options): State<Arc<Options>>,
+    Path(id): Path<String>,
+    ReadState(view): ReadState,
+) -> Result<Json<DeviceUpdateStatus>, ApiError> {
+    let is_updating = view.is_updating_client(device(&view, &id)?, auth::now(&options.cluster, &view));
+    Ok(Json(DeviceUpdateStatus { status: if is_updating { "updating" } else { "not-updating" } }))
 }
 
 async fn show_routes(Path(id): Path<String>, ReadState(view): ReadState) -> Result<Json<Routes>, ApiError> {

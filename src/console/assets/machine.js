@@ -1,5 +1,6 @@
 import { request, get, onChange } from "./api.js";
 import { postureAttributes } from "./attributes.js";
+import { healthSection, updateButton } from "./client.js";
 import {
   badge,
   button,
@@ -31,16 +32,20 @@ const PROTOCOLS = new Map([
 export default async function machine(app) {
   const id = encodeURIComponent(app.path[0] ?? "");
   const container = h("div");
+  const health = healthSection(id);
   const render = async () => {
     // Members cannot use /api/v2.
-    const [{ node }, connection, device] = await Promise.all([
+    const [{ node }, connection, device, update] = await Promise.all([
       get(`/node/${id}`),
       get(`/node/${id}/connection`),
       app.isMember ? null : get(`/api/v2/device/${id}`),
+      app.isMember ? null : get(`/api/v2/device/${id}/update-status`).catch(() => null),
     ]);
+    if (node.online) health.load();
     show(
       container,
-      ...view(app, node, connection, device, render),
+      ...view(app, node, connection, device && { ...device, isUpdating: update?.status === "updating" }, render),
+      node.online && health.element,
       node.wireguard && !app.isMember && (await peerConfig(id)),
       !app.isMember && (await postureAttributes(app, node, render)),
       !app.isMember && [h("h2", {}, "Access"), peerTable(node, await get(`/node/${id}/peers`)), accessForm(node)],
@@ -64,7 +69,7 @@ export default async function machine(app) {
  * @param {import("./types").App} app
  * @param {Machine} node
  * @param {import("./types").Connection} connection
- * @param {import("./types").Device | null} device
+ * @param {(import("./types").Device & { isUpdating: boolean }) | null} device
  * @param {() => Promise<void>} render
  */
 function view(app, node, connection, device, render) {
@@ -89,6 +94,7 @@ function view(app, node, connection, device, render) {
       isExpired(node) && badge("expired", "bad"),
       node.user?.disabled && badge("user disabled", "bad"),
       node.awaitsApproval && badge("needs approval", "warn"),
+      device?.isUpdating && badge("updating client"),
     ),
     h(
       "div",
@@ -159,6 +165,7 @@ function view(app, node, connection, device, render) {
           ),
         ),
       app.canWrite && writeButton("Key expiry", () => expiry(node, render)),
+      app.canWrite && node.online && updateButton(node, render),
       app.canWrite &&
         !node.awaitsApproval &&
         writeButton("Revoke access", async () => {
