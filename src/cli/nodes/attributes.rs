@@ -104,6 +104,12 @@ async fn set(context: &mut Context<'_>, args: &Set) -> Result<(), Error> {
         context.client()?.put("setting attribute", &path(&args.selector, &args.name)?, &body).await?;
     let stored = response.attributes.into_iter().find(|attribute| attribute.name == args.name);
     let stored = stored.ok_or_else(|| Error::message(format!("{} was set, but has already expired", args.name)))?;
+    if !args.string && stored.value.is_string() && args.value.parse::<f64>().is_ok_and(f64::is_finite) {
+        context.warn(&format!(
+            "{} is stored as a string, because only plain integers are numbers; --string hides this warning",
+            args.value
+        ));
+    }
     context.show(line(&stored), &stored)
 }
 
