@@ -32,3 +32,11 @@ def prefix(address, length):
 
 
 schemathesis.openapi.format("cidr", strategies.builds(prefix, strategies.ip_addresses(), strategies.integers(0, 128)))
+
+
+def port_range(protocol, one, other):
+    return f"{protocol}:{min(one, other)}-{max(one, other)}"
+
+
+ports = strategies.integers(1, 65535)
+schemathesis.openapi.format("port-range", strategies.builds(port_range, strategies.sampled_from(["tcp", "udp"]), ports, ports))

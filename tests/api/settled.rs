@@ -5,10 +5,11 @@ use serde_json::{Value, json};
 
 /// These values must match `settled.toml` and `settled-v2.toml`.
 const USERS: [&str; 3] = ["alice", "bob", "carol"];
+const SERVICES: [&str; 3] = ["svc:web", "svc:db", "svc:spare"];
 const NODES: usize = 24;
 const POLICY: &str = r#"{"tagOwners": {"tag:server": ["alice@"], "tag:web": ["bob@"]}}"#;
 
-/// Creates a policy and users, each with nodes and keys.
+/// Creates a policy, services, and users with nodes and keys.
 pub async fn fill(cluster: &Cluster) {
     let api = Api { url: cluster.url(1), key: cluster.ok(1, &["apikeys", "create"]) };
     api.call("PUT", "/policy", json!({"policy": POLICY})).await;
@@ -27,6 +28,9 @@ pub async fn fill(cluster: &Cluster) {
         assert_eq!(joined["node"]["id"], n.to_string(), "the node IDs must match settled.toml");
     }
     api.call("POST", "/node/9/tags", json!({"tags": ["tag:web"]})).await;
+    for name in SERVICES {
+        api.call("POST", "/services", json!({"name": name, "ports": ["tcp:443"]})).await;
+    }
 }
 
 struct Api {

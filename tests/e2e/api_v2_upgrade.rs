@@ -11,12 +11,13 @@ const COLLECTOR_TOKEN: &str = "collector-token-0123";
 const COLLECTOR_AUTHORIZATION: &str = "Basic dXNlcjpjb2xsZWN0b3ItdG9rZW4tMDEyMw==";
 
 /// The reads that show the effects of [`Tailnet::new_writes`].
-const READS: [&str; 10] = [
+const READS: [&str; 11] = [
     "/tailnet/-/acl",
     "/tailnet/-/devices",
     "/tailnet/-/dns/configuration",
     "/tailnet/-/keys",
     "/tailnet/-/logging/configuration/stream",
+    "/tailnet/-/services",
     "/tailnet/-/settings",
     "/tailnet/-/users",
     "/tailnet/-/webhooks",
@@ -74,6 +75,7 @@ impl Tailnet {
         let identity = json!({"keyType": "federated", "issuer": self.receiver.url, "subject": "*", "scopes": ["dns"]});
         let webhook = json!({"endpointUrl": self.receiver.url, "subscriptions": ["userCreated"]});
         let stream = json!({"destinationType": "splunk", "url": self.collector_url, "token": COLLECTOR_TOKEN});
+        let service = json!({"ports": ["tcp:443"], "annotations": {"owner": "cluster-1"}});
         let resolver = json!({"address": "192.0.2.1", "useWithExitNode": true});
         let writes = [
             ("POST", "/tailnet/-/dns/configuration", json!({"splitDNS": {"a.example.com": [resolver]}})),
@@ -92,6 +94,7 @@ impl Tailnet {
             ("PUT", client.as_str(), json!({"keyType": "client", "scopes": ["dns"], "description": "updated"})),
             ("POST", "/tailnet/-/keys", identity),
             ("POST", "/tailnet/-/webhooks", webhook),
+            ("PUT", "/tailnet/-/vip-services/svc:web", service),
             ("PUT", "/tailnet/-/logging/configuration/stream", stream),
         ];
         writes.into_iter().map(|(method, path, body)| (method, path.to_owned(), body)).collect()
@@ -157,6 +160,7 @@ impl Tailnet {
             let names_fix = reply.body.contains("replica 3") && reply.body.contains("upgrade it first");
             assert!(reply.status >= 400 && names_fix, "{method} {path}: {}: {}", reply.status, reply.body);
         }
+        self.cluster.refuses(replica, "services create web", "upgrade it first");
         assert_eq!(self.read_all(replica).await, before);
 
         // The first request for the key set would store the signing key of ID tokens.

@@ -84,8 +84,10 @@ fn network_admins_change_only_the_network() {
     };
     let mut ids: Vec<_> = operations().into_iter().filter(allowed).map(|operation| operation.id).collect();
     ids.sort_unstable();
-    let expected = "addDnsRecord addNameserver changeSettings releaseAddresses removeDnsRecords removeNameservers \
-                    reserveAddresses rollBackPolicy setApprovedRoutes setBaseDomain setNodeAddresses setPolicy";
+    let expected = "addDnsRecord addNameserver approveServiceHost changeSettings createService deleteService \
+                    rebalanceService rejectServiceHost releaseAddresses removeDnsRecords removeNameservers \
+                    reserveAddresses resetServiceHost rollBackPolicy setApprovedRoutes setBaseDomain setNodeAddresses \
+                    setPolicy updateService";
     assert_eq!(ids.join(" "), expected);
 }
 

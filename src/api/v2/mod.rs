@@ -23,6 +23,7 @@ mod keys;
 mod logging;
 pub mod oauth;
 mod oauth_settings;
+mod services;
 mod settings;
 pub mod token_exchange;
 mod users;
@@ -61,6 +62,7 @@ pub fn operations() -> Vec<Operation> {
     let groups = [
         group(attributes::operations(), ReadAttributes, ManageAttributes),
         group(devices::operations(), ReadNodes, ManageNodes),
+        group(services::operations(), ReadServices, ManageServices),
         group(users::operations(), ReadUsers, ManageUsers),
         keys::operations(),
         group(webhooks::operations(), ReadWebhooks, ManageWebhooks),
@@ -75,6 +77,10 @@ pub fn operations() -> Vec<Operation> {
 
 /// Parses a list of tags.
 fn tags(texts: &[String]) -> Result<BTreeSet<Tag>, ApiError> {
-    let tags = texts.iter().map(|text| text.parse::<Tag>());
-    tags.collect::<Result<_, _>>().map_err(|error| ApiError::bad_request("invalid tag").because(error))
+    texts.iter().map(|text| tag(text)).collect()
+}
+
+/// Parses a tag.
+pub fn tag(text: &str) -> Result<Tag, ApiError> {
+    text.parse().map_err(|error| ApiError::bad_request("invalid tag").because(format!("{error}, got {text:?}")))
 }

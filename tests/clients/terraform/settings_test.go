@@ -47,14 +47,13 @@ func TestTailnetSettings(t *testing.T) {
 	})
 }
 
-// The provider would treat 404 as a deleted contacts, posture_integration, aws_external_id or service resource.
+// The provider would treat 404 as a deleted contacts, posture_integration or aws_external_id resource.
 func TestUnsupportedResources(t *testing.T) {
 	withEachCredential(t, "all:read", func(t *testing.T, client *tailscale.Client) {
 		_, contacts := client.Contacts().Get(ctx)
 		_, integration := client.DevicePosture().GetIntegration(ctx, "1")
 		_, externalID := client.Logging().CreateOrGetAwsExternalId(ctx, false)
-		_, service := client.Services().Get(ctx, "svc:web")
-		for _, err := range []error{contacts, integration, externalID, service} {
+		for _, err := range []error{contacts, integration, externalID} {
 			failsWith(t, http.StatusNotImplemented, err)
 		}
 	})

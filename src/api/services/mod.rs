@@ -1,0 +1,230 @@
+//! Services in `/api/v1`, which the CLI and the console use.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `edit` | the writes and their checks, shared with `v2::services` |
+//! | `types` | the JSON objects |
+//! | `render` | a service's status, and the reason that a host has no clients |
+//! | `setup` | the `tailscale serve` commands and the grant that put a service to use |
+
+pub mod edit;
+mod render;
+mod setup;
+pub mod types;
+
+use crate::Options;
+use crate::auth::Principal;
+use crate::nodes::node_id;
+use crate::rest::body::{Body, OptionalBody};
+use crate::rest::formats;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::types::Empty;
+use axum::Json;
+use axum::extract::{Path, State};
+use edit::{Definition, Mode};
+use quorumscale_state::{HostDecision, ServiceEdit, ServiceName, ServicePorts, ServiceSpec, State as View};
+use render::Renderer;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+use types::{Service, ServiceList};
+
+/// Returns the operations on services.
+pub fn operations() -> Vec<Operation> {
+    const ONE: &str = "/services/{service}";
+    vec![
+        Operation::get("/services", "listServices", "Lists services and their hosts", list),
+        Operation::post("/services", "createService", "Creates a service", create),
+        Operation::get(ONE, "getService", "Shows a service and its hosts", show),
+        Operation::patch(ONE, "updateService", "Changes a service", update)
+            .description("Absent and null fields are unchanged."),
+        Operation::delete(ONE, "deleteService", "Deletes a service", destroy),
+        Operation::post("/services/{service}/rebalance", "rebalanceService", "Spreads clients over hosts", rebalance)
+            .description("Clients that move to another host lose their open connections to the service."),
+        Operation::post("/services/{service}/hosts/{nodeId}/approve", "approveServiceHost", "Approves a host", approve)
+            .description("A tagged node can be approved before it advertises the service."),
+        Operation::post("/services/{service}/hosts/{nodeId}/reject", "rejectServiceHost", "Rejects a host", reject)
+            .description("Revokes any approval, and overrides `autoApprovers`."),
+        Operation::post(
+            "/services/{service}/hosts/{nodeId}/reset",
+            "resetServiceHost",
+            "Removes an admin's approval or rejection, so that `autoApprovers` applies again",
+            reset,
+        ),
+    ]
+}
+
+/// Returns the number of nodes that are waiting for approval as a host of at least one service.
+pub fn waiting_host_count(view: &View) -> usize {
+    let nodes = view.services().flat_map(|service| render::waiting_hosts(view, &service.name));
+    nodes.collect::<BTreeSet<_>>().len()
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Filter {
+    /// Returns only services that have a host waiting for approval.
+    pending: bool,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+struct Fields {
+    /// The name, with or without `svc:`. In an update, a different name renames the service.
+    #[schemars(with = "formats::ServiceNameOrLabel")]
+    name: Option<String>,
+    /// The ports that a host must serve. A number without a protocol is a TCP port.
+    #[schemars(with = "Vec<formats::ServicePort>")]
+    ports: Option<Vec<String>>,
+    /// Tags that select the service in grants and `autoApprovers`. The policy must define them.
+    #[schemars(with = "Vec<formats::Tag>")]
+    tags: Option<Vec<String>>,
+    #[schemars(with = "formats::ServiceComment")]
+    comment: Option<String>,
+    /// The name that clients show in their menus.
+    #[schemars(with = "formats::ServiceDisplayName")]
+    display_name: Option<String>,
+    /// An unused address in the tailnet's IPv4 range. By default, the server chooses one.
+    #[schemars(with = "formats::Ipv4")]
+    ipv4: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(extend("required" = ["name"]))]
+struct NewService {
+    #[serde(flatten)]
+    fields: Fields,
+}
+
+impl Fields {
+    /// Returns the definition that results from applying these fields to `spec`.
+    fn applied_to(&self, mut spec: ServiceSpec) -> Result<Definition, ApiError> {
+        if let Some(ports) = &self.ports {
+            spec.ports = parse_ports(ports)?;
+        }
+        if let Some(tags) = &self.tags {
+            spec.tags = edit::parse_tags(tags)?;
+        }
+        spec.comment = self.comment.clone().unwrap_or(spec.comment);
+        spec.display_name = self.display_name.clone().unwrap_or(spec.display_name);
+        let parse_address = |text: &String| {
+            let invalid = |_| ApiError::bad_request(format!("{text:?} is not an IPv4 address, such as 100.64.0.7"));
+            text.parse().map(IpAddr::V4).map_err(invalid)
+        };
+        let addresses = self.ipv4.iter().map(parse_address).collect::<Result<_, _>>()?;
+        Ok(Definition { name: self.name.as_deref().map(parse_name).transpose()?, addresses, spec })
+    }
+}
+
+/// Parses a service's name. The prefix is optional.
+fn parse_name(text: &str) -> Result<ServiceName, ApiError> {
+    let prefix = if text.starts_with(ServiceName::PREFIX) { "" } else { ServiceName::PREFIX };
+    format!("{prefix}{text}").parse().map_err(edit::invalid)
+}
+
+/// Parses ports. A number without a protocol would require UDP as well, which `tailscale serve` cannot provide for a
+/// single port, so it is read as a TCP port.
+fn parse_ports(texts: &[String]) -> Result<ServicePorts, ApiError> {
+    let with_protocol = |text: &String| {
+        if text.starts_with(|c: char| c.is_ascii_digit()) { format!("tcp:{text}") } else { text.clone() }
+    };
+    texts.iter().map(with_protocol).collect::<Vec<_>>().try_into().map_err(edit::invalid)
+}
+
+async fn list(
+    renderer: Renderer,
+    Query(Filter { pending }): Query<Filter>,
+    ReadState(view): ReadState,
+) -> Json<ServiceList> {
+    Json(if pending { renderer.pending(&view) } else { renderer.all(&view) })
+}
+
+async fn show(
+    renderer: Renderer,
+    Path(name): Path<String>,
+    ReadState(view): ReadState,
+) -> Result<Json<Service>, ApiError> {
+    Ok(Json(renderer.one(&view, edit::find(&view, &parse_name(&name)?)?)))
+}
+
+async fn create(
+    State(options): State<Arc<Options>>,
+    renderer: Renderer,
+    ctx: WriteContext,
+    principal: Principal,
+    Body(NewService { fields }): Body<NewService>,
+) -> Result<Json<Service>, ApiError> {
+    let name = parse_name(fields.name.as_deref().unwrap_or_default())?;
+    let record =
+        edit::put(&options, ctx, &principal, &name, Mode::Create, &|_| fields.applied_to(ServiceSpec::default()))
+            .await?;
+    Ok(Json(renderer.one(&options.cluster.view(), &record)))
+}
+
+async fn update(
+    State(options): State<Arc<Options>>,
+    renderer: Renderer,
+    ctx: WriteContext,
+    principal: Principal,
+    Path(name): Path<String>,
+    Body(fields): Body<Fields>,
+) -> Result<Json<Service>, ApiError> {
+    let name = parse_name(&name)?;
+    let record =
+        edit::put(&options, ctx, &principal, &name, Mode::Update, &|spec| fields.applied_to(spec.clone())).await?;
+    Ok(Json(renderer.one(&options.cluster.view(), &record)))
+}
+
+async fn destroy(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(name): Path<String>,
+) -> Result<Json<Empty>, ApiError> {
+    edit::delete(&options, ctx, parse_name(&name)?).await?;
+    Ok(Json(Empty {}))
+}
+
+async fn rebalance(
+    State(options): State<Arc<Options>>,
+    renderer: Renderer,
+    ctx: WriteContext,
+    Path(name): Path<String>,
+    _: OptionalBody<Empty>,
+) -> Result<Json<Service>, ApiError> {
+    let name = parse_name(&name)?;
+    edit::write(&options, ctx, "rebalancing service", ServiceEdit::Rebalance { name: name.clone() }).await?;
+    show_after_write(&options, &renderer, &name)
+}
+
+/// Declares a handler for each decision about a host.
+macro_rules! decisions {
+    ($($handler:ident $decision:ident)*) => {$(
+        async fn $handler(
+            State(options): State<Arc<Options>>,
+            renderer: Renderer,
+            ctx: WriteContext,
+            Path((name, node)): Path<(String, String)>,
+            _: OptionalBody<Empty>,
+        ) -> Result<Json<Service>, ApiError> {
+            let name = parse_name(&name)?;
+            edit::decide_host(&options, ctx, name.clone(), node_id(&node)?, HostDecision::$decision).await?;
+            show_after_write(&options, &renderer, &name)
+        }
+    )*};
+}
+
+decisions! {
+    approve Approve
+    reject Reject
+    reset Reset
+}
+
+fn show_after_write(options: &Options, renderer: &Renderer, name: &ServiceName) -> Result<Json<Service>, ApiError> {
+    let view = options.cluster.view();
+    Ok(Json(renderer.one(&view, edit::find(&view, name)?)))
+}
