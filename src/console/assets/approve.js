@@ -1,5 +1,6 @@
 import { request, get, onChange } from "./api.js";
 import { badge, form, h, notify, show, relativeTime, writeButton } from "./dom.js";
+import { waitingHosts } from "./services.js";
 import { settingLink } from "./status.js";
 
 /** @typedef {import("./types").Pending} Pending */
@@ -8,34 +9,29 @@ import { settingLink } from "./status.js";
 /** `#/approve` lists all pending requests, and `#/approve/ID` shows a single login. */
 /** @type {import("./types").Page} */
 export default async function approve(app) {
-  if (!app.canWrite && !app.isMember)
-    return h(
-      "div",
-      {},
-      h("h1", {}, "Approve"),
-      h(
-        "p",
-        {},
-        "Only admins can approve machines. To sign in as an admin, run ",
-        h("code", {}, "quorumscale console"),
-        ".",
-      ),
-    );
   const container = h("div");
   const id = app.path[0] ?? "";
+  const canApproveMachines = app.canWrite || app.isMember;
   const render = async () => {
-    const logins = app.session.isOutage ? { pending: [] } : get(`/auth${id && `?authId=${encodeURIComponent(id)}`}`);
-    const [{ pending }, { users }] = await Promise.all([logins, get("/user")]);
-    const visible = id ? pending.filter((/** @type {Pending} */ entry) => entry.authId === id) : pending;
-    /** @type {import("./types").Machine[]} */
-    const nodes = id ? [] : (await get(app.canWrite ? "/approvals" : "/node")).nodes;
-    const waiting = nodes.filter((node) => app.canWrite || node.awaitsApproval);
+    const [machines, hosts] = await Promise.all([
+      canApproveMachines ? waitingMachines(app, id, render) : [],
+      app.canChangeNetwork && !id ? waitingHosts(render) : [],
+    ]);
     show(
       container,
       h("h1", {}, "Approve"),
-      visible.map((/** @type {Pending} */ entry) => card(app, entry, users, render)),
-      waiting.map((node) => deviceCard(app, node, render)),
-      visible.length + waiting.length === 0 &&
+      machines,
+      hosts,
+      !canApproveMachines &&
+        h(
+          "p",
+          {},
+          "Only admins can approve machines. To sign in as an admin, run ",
+          h("code", {}, "quorumscale console"),
+          ".",
+        ),
+      canApproveMachines &&
+        machines.length + hosts.length === 0 &&
         h("div", { class: "empty" }, emptyState(app), h("p", {}, h("a", { href: "#/add" }, "Add a machine"))),
       app.canWrite &&
         !id &&
@@ -53,13 +49,31 @@ export default async function approve(app) {
     if (!document.hidden && !document.querySelector("dialog")) render().catch(() => {});
   }, 5000);
   const stop = onChange((change) => {
-    if (change.kinds.includes("login")) render().catch(() => {});
+    if (change.kinds.includes("login") || change.kinds.includes("service")) render().catch(() => {});
   });
   app.onLeave(() => {
     clearInterval(timer);
     stop();
   });
   return container;
+}
+
+/**
+ * Returns a card for each pending login, SSH session and unapproved machine.
+ * @param {import("./types").App} app
+ * @param {string} id The ID of the only login to show, or an empty string.
+ * @param {() => Promise<void>} render
+ */
+async function waitingMachines(app, id, render) {
+  const logins = app.session.isOutage ? { pending: [] } : get(`/auth${id && `?authId=${encodeURIComponent(id)}`}`);
+  /** @type {[{ pending: Pending[] }, { users: User[] }]} */
+  const [{ pending }, { users }] = await Promise.all([logins, get("/user")]);
+  /** @type {import("./types").Machine[]} */
+  const nodes = id ? [] : (await get(app.canWrite ? "/approvals" : "/node")).nodes;
+  return [
+    ...pending.filter((entry) => !id || entry.authId === id).map((entry) => card(app, entry, users, render)),
+    ...nodes.filter((node) => app.canWrite || node.awaitsApproval).map((node) => deviceCard(app, node, render)),
+  ];
 }
 
 /** @param {import("./types").App} app */
