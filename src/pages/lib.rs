@@ -24,6 +24,8 @@ mod ssh_check;
 #[cfg(test)]
 mod tests;
 
+pub use health::probes;
+
 use axum::Router;
 use axum::middleware::from_fn_with_state;
 use axum::routing::get;
@@ -64,5 +66,6 @@ pub fn router(options: Options) -> Router {
     }
     let pages = no_foreign_origin(pages, options.hosts.clone());
     let pages = pages.layer(from_fn_with_state(options.hosts.clone(), hosts::only_ours));
-    pages.merge(health::routes()).fallback(error::not_found).with_state(Arc::new(options))
+    let probes = probes(options.cluster.clone());
+    pages.merge(health::routes()).fallback(error::not_found).with_state(Arc::new(options)).merge(probes)
 }

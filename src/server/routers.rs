@@ -121,6 +121,7 @@ impl Components<'_> {
             socket: quorumscale_api::router(api).layer(Extension(local)).layer(from_fn(request_id::assign)),
             acme: acme.map(|acme| acme.router(config.server_url.as_str())),
             metrics: quorumscale_web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts)
+                .merge(quorumscale_pages::probes(cluster.clone()))
                 .layer(from_fn(request_id::assign)),
         }
     }
