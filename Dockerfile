@@ -20,7 +20,8 @@ FROM ${BASE} AS runtime
 RUN install -d -m 700 -o 65532 -g 65532 /var/lib/quorumscale /run/quorumscale /etc/quorumscale /etc/quorumscale/cluster
 USER 65532:65532
 VOLUME /var/lib/quorumscale
-ENV QUORUMSCALE_CONFIG=/etc/quorumscale/config.yaml
+# Without a configuration file, this makes the server listen on all addresses and keep its data in the volume.
+ENV QUORUMSCALE_IN_CONTAINER=true
 ENTRYPOINT ["quorumscale"]
 CMD ["serve"]
 

@@ -61,6 +61,7 @@ use quorumscale_limits::Limits;
 use quorumscale_state::Allocation;
 use quorumscale_util::sensitive::Sensitive;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::num::NonZeroU16;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -268,6 +269,10 @@ pub struct RelayConfig {
     pub listener: RelayListener,
     /// `None` disables STUN.
     pub stun_listen_addr: Option<SocketAddr>,
+    /// The relay port that clients dial, if port forwarding makes it differ from the listener's.
+    pub advertise_port: Option<NonZeroU16>,
+    /// The STUN port that clients use, if port forwarding makes it differ from the listener's.
+    pub advertise_stun_port: Option<NonZeroU16>,
     /// Whether to accept only nodes of this tailnet.
     pub verify_clients: bool,
     pub private_key_path: PathBuf,
@@ -343,6 +348,9 @@ pub struct ClusterConfig {
     pub peers: Vec<Peer>,
     /// Whether a replica without data belongs to a new or an existing cluster.
     pub initial_state: quorumscale_cluster::InitialState,
+    /// Automatic membership, if this replica is a pod of a StatefulSet. In that case, `id` is the pod's first ID, and
+    /// the running replica may have a later one.
+    pub stateful_set: Option<quorumscale_cluster::stateful_set::StatefulSet>,
     /// The file that holds the shared cluster secret (64 hex digits).
     pub secret_path: PathBuf,
     /// The file that holds the previous secret during a rotation.

@@ -1,6 +1,6 @@
 //! Locates and loads the configuration file.
 
-use super::reader::Reader;
+use super::reader::{Reader, parse_boolean};
 use super::settings::Source;
 use super::{CliConfig, Config, build};
 use std::collections::BTreeMap;
@@ -41,6 +41,11 @@ impl Environment {
     /// Returns a variable's value, treating an empty value as unset.
     pub(super) fn var(&self, name: &str) -> Option<&str> {
         self.env.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    /// Returns true if the process runs in the project's container image, which sets this variable.
+    pub(super) fn is_container(&self) -> bool {
+        self.var("QUORUMSCALE_IN_CONTAINER").and_then(parse_boolean).unwrap_or(false)
     }
 
     /// Returns the explicitly specified file, or else the first one found in the search path.
@@ -133,7 +138,10 @@ pub fn load(named: Option<&Path>, environment: &Environment) -> Result<LoadedCon
     let config = Config { file: file.clone(), ..build::config(&mut reader, source, environment.root) };
     if file.is_none() {
         let directories: Vec<_> = environment.directories.iter().map(|dir| dir.display().to_string()).collect();
-        reader.info(format!("no configuration file in {}: using these defaults", directories.join(", ")));
+        reader.info(format!(
+            "no configuration file in {}: using the environment and the defaults",
+            directories.join(", ")
+        ));
         build::summary(&config).into_iter().for_each(|line| reader.info(line));
     }
     let (notes, problems) = reader.finish();

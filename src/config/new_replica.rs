@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 /// Replica-specific keys, which are not copied to a joining replica.
-const OWN: [&str; 19] = [
+const OWN: [&str; 21] = [
     "cli",
     "cluster.advertise_addr",
     "cluster.client_addresses",
@@ -20,6 +20,8 @@ const OWN: [&str; 19] = [
     "cluster.previous_secret_path",
     "cluster.secret_path",
     "data_dir",
+    "derp.server.advertise_port",
+    "derp.server.advertise_stun_port",
     "derp.server.hostname",
     "derp.server.ipv4",
     "derp.server.ipv6",

@@ -13,7 +13,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 /// Environment variables that are read elsewhere, by name or prefix.
-const OTHER_VARIABLES: [&str; 3] = ["CONFIG", "DEBUG_", "INTEGRATION_"];
+const OTHER_VARIABLES: [&str; 4] = ["CONFIG", "DEBUG_", "INTEGRATION_", "IN_CONTAINER"];
 
 #[derive(Clone)]
 pub(super) struct Reader {
@@ -23,6 +23,9 @@ pub(super) struct Reader {
     pub(super) has_file: bool,
     /// Whether the file belongs to the packaged service.
     pub(super) is_packaged: bool,
+    /// Whether the container image's defaults apply. The image can't set them as variables, because those would
+    /// override a mounted file.
+    pub(super) has_container_defaults: bool,
     /// The keys whose paths were remapped to the package's directories.
     moved: BTreeSet<String>,
     /// The variables used to expand `$NAME` in paths.
@@ -64,6 +67,7 @@ impl Reader {
         let mut reader = Self {
             values: BTreeMap::new(),
             is_packaged: has_file && environment.package.as_ref() == Some(&base),
+            has_container_defaults: !has_file && environment.is_container(),
             moved: BTreeSet::new(),
             base,
             has_file,

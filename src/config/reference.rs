@@ -22,6 +22,8 @@ validate the file. `config-example.yaml` is a commented example with every key.
 
 - Environment variables override the file. To form a variable's name, uppercase the key, replace dots with `_`, and add the
   prefix `QUORUMSCALE_` or `HEADSCALE_`, as in `HEADSCALE_LOG_LEVEL=debug`. Separate list items with spaces.
+- In the [container image](../guides/running.md#run-a-container), if there is no file, `listen_addr` defaults to `:8080` and
+  `data_dir` to `/var/lib/quorumscale`.
 - Relative paths are resolved against the file's directory. Durations are written as `90s`, `15m` or `1h30m`.
 - The **Origin** column shows whether a key comes from Headscale or is specific to Quorumscale. Headscale's keys have the
   same meaning here.
@@ -114,6 +116,7 @@ fn is_own(path: &str) -> bool {
     OWN.contains(&path)
         || path.starts_with("dns.authoritative.")
         || path.starts_with("dns.rfc2136.")
+        || path.starts_with("derp.server.advertise_")
         || path.starts_with("cluster.")
         || path.starts_with("console.")
         || path.starts_with("devices.")

@@ -6,6 +6,7 @@ use quorumscale_config::{Config, RelayConfig, RelayListener};
 use quorumscale_derp::{Bootstrap, Certificate, FileError, Relay};
 use quorumscale_util::supervisor::supervised;
 use std::net::IpAddr;
+use std::num::NonZeroU16;
 use std::sync::Arc;
 
 /// The name of the relay's own certificate in the data directory.
@@ -69,6 +70,11 @@ impl RelayParts {
     /// clients. Returns `None` if the relay should not be advertised.
     pub fn record(&self) -> Option<quorumscale_state::Relay> {
         let section = &self.config;
+        let derp_port = match section.listener {
+            RelayListener::Main => self.main_port,
+            RelayListener::Own(addr) => addr.port(),
+        };
+        let stun_port = section.stun_listen_addr.map_or(0, |addr| addr.port());
         section.in_map.then(|| quorumscale_state::Relay {
             region_id: section.region_id,
             region_code: section.region_code.clone(),
@@ -76,11 +82,8 @@ impl RelayParts {
             host_name: section.host_name.clone(),
             ipv4: section.ipv4,
             ipv6: section.ipv6,
-            derp_port: match section.listener {
-                RelayListener::Main => self.main_port,
-                RelayListener::Own(addr) => addr.port(),
-            },
-            stun_port: section.stun_listen_addr.map_or(0, |addr| addr.port()),
+            derp_port: section.advertise_port.map_or(derp_port, NonZeroU16::get),
+            stun_port: section.advertise_stun_port.map_or(stun_port, NonZeroU16::get),
             cert_sha256: self.cert_sha256.clone(),
             insecure_for_tests: section.insecure_for_tests,
         })

@@ -3,6 +3,7 @@
 use crate::reader::Reader;
 use crate::{Derp, RelayConfig, RelayListener, ServerUrl};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::num::NonZeroU16;
 use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
@@ -74,6 +75,7 @@ fn server(reader: &mut Reader, defaults: &RelayDefaults<'_>) -> RelayConfig {
     let (ipv4, ipv6) = addresses(reader, defaults, listener);
     let host_name = host_name(reader, defaults, listener, ipv4, ipv6);
     let (region_id, region_code, region_name) = region(reader, defaults);
+    let stun_listen_addr = stun(reader, listener);
     RelayConfig {
         region_id,
         region_code,
@@ -82,7 +84,9 @@ fn server(reader: &mut Reader, defaults: &RelayDefaults<'_>) -> RelayConfig {
         ipv6: ipv6.or_else(|| host_name.parse().ok()),
         host_name,
         listener,
-        stun_listen_addr: stun(reader, listener),
+        stun_listen_addr,
+        advertise_port: port(reader, "derp.server.advertise_port"),
+        advertise_stun_port: advertise_stun_port(reader, stun_listen_addr),
         verify_clients: reader.boolean("derp.server.verify_clients").unwrap_or(true),
         private_key_path: private_key_path(reader, defaults.data_dir),
         in_map: reader.boolean("derp.server.automatically_add_embedded_derp_region").unwrap_or(true),
@@ -220,6 +224,19 @@ fn stun(reader: &mut Reader, listener: RelayListener) -> Option<SocketAddr> {
         RelayListener::Main => IpAddr::from([0, 0, 0, 0]),
     };
     reader.listen_addr("derp.server.stun_listen_addr").unwrap_or(Some(SocketAddr::new(ip, 3478)))
+}
+
+fn advertise_stun_port(reader: &mut Reader, listen_addr: Option<SocketAddr>) -> Option<NonZeroU16> {
+    const KEY: &str = "derp.server.advertise_stun_port";
+    let port = port(reader, KEY)?;
+    if listen_addr.is_none() {
+        reader.warn(format!("{KEY} has no effect: derp.server.stun_listen_addr is empty, which disables STUN"));
+    }
+    listen_addr.and(Some(port))
+}
+
+fn port(reader: &mut Reader, key: &str) -> Option<NonZeroU16> {
+    reader.parsed(key, "must be a port between 1 and 65535")
 }
 
 fn private_key_path(reader: &mut Reader, data_dir: &Path) -> std::path::PathBuf {

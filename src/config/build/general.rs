@@ -8,7 +8,7 @@ use crate::{
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use quorumscale_state::Allocation;
 use quorumscale_util::sensitive::Sensitive;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -22,14 +22,15 @@ const MIN_EPHEMERAL_TIMEOUT: Duration = Duration::from_secs(65);
 const MAX_GRACE: Duration = Duration::from_secs(120);
 
 /// Returns `data_dir`. Defaults to the Noise key's directory if that key is set, so that a Headscale configuration
-/// keeps its data in place. Otherwise uses the package's directory, Headscale's directory when running as root, or a
-/// local one.
+/// keeps its data in place. Otherwise uses the directory of the package or container image, Headscale's directory when
+/// running as root, or a local one.
 pub(crate) fn data_dir(reader: &mut Reader, root: bool) -> PathBuf {
     let key_directory = |reader: &mut Reader| {
         let key = reader.path("noise.private_key_path")?;
         key.parent().map(Path::to_owned)
     };
-    reader.path("data_dir").or_else(|| key_directory(reader)).unwrap_or_else(|| match (reader.is_packaged, root) {
+    let is_installed = reader.is_packaged || reader.has_container_defaults;
+    reader.path("data_dir").or_else(|| key_directory(reader)).unwrap_or_else(|| match (is_installed, root) {
         (true, _) => package_paths::DATA.into(),
         (false, true) => "/var/lib/headscale".into(),
         (false, false) => reader.absolute("quorumscale-data"),
@@ -69,8 +70,10 @@ pub(super) fn unix_socket_permission(reader: &mut Reader) -> u32 {
 }
 
 pub(super) fn listen_addr(reader: &mut Reader) -> SocketAddr {
-    let default = SocketAddr::from(([127, 0, 0, 1], 8080));
-    reader.listen_addr("listen_addr").flatten().unwrap_or(default)
+    // A container's published ports don't reach its loopback interface.
+    let ip: IpAddr =
+        if reader.has_container_defaults { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::LOCALHOST.into() };
+    reader.listen_addr("listen_addr").flatten().unwrap_or(SocketAddr::new(ip, 8080))
 }
 
 pub(super) fn metrics_listen_addr(reader: &mut Reader) -> Option<SocketAddr> {
@@ -91,8 +94,12 @@ pub(super) fn server_url(reader: &mut Reader, listen_addr: SocketAddr, tls: bool
             }
         },
         None if listen_addr.ip().is_unspecified() || listen_addr.port() == 0 => {
-            let reason =
-                "must be set to the URL that clients connect to, because listen_addr has a wildcard address or port";
+            let reason = if reader.has_container_defaults {
+                "must be set to the URL that clients connect to: set QUORUMSCALE_SERVER_URL, or mount a configuration \
+                 file at /etc/quorumscale/config.yaml"
+            } else {
+                "must be set to the URL that clients connect to, because listen_addr has a wildcard address or port"
+            };
             reader.problem("server_url", "", reason);
             return url_for(SocketAddr::from(([127, 0, 0, 1], 8080)));
         }

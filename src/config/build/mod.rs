@@ -14,6 +14,7 @@ mod limits;
 mod oidc;
 mod outbound;
 mod rfc2136;
+mod stateful_set;
 mod timing;
 mod tls;
 
@@ -22,7 +23,7 @@ pub(super) use general::{cli, data_dir, unix_socket};
 
 use super::reader::Reader;
 use super::settings::Source;
-use super::{Config, PolicySource, RelayListener};
+use super::{ClusterConfig, Config, PolicySource, RelayListener};
 use quorumscale_client_messages::MessageSettings;
 
 /// Builds the full configuration.
@@ -41,7 +42,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
             server_url: &server_url,
             tls: tls.is_some(),
             replica: cluster.id,
-            is_single_replica: cluster.peers.len() < 2,
+            is_single_replica: cluster.peers.len() < 2 && cluster.stateful_set.is_none(),
             // Don't pass on a guessed address, because clients would have no other way to reach the relay.
             client_addresses: match reader.is_set("cluster.client_addresses")
                 || cluster.client_access.virtual_ip.is_some()
@@ -93,7 +94,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
     config
 }
 
-/// Summarizes the defaults, one per line, for an operator who has no configuration file.
+/// Summarizes the main values, one per line, for an operator who has no configuration file.
 pub(super) fn summary(config: &Config) -> Vec<String> {
     let prefixes = [config.prefixes.v4.map(|p| p.to_string()), config.prefixes.v6.map(|p| p.to_string())];
     let prefixes: Vec<String> = prefixes.into_iter().flatten().collect();
@@ -116,6 +117,21 @@ pub(super) fn summary(config: &Config) -> Vec<String> {
             "policy.mode: {}",
             if config.policy == PolicySource::Database { "database (see \"policy set\")" } else { "file" }
         ),
-        format!("cluster: one replica, id {}, secret in {}", config.cluster.id, config.cluster.secret_path.display()),
+        format!("cluster: {}, secret in {}", membership(&config.cluster), config.cluster.secret_path.display()),
     ]
+}
+
+fn membership(cluster: &ClusterConfig) -> String {
+    if let Some(set) = &cluster.stateful_set {
+        return format!("pod {} of a StatefulSet", set.ordinal);
+    }
+    let (id, count) = (cluster.id, cluster.peers.len());
+    let is_listed = cluster.peers.iter().any(|peer| peer.id == id);
+    match count {
+        0 if cluster.listen_addr.is_none() => format!("one replica, id {id}"),
+        // Other replicas may have been added since the first start.
+        0 => format!("replica {id}"),
+        _ if is_listed => format!("replica {id} of {count} in cluster.peers"),
+        _ => format!("replica {id}, which joins the {count} in cluster.peers"),
+    }
 }

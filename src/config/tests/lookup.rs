@@ -167,3 +167,46 @@ fn load_client_ignores_server_keys() {
     assert_eq!((client.cli.timeout, client.cli.insecure), (Duration::from_secs(7), true));
     assert!(!format!("{:?}", client.cli).contains("\"k\""), "the key should be redacted");
 }
+
+#[test]
+fn summary_describes_membership() {
+    let peers = "1=qs-1.qs:7946 2=qs-2.qs:7946 3=qs-3.qs:7946";
+    let cases = [
+        ("1", "", "", "cluster: one replica, id 1,"),
+        ("2", peers, "", "cluster: replica 2 of 3 in cluster.peers,"),
+        ("4", peers, "qs-4.qs:7946", "cluster: replica 4, which joins the 3 in cluster.peers,"),
+    ];
+    for (id, peers, address, expected) in cases {
+        let env = with_env([
+            ("QUORUMSCALE_CLUSTER_ID", id),
+            ("QUORUMSCALE_CLUSTER_PEERS", peers),
+            ("QUORUMSCALE_CLUSTER_ADVERTISE_ADDR", address),
+        ]);
+        let notes = load(None, &env).unwrap().notes;
+        assert!(notes.iter().any(|note| note.to_string().starts_with(expected)), "{notes:?}");
+    }
+}
+
+#[test]
+fn container_needs_only_a_server_url() {
+    let container = ("QUORUMSCALE_IN_CONTAINER", "true");
+    let error = load(None, &with_env([container])).unwrap_err().to_string();
+    assert!(error.contains("set QUORUMSCALE_SERVER_URL, or mount a configuration file"), "{error}");
+
+    let env = with_env([container, ("QUORUMSCALE_SERVER_URL", "http://192.168.1.5:8080")]);
+    let LoadedConfig { config, notes } = load(None, &env).unwrap();
+    assert!(!notes.iter().any(|note| matches!(note, Notice::Warning(_))), "{notes:?}");
+    assert_eq!(config.listen_addr.to_string(), "[::]:8080");
+    assert_eq!(config.data_dir, Path::new("/var/lib/quorumscale"));
+    assert_eq!(load_client(None, &env).unwrap().unix_socket, config.unix_socket);
+    let relay = config.derp.server.unwrap();
+    assert_eq!(relay.listener, RelayListener::Own("[::]:8443".parse().unwrap()));
+    assert_eq!(relay.host_name, "192.168.1.5");
+}
+
+#[test]
+fn container_defaults_do_not_affect_a_file() {
+    let file = file("log: {level: warn}");
+    let config = |env: &Environment| load(Some(&file.path), env).unwrap().config;
+    assert_eq!(config(&with_env([("QUORUMSCALE_IN_CONTAINER", "true")])), config(&empty_environment()));
+}

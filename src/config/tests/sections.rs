@@ -474,3 +474,16 @@ fn virtual_ip_is_not_the_replicas_own_address() {
     assert_eq!(config.cluster.client_addresses, [std::net::IpAddr::from([10, 0, 0, 1])]);
     assert_eq!(config.derp.server.unwrap().host_name, "10.0.0.1");
 }
+
+#[test]
+fn advertised_relay_ports_are_validated() {
+    let relay = loaded("derp: {server: {advertise_port: 443, advertise_stun_port: 30478}}").derp.server.unwrap();
+    assert_eq!([relay.advertise_port, relay.advertise_stun_port].map(|port| port.unwrap().get()), [443, 30478]);
+    for port in ["0", "65536", "https"] {
+        let error = refused(&format!("derp: {{server: {{advertise_port: {port}}}}}"));
+        assert!(error.ends_with(&format!("advertise_port \"{port}\": must be a port between 1 and 65535")), "{error}");
+    }
+    let without_stun = "derp: {server: {stun_listen_addr: '', advertise_stun_port: 30478}}";
+    assert_eq!(loaded(without_stun).derp.server.unwrap().advertise_stun_port, None);
+    assert!(warnings(without_stun)[0].starts_with("derp.server.advertise_stun_port has no effect"));
+}
