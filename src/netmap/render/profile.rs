@@ -1,9 +1,11 @@
 //! Renders the profiles of node owners (docs/contributing/protocol.md, "User profiles").
 
+use super::node::NodeFields;
 use quorumscale_state::{Node, Owner, State, User, UserId, tagged_devices};
 use quorumscale_tailcfg::{UserProfile, plain};
+use std::sync::Arc;
 
-/// Returns the user that clients see as the owner of a node.
+/// Returns the user that peers see as the owner of a node.
 pub fn owner(node: &Node) -> UserId {
     match node.owner {
         // A client's peer API (Taildrop, DNS) is open to nodes of its own user, even jailed ones.
@@ -11,6 +13,30 @@ pub fn owner(node: &Node) -> UserId {
         Owner::User(user) => user,
         Owner::Tags(_) => UserId::TAGGED_DEVICES,
     }
+}
+
+/// Returns the user that a node sees as its own owner.
+pub fn own_user(node: &Node) -> UserId {
+    match node.owner {
+        Owner::User(user) => user,
+        Owner::Tags(_) => UserId::of_tagged_node(node.id),
+    }
+}
+
+/// Returns the profile that a node sees as its own, or `None` if its user doesn't exist.
+pub fn own_profile(state: &State, node: &Arc<Node>) -> Option<UserProfile> {
+    tagged_profile(&NodeFields::new(state, node)).or_else(|| profile(state, own_user(node)))
+}
+
+/// Returns the profile that a tagged node sees as its own, or `None` if the node belongs to a user. Tailscale's
+/// Kubernetes operator reads a proxy's DNS name from the login name.
+pub fn tagged_profile(fields: &NodeFields) -> Option<UserProfile> {
+    matches!(fields.node.owner, Owner::Tags(_)).then(|| UserProfile {
+        id: own_user(&fields.node).0,
+        login_name: fields.name().trim_end_matches('.').to_owned(),
+        display_name: fields.node.given_name.clone(),
+        profile_pic_url: String::new(),
+    })
 }
 
 /// Returns an owner's profile, or `None` if the user doesn't exist.
