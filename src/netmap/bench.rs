@@ -1,10 +1,12 @@
-//! Exposes map rendering without streams, for `benches/hot.rs`.
+//! Exposes map rendering without streams, for the benchmarks in `benches`.
 
+use super::distribute::{ChangeSet, Distributed, FanOut};
 use super::mailbox::PendingChanges;
-use super::render::{Delta, Renderer, SentState};
+use super::render::{Delta, MessageDraft, Renderer, SentState};
 use super::{StreamOptions, frame};
 use quorumscale_policy::CompiledPolicies;
-use quorumscale_state::{NodeChange, NodeId, State};
+use quorumscale_state::{Batch, Change, NodeChange, NodeId, State};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -19,8 +21,7 @@ pub struct RenderBench {
 impl RenderBench {
     /// Creates a renderer for a stream that has already sent its full map.
     pub fn new(policies: Arc<CompiledPolicies>, state: &State, viewer: NodeId, options: StreamOptions) -> Self {
-        let (derp_map, dns) = (watch::Sender::new(Arc::default()), watch::Sender::new(Arc::default()));
-        let renderer = Renderer::of(policies, derp_map.subscribe(), dns.subscribe(), "example.net".into());
+        let renderer = renderer(policies);
         let (_, sent) = renderer.full_map(state, viewer, options).expect("the viewer exists");
         Self { renderer, viewer, options, sent }
     }
@@ -41,6 +42,73 @@ impl RenderBench {
             Delta::Nothing | Delta::NodeGone => 0,
         }
     }
+}
+
+/// A replica on which every node has a stream. It distributes and renders changes on the calling thread.
+pub struct FanOutBench {
+    policies: Arc<CompiledPolicies>,
+    renderer: Renderer,
+    options: StreamOptions,
+    /// The last state whose changes were sent.
+    view: Arc<State>,
+    streams: BTreeMap<NodeId, SentState>,
+}
+
+/// The work that a change caused.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct FanOutCost {
+    /// The number of streams that were woken.
+    pub woken: usize,
+    /// The number of streams that sent a message.
+    pub messages: usize,
+    /// The total size of the messages.
+    pub bytes: usize,
+}
+
+impl FanOutBench {
+    /// Creates a stream for every node, as if it had sent its full map.
+    pub fn new(state: &State, options: StreamOptions) -> Self {
+        let policies = Arc::<CompiledPolicies>::default();
+        let renderer = renderer(policies.clone());
+        let stream = |id| Some((id, renderer.full_map(state, id, options)?.1));
+        let streams = state.nodes().filter_map(|node| stream(node.id)).collect();
+        Self { policies, renderer, options, view: Arc::new(state.clone()), streams }
+    }
+
+    /// Renders a node's full map and returns its size in bytes.
+    pub fn full_map(&self, viewer: NodeId) -> usize {
+        self.renderer.full_map(&self.view, viewer, self.options).map_or(0, |(draft, _)| self.framed_len(draft))
+    }
+
+    /// Sends the changes that led to `state` to all affected streams.
+    pub fn send(&mut self, state: &State, changes: Vec<Change>) -> FanOutCost {
+        let view = Arc::new(state.clone());
+        let before = Distributed::of(&self.policies, std::mem::replace(&mut self.view, view.clone()));
+        let after = Distributed::of(&self.policies, view.clone());
+        let mut changes = ChangeSet::new(Arc::new(Batch { index: state.index(), view, changes }));
+        let mut cost = FanOutCost::default();
+        let Some(fan_out) = FanOut::new(&mut changes, before, &after) else { return cost };
+        for viewer in fan_out.audience(self.streams.len()).unwrap_or_else(|| self.streams.keys().copied().collect()) {
+            let mut pending = PendingChanges::default();
+            fan_out.add_to(&mut pending, 0, viewer);
+            let Some(sent) = self.streams.get_mut(&viewer).filter(|_| !pending.is_empty()) else { continue };
+            cost.woken += 1;
+            if let Delta::Message(draft) = self.renderer.delta(state, self.options, &pending, sent) {
+                cost.messages += 1;
+                cost.bytes += self.framed_len(draft);
+            }
+        }
+        cost
+    }
+
+    fn framed_len(&self, draft: MessageDraft) -> usize {
+        self.renderer.frame(draft, self.options.zstd).iter().map(bytes::Bytes::len).sum()
+    }
+}
+
+fn renderer(policies: Arc<CompiledPolicies>) -> Renderer {
+    let (derp_map, dns) = (watch::Sender::new(Arc::default()), watch::Sender::new(Arc::default()));
+    Renderer::of(policies, derp_map.subscribe(), dns.subscribe(), "example.net".into())
 }
 
 /// Returns the length of a message's zstd frame.

@@ -6,9 +6,10 @@ use super::meters::METERS;
 use super::propagation_timer::PropagationTimer;
 use super::registry::StreamId;
 use super::render::profile;
+use super::service_audience::ServiceAudience;
 use quorumscale_cluster::{FeedEvent, Subscription};
-use quorumscale_policy::{PolicyView, ViewDiff};
-use quorumscale_state::{Batch, Change, NodeChange, NodeId, SessionId, State, UserId};
+use quorumscale_policy::{CompiledPolicies, PolicyView, ViewDiff};
+use quorumscale_state::{Batch, Change, NodeChange, NodeId, ServiceChange, ServiceName, SessionId, State, UserId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -16,20 +17,20 @@ use std::sync::Arc;
 const MAILBOXES_PER_YIELD: usize = 256;
 
 /// The latest state whose changes have been distributed, with its policy.
-struct Distributed {
+pub(super) struct Distributed {
     view: Arc<State>,
     policy: Arc<PolicyView>,
 }
 
 impl Distributed {
-    fn of(inner: &Inner, view: Arc<State>) -> Self {
-        Self { policy: inner.policies.in_force(&view), view }
+    pub fn of(policies: &CompiledPolicies, view: Arc<State>) -> Self {
+        Self { policy: policies.in_force(&view), view }
     }
 }
 
 /// Distributes changes until the cluster stops.
 pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription) {
-    let mut last = Distributed::of(&inner, inner.cluster.view());
+    let mut last = Distributed::of(&inner.policies, inner.cluster.view());
     loop {
         match batches.recv().await {
             Some(FeedEvent::Batch(first)) => match collect(&inner, first, &mut batches).await {
@@ -49,14 +50,14 @@ pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription) {
 /// Collects a batch and, during a reconnect storm, the batches that follow it until the next round. Returns `None` if
 /// any were lost.
 async fn collect(inner: &Inner, first: Arc<Batch>, batches: &mut Subscription) -> Option<Vec<ChangeSet>> {
-    let mut collected = vec![ChangeSet::new(inner, first)];
+    let mut collected = vec![ChangeSet::new(first)];
     while inner.updates.collect().await {
         loop {
             match (batches.try_recv(), collected.last_mut()) {
                 (Some(FeedEvent::Batch(next)), Some(last)) if can_be_merged(&last.batch) && can_be_merged(&next) => {
-                    last.add(inner, next)
+                    last.add(next)
                 }
-                (Some(FeedEvent::Batch(next)), _) => collected.push(ChangeSet::new(inner, next)),
+                (Some(FeedEvent::Batch(next)), _) => collected.push(ChangeSet::new(next)),
                 (Some(FeedEvent::Resync), _) => return None,
                 // If the channel is closed, the next `recv` reports it.
                 (None, _) => break,
@@ -74,7 +75,11 @@ async fn collect(inner: &Inner, first: Arc<Batch>, batches: &mut Subscription) -
 /// the batch can be merged with others. Batches that do affect it can't be, because each stream has to be compared
 /// against the policy before and after each of them.
 fn can_be_merged(batch: &Arc<Batch>) -> bool {
-    batch.changes.iter().all(|change| matches!(change, Change::NodeChanged { what, .. } if !what.record && !what.key))
+    batch.changes.iter().all(|change| match change {
+        Change::NodeChanged { what, .. } => !what.record && !what.key,
+        Change::ServicesHashChanged(_) => true,
+        _ => false,
+    })
 }
 
 /// Sends every client a full map. Used when batches were lost and the changes are unknown.
@@ -85,28 +90,21 @@ async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
     for session in inner.registry.missing_in(|| inner.cluster.view()) {
         inner.runtime.spawn(inner.clone().reopen(session));
     }
-    Distributed::of(inner, view)
+    Distributed::of(&inner.policies, view)
 }
 
 /// Adds consecutive batches to the mailboxes.
 async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distributed) -> Distributed {
-    let (batch, timer) = (&changes.batch, PropagationTimer::start());
-    // A profile change wakes every stream, so skip it where possible. A new user's profile is sent with their first
-    // node, and profiles don't include roles or groups.
-    changes.users.retain(|user| {
-        profile(&before.view, *user).zip(profile(&batch.view, *user)).is_some_and(|(old, new)| old != new)
-    });
-    let after = Distributed::of(inner, batch.view.clone());
-    if changes.affects_clients() || !Arc::ptr_eq(&before.policy, &after.policy) {
-        let diff = ViewDiff::new(before.policy, after.policy.clone(), changes.nodes.keys().copied());
-        let nodes = batch.view.node_count();
+    let (batch, timer) = (changes.batch.clone(), PropagationTimer::start());
+    let after = Distributed::of(&inner.policies, batch.view.clone());
+    if let Some(fan_out) = FanOut::new(&mut changes, before, &after) {
+        let (diff, nodes) = (&fan_out.diff, batch.view.node_count());
         let add = |viewer: NodeId, mailbox: &Arc<Mailbox>| {
             mailbox.add_from_log(batch.index, &timer, nodes, |pending, full_map_index| {
-                changes.add_to(pending, full_map_index, &diff, viewer);
+                fan_out.add_to(pending, full_map_index, viewer);
             });
         };
-        let audience = if changes.affects_all_clients() { None } else { diff.audience(inner.registry.count()) };
-        match audience {
+        match fan_out.audience(inner.registry.count()) {
             None if diff.is_other_policy() => {
                 // Every stream has to check for changes. Most will find none, so the urgent ones go first.
                 let streams = existing_streams(inner, &batch.view).into_iter();
@@ -124,7 +122,10 @@ async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distribu
             inner.end(stream, StreamEnd::NodeGone);
         }
     }
-    for session in changes.closed {
+    let is_own = |session: &SessionId| {
+        session.replica == inner.cluster.id() && session.incarnation == inner.cluster.incarnation()
+    };
+    for session in changes.closed.into_iter().filter(is_own) {
         inner.runtime.spawn(inner.clone().reopen(session));
     }
     after
@@ -154,38 +155,40 @@ async fn add_to_each(inner: &Inner, streams: Vec<(StreamId, Arc<Mailbox>)>, add:
 }
 
 /// The changes in one or more batches, grouped by their effect on streams.
-struct ChangeSet {
+pub(super) struct ChangeSet {
     /// The last batch.
     batch: Arc<Batch>,
     /// The changed nodes, each with the log index of its latest change.
     nodes: BTreeMap<NodeId, (NodeChange, u64)>,
     users: Vec<UserId>,
+    services: Vec<(ServiceName, ServiceChange)>,
     replicas: bool,
     dns: bool,
     everything: bool,
     removed: Vec<NodeId>,
-    /// Sessions of this replica that the cluster closed.
+    /// The sessions that the cluster closed, on any replica.
     closed: Vec<SessionId>,
 }
 
 impl ChangeSet {
-    fn new(inner: &Inner, batch: Arc<Batch>) -> Self {
-        let (nodes, users, removed, closed) = Default::default();
+    pub fn new(batch: Arc<Batch>) -> Self {
+        let (nodes, users, services, removed, closed) = Default::default();
         let mut changes = Self {
             batch: batch.clone(),
             nodes,
             users,
+            services,
             replicas: false,
             dns: false,
             everything: false,
             removed,
             closed,
         };
-        changes.add(inner, batch);
+        changes.add(batch);
         changes
     }
 
-    fn add(&mut self, inner: &Inner, batch: Arc<Batch>) {
+    fn add(&mut self, batch: Arc<Batch>) {
         METERS.changes.increment(batch.changes.len() as u64);
         for change in &batch.changes {
             match change {
@@ -202,11 +205,10 @@ impl ChangeSet {
                 Change::SettingsChanged => self.everything = true,
                 Change::ReplicasChanged(_) => self.replicas = true,
                 Change::DnsChanged => self.dns = true,
-                Change::SessionClosed(session) => {
-                    if session.replica == inner.cluster.id() && session.incarnation == inner.cluster.incarnation() {
-                        self.closed.push(*session);
-                    }
-                }
+                Change::SessionClosed(session) => self.closed.push(*session),
+                Change::ServiceChanged { service, what } => self.services.push((service.clone(), *what)),
+                // Peers don't receive the hash.
+                Change::ServicesHashChanged(_) => {}
                 // Settings that affect clients are passed to the hub separately.
                 Change::StoredSettingsChanged | Change::LoginDecided(_) => {}
             }
@@ -219,21 +221,51 @@ impl ChangeSet {
         (*known, *last) = (union(*known, change), index);
     }
 
-    /// Returns true if any client may be affected.
-    fn affects_clients(&self) -> bool {
-        !self.nodes.is_empty() || self.affects_all_clients()
-    }
-
     /// Returns true if every client may be affected.
     fn affects_all_clients(&self) -> bool {
         !self.users.is_empty() || self.replicas || self.dns || self.everything
     }
+}
+
+/// The effect of a [`ChangeSet`] on each stream.
+pub(super) struct FanOut<'a> {
+    changes: &'a ChangeSet,
+    diff: ViewDiff,
+    services: ServiceAudience,
+}
+
+impl<'a> FanOut<'a> {
+    /// Compares the states before and after the changes. Returns `None` if no client is affected.
+    pub fn new(changes: &'a mut ChangeSet, before: Distributed, after: &Distributed) -> Option<Self> {
+        // A profile change wakes every stream, so skip it where possible. A new user's profile is sent with their first
+        // node, and profiles don't include roles or groups.
+        changes.users.retain(|user| {
+            profile(&before.view, *user).zip(profile(&after.view, *user)).is_some_and(|(old, new)| old != new)
+        });
+        let services = ServiceAudience::new(&changes.services, &before.view, &after.view, after.policy.clone());
+        let affects_some =
+            !changes.nodes.is_empty() || !services.is_empty() || !Arc::ptr_eq(&before.policy, &after.policy);
+        if !affects_some && !changes.affects_all_clients() {
+            return None;
+        }
+        let diff = ViewDiff::new(before.policy, after.policy.clone(), changes.nodes.keys().copied());
+        Some(Self { changes, diff, services })
+    }
+
+    /// Returns all nodes that may need an update, if there are fewer than `limit`.
+    pub fn audience(&self, limit: usize) -> Option<Vec<NodeId>> {
+        if self.changes.affects_all_clients() {
+            return None;
+        }
+        self.services.extend(self.diff.audience(limit)?, limit)
+    }
 
     /// Adds the changes that affect one viewer, whose last full map covered the log up to `full_map_index`.
-    fn add_to(&self, pending: &mut PendingChanges, full_map_index: u64, diff: &ViewDiff, viewer: NodeId) {
+    pub fn add_to(&self, pending: &mut PendingChanges, full_map_index: u64, viewer: NodeId) {
+        let Self { changes, diff, services } = self;
         let plan = diff.plan(viewer);
         let change = |id: &NodeId| {
-            self.nodes.get(id).filter(|(_, index)| *index > full_map_index).map(|(node_change, _)| *node_change)
+            changes.nodes.get(id).filter(|(_, index)| *index > full_map_index).map(|(node_change, _)| *node_change)
         };
         for &id in &plan.seen {
             if let Some(change) = change(&id) {
@@ -244,11 +276,12 @@ impl ChangeSet {
         if let Some(change) = change(&viewer) {
             pending.add_node(viewer, change);
         }
-        pending.users.extend(&self.users);
+        pending.users.extend(&changes.users);
         pending.rules |= plan.rules;
         pending.policy |= diff.is_other_policy();
-        pending.replicas |= self.replicas;
-        pending.dns |= self.dns;
-        pending.everything |= self.everything;
+        pending.replicas |= changes.replicas;
+        pending.dns |= changes.dns;
+        pending.everything |= changes.everything;
+        services.add_to(pending, viewer);
     }
 }

@@ -7,6 +7,8 @@
 //! | Module | Responsibility |
 //! |---|---|
 //! | `registry`, `session` | Tracks this replica's streams. A node is online while it has a session |
+//! | `service_audience` | Finds the streams that a change to a service affects |
+//! | `ping`, `c2n` | Sends pings and requests to clients, and waits for their responses |
 //! | `report_batcher` | Batches client reports into commands |
 //! | `reconnect_storm` | Detects when many clients connect at once |
 //! | `full_map_limiter` | Limits and schedules the full maps in flight |
@@ -16,6 +18,7 @@
 #![forbid(unsafe_code)]
 
 mod bench;
+mod c2n;
 mod client_activity;
 mod derpmap;
 mod dialplan;
@@ -31,6 +34,7 @@ mod reconnect_storm;
 mod registry;
 mod render;
 mod report_batcher;
+mod service_audience;
 mod session;
 mod splice;
 mod stream;
@@ -38,15 +42,18 @@ mod update_scheduler;
 
 // For benchmarks; not a stable interface.
 #[doc(hidden)]
-pub use bench::{RenderBench, compressed_len};
+pub use bench::{FanOutBench, FanOutCost, RenderBench, compressed_len};
+pub use c2n::{VipService, VipServices};
 pub use client_activity::ClientActivity;
 pub use ping::PingOutcome;
+pub use quorumscale_cluster::C2nError;
 pub use quorumscale_util::timer_coalescing::coalesce;
-pub use render::profile;
+pub use render::{own_profile, profile};
 #[cfg(test)]
 mod tests;
 
 use bytes::Bytes;
+use c2n::PendingRequests;
 use full_map_limiter::FullMapLimiter;
 use mailbox::{PendingChanges, StreamEnd};
 use meters::METERS;
@@ -97,6 +104,7 @@ struct Inner {
     full_maps: FullMapLimiter,
     updates: Arc<UpdateScheduler>,
     pings: PendingPings,
+    c2n: PendingRequests,
     /// The number of live [`MapStream`]s, including those that have ended but have not been dropped.
     bodies: watch::Sender<usize>,
     /// Needed because a stream may be dropped outside the runtime.
@@ -187,10 +195,12 @@ impl Hub {
             storm,
             updates: updates.clone(),
             pings: PendingPings::default(),
+            c2n: PendingRequests::default(),
             bodies: watch::Sender::new(0),
             runtime: tokio::runtime::Handle::current(),
             cluster: cluster.clone(),
         });
+        c2n::serve(&inner);
         let mut tasks = JoinSet::new();
         tasks.spawn(supervised(async move { updates.run().await }));
         tasks.spawn(supervised(distribute::follow(inner.clone(), cluster.changes())));

@@ -3,6 +3,7 @@
 //! A mailbox records which things changed instead of queuing messages. It holds at most one entry per node no matter
 //! how long a client stalls, and the client gets the latest state when it resumes reading.
 
+use super::c2n::QueuedRequest;
 use super::lock;
 use super::meters::METERS;
 use super::propagation_timer::PropagationTimer;
@@ -27,6 +28,8 @@ pub(super) struct PendingChanges {
     /// The policy is unchanged, but its rules may expand differently for this client, because addresses in them changed
     /// or the client moved to another class.
     pub rules: bool,
+    /// A service that this client may use was edited, or its choice of hosts changed.
+    pub services: bool,
     pub dns: bool,
     pub derp_map: bool,
     /// Replicas were added, removed or changed.
@@ -91,6 +94,8 @@ struct Content {
     end: Option<StreamEnd>,
     /// The URL that the client must request in response to a ping.
     ping: Option<String>,
+    /// The c2n requests to send, oldest first. The limit on requests in flight bounds their number.
+    requests: Vec<QueuedRequest>,
     /// The log index of the last full map.
     full_map_index: u64,
     /// The timer of the oldest pending change.
@@ -198,12 +203,28 @@ impl Mailbox {
         lock(&self.content).ping.take()
     }
 
-    /// Waits until there are changes or a ping to take, or the stream was ended.
+    /// Queues a c2n request.
+    pub fn queue_request(&self, request: QueuedRequest) {
+        let mut content = lock(&self.content);
+        content.requests.retain(QueuedRequest::is_wanted);
+        content.requests.push(request);
+        drop(content);
+        self.changed.notify_one();
+    }
+
+    /// Takes the oldest c2n request whose caller is still waiting.
+    pub fn take_request(&self) -> Option<QueuedRequest> {
+        let requests = &mut lock(&self.content).requests;
+        requests.retain(QueuedRequest::is_wanted);
+        (!requests.is_empty()).then(|| requests.remove(0))
+    }
+
+    /// Waits until there are changes, a ping or a request to take, or the stream was ended.
     pub async fn wait(&self) {
         loop {
             {
                 let content = lock(&self.content);
-                if content.end.is_some() || content.is_woken || content.ping.is_some() {
+                if content.end.is_some() || content.is_woken || content.ping.is_some() || !content.requests.is_empty() {
                     return;
                 }
             }

@@ -172,6 +172,9 @@ impl Stream {
             if let Some(url) = self.session.mailbox.take_ping() {
                 return Some(ping::message(&url, self.options.zstd));
             }
+            if let Some(request) = self.session.mailbox.take_request() {
+                return Some(request.into_message(self.options.zstd));
+            }
             // Take the changes before reading the view, so that the view includes all of them.
             let (changes, timer) = self.session.mailbox.take_with_timer();
             let view = self.inner.cluster.view();

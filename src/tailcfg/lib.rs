@@ -12,6 +12,7 @@ mod key;
 mod mapresponse;
 mod node;
 mod peerchange;
+mod service;
 mod userprofile;
 
 // Client requests and the registration response.
@@ -30,6 +31,7 @@ pub use key::{DiscoKey, KeyParseError, MachineKey, NodeKey, PrivateKey};
 pub use mapresponse::{Debug, MapResponse};
 pub use node::{ExitNodeResolver, Node, ShownHostinfo, WireguardFields};
 pub use peerchange::{KeyExpiry, PeerChange};
+pub use service::ServiceDetails;
 pub use userprofile::{UserProfile, plain};
 
 pub use hostinfo_parse::{MAX_ANNOUNCED, MAX_HOSTINFO};

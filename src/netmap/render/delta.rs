@@ -3,8 +3,9 @@
 use super::message::Message;
 use super::node::{self, NodeFields};
 use super::patch::Patch;
-use super::profile::{owner, profile};
+use super::profile::{own_user, owner, profile, tagged_profile};
 use super::sent_state::{SentState, TaggedPeer, fingerprint, same, visibility_fingerprint};
+use super::service_routes::RouteChanges;
 use super::{MessageDraft, RenderContext, Renderer, StreamOptions, ssh_json};
 use crate::dialplan::dial_plan;
 use crate::mailbox::{PendingChanges, RECORD};
@@ -46,8 +47,13 @@ impl Renderer {
             sent.options = context.policy.options().clone();
         }
         let may_differ = policy || changes.rules || changes.nodes.contains_key(&viewer);
-        let own_changed = (may_differ || changes.derp_map) && self.add_own(&context, sent, &mut message);
-        self.add_changed_peers(&context, changes, sent, &mut message);
+        let routes = match may_differ || changes.services {
+            true => self.update_service_routes(&context, sent),
+            false => RouteChanges::default(),
+        };
+        let own_changed =
+            (may_differ || changes.derp_map || routes.attributes) && self.add_own(&context, sent, &mut message);
+        self.add_changed_peers(&context, changes, &routes.hosts, sent, &mut message);
         if is_ahead {
             self.add_visible_peers(&context, sent, &mut message);
         }
@@ -80,30 +86,38 @@ impl Renderer {
 
     /// Adds the client's own node if it changed in a way that the client didn't report itself.
     fn add_own(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) -> bool {
-        sent.own = NodeFields::new(context.state, context.viewer);
+        let before = std::mem::replace(&mut sent.own, NodeFields::new(context.state, context.viewer));
         let (visibility, features, attributes) =
             (context.own_visibility(), self.features(context.state, context.policy.options()), context.attributes());
-        let own_fingerprint = node::own_fingerprint(&sent.own, &visibility, features, &attributes);
+        let services = context.own_services(sent.services.as_deref());
+        let own_fingerprint = node::own_fingerprint(&sent.own, &visibility, features, &attributes, &services);
         if own_fingerprint == sent.own_fingerprint {
             return false;
         }
-        let Some(own) = node::own(&sent.own, &visibility, features, &attributes) else { return false };
+        let Some(own) = node::own(&sent.own, &visibility, features, &attributes, &services) else { return false };
         sent.own_fingerprint = own_fingerprint;
         message.node = Some(own);
-        if sent.users.insert(owner(context.viewer).0) {
+        if let Some(profile) = tagged_profile(&sent.own) {
+            message.profiles.extend(Some(profile).filter(|new| tagged_profile(&before).as_ref() != Some(new)));
+        } else if sent.users.insert(owner(context.viewer).0) {
             message.profiles.extend(profile(context.state, owner(context.viewer)));
         }
         true
     }
 
+    /// Adds the changed peers, and the `hosts` that gained or lost the addresses of services. Both hosts of a failover
+    /// are in one message, so that the client never has two routes to a service, or none.
     fn add_changed_peers(
         &self,
         context: &RenderContext,
         changes: &PendingChanges,
+        hosts: &BTreeSet<NodeId>,
         sent: &mut SentState,
         message: &mut Message,
     ) {
-        for (&id, &change) in &changes.nodes {
+        let other_hosts = hosts.iter().filter(|id| !changes.nodes.contains_key(id)).map(|id| (id, &RECORD));
+        for (&id, &change) in changes.nodes.iter().chain(other_hosts) {
+            let change = NodeChange { record: change.record || hosts.contains(&id), ..change };
             match context.state.node(id).filter(|peer| context.sees(peer)) {
                 Some(peer) => self.add_peer(context, peer, change, sent, message),
                 None => remove_peer(id, sent, message),
@@ -128,7 +142,8 @@ impl Renderer {
         }
         let visibility = context.visibility(peer);
         let (fingerprint, is_exit) = (visibility_fingerprint(&visibility), !visibility.exits.is_empty());
-        let Some(json) = self.nodes().peer(context.state, peer, visibility) else {
+        let services = sent.services.as_ref().map(|routes| routes.addresses_via(peer.id)).unwrap_or_default();
+        let Some(json) = self.nodes().peer_with_services(context.state, peer, visibility, services) else {
             return remove_peer(peer.id, sent, message);
         };
         let expires = is_exit && sent.expired.contains(id) != peer.expired;
@@ -191,8 +206,8 @@ impl Renderer {
     /// Adds the DNS configuration if it changed or `always` is set
     /// (docs/contributing/protocol.md, "DNS configuration").
     fn add_dns(&self, context: &RenderContext, always: bool, sent: &mut SentState, message: &mut Message) {
-        let dns = self.dns.get(context);
-        let now = fingerprint(dns.get());
+        let dns = self.dns.get(context, sent.services.as_deref());
+        let now = fingerprint(&dns);
         if now != sent.dns || always {
             sent.dns = now;
             message.dns = Some(dns);
@@ -208,7 +223,7 @@ fn may_have_lost_owner(context: &RenderContext, peer: &Node, change: NodeChange,
     if is_known && change.key && user != UserId::TAGGED_DEVICES {
         sent.tagged_peer.forget(peer.id);
     }
-    if user == owner(context.viewer) {
+    if user == own_user(context.viewer) {
         return false;
     }
     if user != UserId::TAGGED_DEVICES {

@@ -1,11 +1,12 @@
 //! Renders the DNS configuration.
 
+use super::service_routes::ServiceRoutes;
+use super::shared_list::{Object, unclosed};
 use super::{Json, RenderContext, checked_json, to_json};
 use crate::lock;
 use quorumscale_dns::{Certificates, DnsSettings, ExtraRecord, Resolver, ResolverProfiles};
 use quorumscale_policy::NetworkOptions;
 use quorumscale_state::{ManagedDns, Settings, State};
-use serde_json::value::RawValue;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock};
 use tokio::sync::watch;
@@ -40,11 +41,11 @@ impl DnsConfigCache {
         self.configured.borrow().certificates.clone()
     }
 
-    /// Returns the viewer's DNS configuration.
-    pub(super) fn get(&self, context: &RenderContext) -> Json {
+    /// Returns the viewer's DNS configuration, with records for the services that it may use.
+    pub(super) fn get(&self, context: &RenderContext, services: Option<&ServiceRoutes>) -> Object {
         let (state, node) = (context.state, context.viewer);
         if !context.has_access {
-            return to_json(&quorumscale_dns::DnsConfig::default());
+            return Object::Whole(to_json(&quorumscale_dns::DnsConfig::default()));
         }
         let cached = self.cached(state, context.policy.options());
         let connectors = context.policy.connector_resolvers(state, node);
@@ -59,10 +60,19 @@ impl DnsConfigCache {
         };
         let is_common = connectors.is_empty() && !cached.merged.differs_by_node();
         let config = if is_common { cached.json.get_or_init(render).clone() } else { render() };
-        match state.domain_name(node).filter(|_| cached.merged.certificates != Certificates::Nowhere) {
-            Some(name) => with_certificate_domain(&config, &name),
-            None => config,
-        }
+        let domains = (cached.merged.certificates != Certificates::Nowhere).then(|| certificate_domains(context));
+        // Append the viewer-specific fields without rendering the shared part again.
+        let (start, domains) = (unclosed(&config), domains.flatten());
+        let Some(records) = services.and_then(ServiceRoutes::records) else {
+            let with_domains = domains.map(|domains| checked_json(&format!("{start}{domains}}}"), "{}"));
+            return Object::Whole(with_domains.unwrap_or(config));
+        };
+        // If the configuration has records, they are its last field.
+        let head = match start.strip_suffix(']').filter(|_| !cached.merged.extra_records.is_empty()) {
+            Some(with_records) => format!("{with_records},"),
+            None => format!(r#"{start},"ExtraRecords":["#),
+        };
+        Object::around(head, records, format!("]{}}}", domains.unwrap_or_default()))
     }
 
     fn cached(&self, state: &State, options: &Arc<NetworkOptions>) -> Arc<CachedDns> {
@@ -91,9 +101,10 @@ impl DnsConfigCache {
     }
 }
 
-/// Adds `CertDomains`, the names for which a node can get certificates, without rendering the shared part again.
-fn with_certificate_domain(config: &RawValue, name: &str) -> Json {
-    let rest = config.get().strip_suffix('}').unwrap_or_default();
-    let text = format!("{rest},\"CertDomains\":[{}]}}", to_json(&name).get());
-    checked_json(&text, "{}")
+/// Renders `CertDomains`, the names for which the viewer can get certificates, as a field to append to an object. The
+/// viewer's own name is first, because Tailscale's container image and `tsnet` use the first entry.
+fn certificate_domains(context: &RenderContext) -> Option<String> {
+    let mut names = vec![context.state.domain_name(context.viewer)?];
+    names.extend(context.hosted_services().filter_map(|service| context.state.service_domain_name(&service.name)));
+    Some(format!(r#","CertDomains":{}"#, to_json(&names)))
 }

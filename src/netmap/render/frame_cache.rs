@@ -4,6 +4,7 @@ use super::address_lists::{self, AddressListCache};
 use super::filter_json;
 use super::message::Message;
 use super::peer_blocks::PeerBlock;
+use super::shared_list::{Object, SharedList};
 use crate::meters::METERS;
 use crate::splice;
 use crate::{frame, lock};
@@ -36,6 +37,7 @@ pub struct MessageDraft {
 #[derive(Debug)]
 enum SharedPart {
     Addresses(Arc<SourceList>),
+    List(Arc<SharedList>),
     Peers { block: Arc<PeerBlock>, is_first: bool },
 }
 
@@ -43,10 +45,10 @@ impl MessageDraft {
     /// Creates a draft for an incremental message.
     pub fn of_change(message: &Message) -> Self {
         METERS.generated_change.increment(1);
-        match message.large_filter() {
-            None => Self { json: message.encode(None), shared: Vec::new(), is_common: true },
-            Some(_) => Self::new(message),
+        if message.has_shared_parts() {
+            return Self::new(message);
         }
+        Self { json: message.encode(None), shared: Vec::new(), is_common: true }
     }
 
     /// Creates a draft for a full map whose peers are in `blocks`.
@@ -63,6 +65,12 @@ impl MessageDraft {
 
     fn new(message: &Message) -> Self {
         let mut draft = Self { json: message.encode(Some(Time::now())), shared: Vec::new(), is_common: false };
+        for (name, object) in [("Node", &message.node), ("DNSConfig", &message.dns)] {
+            if let Some(Object::Spliced { head, list, tail }) = object {
+                let at = draft.add_field(&format!(r#""{name}":{head}"#), tail);
+                draft.shared.push((at, SharedPart::List(list.clone())));
+            }
+        }
         if let Some(filter) = message.large_filter() {
             let rules = filter_json(&filter.json);
             let start = draft.add_field(r#""PacketFilters":{"base":"#, &format!("{rules}}}"));
@@ -122,6 +130,7 @@ impl FrameCache {
             parts.extend((from < *at).then(|| frame::compress_part(&json[from..*at])));
             parts.push(match part {
                 SharedPart::Addresses(list) => lock(&self.addresses).compressed(list),
+                SharedPart::List(list) => list.compressed(),
                 SharedPart::Peers { block, is_first } => block.compressed(*is_first),
             });
             from = *at;
@@ -161,6 +170,7 @@ fn plain(json: Vec<u8>, shared: &[(usize, SharedPart)]) -> Vec<Bytes> {
         parts.extend((from < *at).then(|| json.slice(from..*at)));
         parts.push(match part {
             SharedPart::Addresses(list) => address_lists::plain(list).into(),
+            SharedPart::List(list) => list.plain(),
             SharedPart::Peers { block, is_first } => block.plain(*is_first),
         });
         from = *at;

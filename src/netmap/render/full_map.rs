@@ -5,7 +5,7 @@ use super::message::Message;
 use super::node::{self, NodeFields};
 use super::peer_blocks::{IDS, PeerBlock};
 use super::peer_list::{PeerList, PeerListContext};
-use super::profile::{owner, profile};
+use super::profile::{owner, profile, tagged_profile};
 use super::sent_state::{SentState, TaggedPeer, fingerprint, visibility_fingerprint};
 use super::{Json, MessageDraft, RenderContext, Renderer, StreamOptions, sparse_blocks, ssh_json};
 use crate::dialplan::dial_plan;
@@ -82,16 +82,18 @@ impl Renderer {
         let fields = NodeFields::new(state, context.viewer);
         let features = self.features(state, context.policy.options());
         let (visibility, attributes) = (context.own_visibility(), context.attributes());
-        let own = node::own(&fields, &visibility, features, &attributes)?;
+        let services = self.service_routes(&context);
+        let own_services = context.own_services(services.as_deref());
+        let own = node::own(&fields, &visibility, features, &attributes, &own_services)?;
         let derp_map = self.derp_maps.get(state, context.policy.options());
         let dial_plan = dial_plan(state, viewer);
-        let dns = self.dns.get(&context);
+        let dns = self.dns.get(&context, services.as_deref());
         let mut sent = SentState {
             peers: IdSet::default(),
             expired: IdSet::default(),
             exits: IdSet::default(),
             users: IdSet::default(),
-            own_fingerprint: node::own_fingerprint(&fields, &visibility, features, &attributes),
+            own_fingerprint: node::own_fingerprint(&fields, &visibility, features, &attributes, &own_services),
             own: fields,
             rules: context.policy.rules(),
             options: context.policy.options().clone(),
@@ -100,20 +102,25 @@ impl Renderer {
             ssh: context.ssh(),
             derp_map: derp_map.clone(),
             dial_plan: dial_plan.clone(),
-            dns: fingerprint(dns.get()),
+            dns: fingerprint(&dns),
             messages: sent_messages,
             messages_due: None,
             visibilities: HashMap::new(),
+            services,
         };
-        sent.users.insert(owner(context.viewer).0);
+        let tagged_profile = tagged_profile(&sent.own);
+        if tagged_profile.is_none() {
+            sent.users.insert(owner(context.viewer).0);
+        }
         let blocks = self.peers(&context, &mut sent);
+        let blocks = self.with_service_routes(&context, &sent, blocks);
         sent.peers.shrink();
         let mut message = Message {
             node: Some(own),
             derp_map: Some(derp_map),
             dns: Some(dns),
             filter: Some(context.filter()),
-            profiles: sent.users.iter().filter_map(|id| profile(state, UserId(id))).collect(),
+            profiles: sent.users.iter().filter_map(|id| profile(state, UserId(id))).chain(tagged_profile).collect(),
             ssh: Some(ssh_json(&sent.ssh)),
             dial_plan,
             constants: Some(self.constants()),

@@ -1,6 +1,7 @@
 //! The parts of a message and their JSON encoding. [`MessageDraft`](super::MessageDraft) adds the parts shared between
 //! streams.
 
+use super::shared_list::Object;
 use super::{Json, filter_json};
 use quorumscale_policy::PacketFilter;
 use quorumscale_state::Time;
@@ -11,12 +12,12 @@ use std::collections::BTreeMap;
 /// The parts of a message. Empty parts are omitted, which clients interpret as unchanged.
 #[derive(Debug, Default)]
 pub struct Message {
-    pub node: Option<Json>,
+    pub node: Option<Object>,
     pub derp_map: Option<Json>,
     pub changed: Vec<Json>,
     pub removed: Vec<u64>,
     pub patches: Vec<Json>,
-    pub dns: Option<Json>,
+    pub dns: Option<Object>,
     pub filter: Option<PacketFilter>,
     pub profiles: Vec<UserProfile>,
     pub ssh: Option<Json>,
@@ -66,18 +67,23 @@ impl Message {
         self.filter.as_ref().filter(|filter| !filter.lists.is_empty())
     }
 
-    /// Encodes the message as JSON, omitting a [large filter](Self::large_filter).
+    /// Returns true if the message has parts that are compressed once for all streams.
+    pub fn has_shared_parts(&self) -> bool {
+        self.large_filter().is_some() || self.node.iter().chain(&self.dns).any(|object| object.whole().is_none())
+    }
+
+    /// Encodes the message as JSON, omitting the fields with [shared parts](Self::has_shared_parts).
     pub fn encode(&self, time: Option<Time>) -> Vec<u8> {
         let filter =
             self.filter.as_ref().filter(|filter| filter.lists.is_empty()).map(|filter| filter_json(&filter.json));
         let response = MapResponse {
             control_time: time.map(Time::to_jiff),
-            node: self.node.as_deref(),
+            node: self.node.as_ref().and_then(Object::whole),
             derp_map: self.derp_map.as_deref(),
             peers_changed: refs(&self.changed),
             peers_removed: &self.removed,
             peers_changed_patch: refs(&self.patches),
-            dns_config: self.dns.as_deref(),
+            dns_config: self.dns.as_ref().and_then(Object::whole),
             domain: self.constants.as_ref().map_or("", |c| &c.domain),
             collect_services: self.constants.as_ref().map(|_| false),
             packet_filters: filter.as_deref().map(|rules| BTreeMap::from([("base", rules)])).unwrap_or_default(),

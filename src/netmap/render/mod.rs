@@ -14,9 +14,12 @@ mod peer_blocks;
 mod peer_list;
 mod profile;
 mod sent_state;
+mod service_catalog;
+mod service_routes;
+mod shared_list;
 mod sparse_blocks;
 
-pub use profile::profile;
+pub use profile::{own_profile, profile};
 
 pub(super) use delta::Delta;
 pub(super) use frame_cache::MessageDraft;
@@ -29,17 +32,19 @@ use bytes::Bytes;
 use dns::DnsConfigCache;
 use frame_cache::FrameCache;
 use message::Constants;
-use node::Features;
+use node::{Features, OwnServices};
 use node_cache::NodeCache;
 use peer_blocks::PeerBlockCache;
 use peer_list::PeerListCache;
 use quorumscale_client_messages::MessageSettings;
 use quorumscale_dns::{Certificates, DnsSettings};
 use quorumscale_policy::{Attributes, CompiledPolicies, NetworkOptions, PacketFilter, PeerVisibility, PolicyView};
-use quorumscale_state::{Node, NodeId, State};
+use quorumscale_state::{Node, NodeId, Service, State};
 use quorumscale_tailcfg::DerpMap;
 use serde::Serialize;
 use serde_json::value::RawValue;
+use service_catalog::CatalogCache;
+use service_routes::ServiceRoutes;
 use sparse_blocks::SparseBlockCache;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::watch;
@@ -60,6 +65,7 @@ pub(super) struct Renderer {
     peer_lists: Mutex<PeerListCache>,
     nodes: Mutex<NodeCache>,
     blocks: Mutex<PeerBlockCache>,
+    catalogs: Mutex<CatalogCache>,
     frames: FrameCache,
 }
 
@@ -125,6 +131,7 @@ impl Renderer {
             nodes: Mutex::default(),
             blocks: Mutex::default(),
             sparse_blocks: Mutex::default(),
+            catalogs: Mutex::default(),
             frames: FrameCache::default(),
         }
     }
@@ -202,6 +209,19 @@ impl RenderContext<'_> {
     /// Returns the viewer-specific details of the viewer's own node.
     fn own_visibility(&self) -> PeerVisibility {
         self.policy.own_visibility(self.state, self.viewer)
+    }
+
+    /// Returns the services that the viewer is approved to host, even if it is draining or on standby.
+    fn hosted_services(&self) -> impl Iterator<Item = &Arc<Service>> {
+        self.state.services_hosted_by(self.viewer.id).filter(|_| self.has_access)
+    }
+
+    /// Returns the services that appear in the viewer's own node.
+    fn own_services(&self, routes: Option<&ServiceRoutes>) -> OwnServices {
+        OwnServices {
+            hosted: self.hosted_services().cloned().collect(),
+            usable: routes.and_then(ServiceRoutes::attributes).cloned(),
+        }
     }
 
     fn ssh(&self) -> Arc<str> {

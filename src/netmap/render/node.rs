@@ -1,11 +1,12 @@
 //! Renders a node as JSON, for its peers and for its own client (docs/contributing/protocol.md, "Node").
 
-use super::profile::owner;
+use super::profile::{own_user, owner};
 use super::sent_state::fingerprint;
+use super::shared_list::{Object, SharedList, unclosed};
 use super::{Json, to_json};
 use ipnet::IpNet;
 use quorumscale_policy::{Attributes, PeerVisibility};
-use quorumscale_state::{Node, NodeAccess, Owner, Settings, State, Tag, Time};
+use quorumscale_state::{Node, NodeAccess, Owner, Service, Settings, State, Tag, Time};
 use quorumscale_tailcfg::{CapVer, ShownHostinfo};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -56,7 +57,7 @@ impl NodeFields {
     }
 
     /// Returns the fully qualified name, with a trailing dot.
-    fn name(&self) -> String {
+    pub fn name(&self) -> String {
         let base_domain = self.settings.as_ref().map_or("", |s| s.base_domain.as_str());
         if base_domain.is_empty() {
             return format!("{}.", self.node.given_name);
@@ -83,11 +84,34 @@ pub struct Features {
     pub portal_detection: bool,
 }
 
-/// Renders a node for its peers. Returns `None` if its name is invalid, because clients would reject any map containing
-/// it.
-pub fn peer(fields: &NodeFields, visibility: &PeerVisibility) -> Option<Json> {
+/// The services in a client's own node.
+#[derive(Debug, Default)]
+pub struct OwnServices {
+    /// The services that the node is approved to host.
+    pub hosted: Vec<Arc<Service>>,
+    /// The `services/` attributes, which describe the services that the node may use.
+    pub usable: Option<Arc<SharedList>>,
+}
+
+impl OwnServices {
+    fn hosted_addresses(&self) -> Vec<IpNet> {
+        self.hosted.iter().flat_map(|service| service.addresses()).map(IpNet::from).collect()
+    }
+
+    /// Returns the value of the `service-host` attribute, or `None` if the node hosts no services.
+    fn host_attribute(&self) -> Option<serde_json::Value> {
+        let addresses =
+            |service: &Service| -> serde_json::Value { service.addresses().map(|ip| ip.to_string()).collect() };
+        let by_name = self.hosted.iter().map(|service| (service.name.as_str(), addresses(service)));
+        (!self.hosted.is_empty()).then(|| by_name.collect())
+    }
+}
+
+/// Renders a node for a peer that reaches the addresses in `services` through it. Returns `None` if its name is
+/// invalid, because clients would reject any map containing it.
+pub fn peer(fields: &NodeFields, visibility: &PeerVisibility, services: &[IpNet]) -> Option<Json> {
     let name = valid_name(fields)?;
-    let mut node = complete(fields, visibility, &name);
+    let mut node = complete(fields, visibility, services, &name);
     node.hostinfo = fields.node.hostinfo.for_peers().map(ShownHostinfo::OfPeer);
     // As with Tailscale, every usable exit node is suggested unless the policy selects specific ones.
     if !visibility.exits.is_empty() && !visibility.unsuggested && !fields.node.expired {
@@ -104,11 +128,21 @@ pub fn own(
     visibility: &PeerVisibility,
     features: Features,
     attributes: &Attributes,
-) -> Option<Json> {
+    services: &OwnServices,
+) -> Option<Object> {
     let name = valid_name(fields)?;
-    let hostinfo = own_hostinfo(&fields.node).map(ShownHostinfo::Own);
-    let cap_map = own_cap_map(&fields.node, features, attributes);
-    Some(to_json(&quorumscale_tailcfg::Node { hostinfo, cap_map, ..complete(fields, visibility, &name) }))
+    let (user, hostinfo) = (own_user(&fields.node).0, own_hostinfo(&fields.node).map(ShownHostinfo::Own));
+    let node = quorumscale_tailcfg::Node {
+        user,
+        hostinfo,
+        ..complete(fields, visibility, &services.hosted_addresses(), &name)
+    };
+    let cap_map = own_cap_map(&fields.node, features, attributes, services);
+    let Some(usable) = &services.usable else {
+        return Some(Object::Whole(to_json(&quorumscale_tailcfg::Node { cap_map, ..node })));
+    };
+    let head = format!(r#"{},"CapMap":{},"#, unclosed(&to_json(&node)), unclosed(&to_json(&cap_map)));
+    Some(Object::around(head, usable, "}}".into()))
 }
 
 /// Hashes the parts of [`own`] that the client didn't report itself. Sending changes to the other parts would make the
@@ -118,6 +152,7 @@ pub fn own_fingerprint(
     visibility: &PeerVisibility,
     features: Features,
     attributes: &Attributes,
+    services: &OwnServices,
 ) -> u64 {
     let name = fields.name();
     let relevant = quorumscale_tailcfg::Node {
@@ -127,16 +162,17 @@ pub fn own_fingerprint(
         cap: CapVer(0),
         last_seen: None,
         online: None,
-        cap_map: own_cap_map(&fields.node, features, attributes),
-        ..complete(fields, visibility, &name)
+        cap_map: own_cap_map(&fields.node, features, attributes, services),
+        ..complete(fields, visibility, &services.hosted_addresses(), &name)
     };
-    fingerprint(relevant)
+    fingerprint((relevant, services.usable.as_ref().map(|list| list.fingerprint)))
 }
 
 fn own_cap_map<'a>(
     node: &Node,
     features: Features,
     attributes: &'a Attributes,
+    services: &OwnServices,
 ) -> BTreeMap<&'a str, Vec<serde_json::Value>> {
     let mut capabilities = own_capabilities(features);
     // An ephemeral node gets a new identity when it restarts.
@@ -144,17 +180,19 @@ fn own_cap_map<'a>(
         capabilities.insert("cache-network-maps", Vec::new());
     }
     capabilities.extend(attributes.iter().map(|(name, values)| (name.as_str(), values.clone())));
+    // A client that receives more than one value hosts no services at all.
+    capabilities.extend(services.host_attribute().map(|value| ("service-host", vec![value])));
     capabilities
 }
 
 /// Renders a deleted node for its own client. The key is marked as expired, so that the client prompts for a login
 /// instead of keeping its last map.
-pub fn deleted(last: &NodeFields, features: Features) -> Option<Json> {
+pub fn deleted(last: &NodeFields, features: Features) -> Option<Object> {
     let mut node = Node::clone(&last.node);
     node.expiry = Some(Time::now() - EXPIRY_BACKDATE);
     node.expired = true;
     let fields = NodeFields { node: Arc::new(node), online: false, access: NodeAccess::Expired, ..last.clone() };
-    own(&fields, &PeerVisibility::default(), features, &Attributes::new())
+    own(&fields, &PeerVisibility::default(), features, &Attributes::new(), &OwnServices::default())
 }
 
 fn valid_name(fields: &NodeFields) -> Option<String> {
@@ -170,12 +208,18 @@ fn valid_name(fields: &NodeFields) -> Option<String> {
     Some(name)
 }
 
-fn complete<'a>(fields: &'a NodeFields, visibility: &PeerVisibility, name: &'a str) -> quorumscale_tailcfg::Node<'a> {
+fn complete<'a>(
+    fields: &'a NodeFields,
+    visibility: &PeerVisibility,
+    services: &[IpNet],
+    name: &'a str,
+) -> quorumscale_tailcfg::Node<'a> {
     let node = &*fields.node;
     let mut addresses = fields.addresses();
     addresses.retain(|address| !(visibility.no_ipv4 && address.addr().is_ipv4()));
-    let has_routes = !visibility.routes.is_empty() || !visibility.exits.is_empty();
-    let allowed_ips = || addresses.iter().chain(&visibility.routes).chain(&visibility.exits).copied().collect();
+    let has_routes = !visibility.routes.is_empty() || !visibility.exits.is_empty() || !services.is_empty();
+    let allowed_ips =
+        || addresses.iter().chain(services).chain(&visibility.routes).chain(&visibility.exits).copied().collect();
     let allowed_ips = has_routes.then(allowed_ips);
     // Peers cannot reach a node whose key is no longer valid.
     let reachable = !node.expired;

@@ -4,6 +4,7 @@ use super::Json;
 use super::node::{self, NodeFields};
 use super::patch::{Patch, patch};
 use foldhash::HashMap;
+use ipnet::IpNet;
 use quorumscale_policy::PeerVisibility;
 use quorumscale_state::{Node, NodeChange, NodeId, State};
 use std::sync::Arc;
@@ -21,13 +22,18 @@ pub struct NodeCache {
     entries: HashMap<NodeId, Entry>,
 }
 
+/// The renderings of a node with their viewer-specific inputs, oldest first.
+type Renderings<K> = Vec<(K, Option<Json>)>;
+
 #[derive(Debug)]
 struct Entry {
     /// The index of the state that the fields were last compared with.
     index: u64,
     fields: NodeFields,
-    /// The renderings by visibility, oldest first.
-    peer: Vec<(PeerVisibility, Option<Json>)>,
+    peer: Renderings<PeerVisibility>,
+    /// The renderings with the addresses of services. A host of many services looks different to almost every viewer,
+    /// so these are kept apart from the renderings that blocks are built from.
+    with_services: Renderings<(PeerVisibility, Vec<IpNet>)>,
     /// The patches by kind of change. There are only a few kinds.
     patches: Vec<(NodeChange, Patch)>,
 }
@@ -35,16 +41,25 @@ struct Entry {
 impl NodeCache {
     /// Returns a node as its peers see it, or `None` if clients would reject its name.
     pub fn peer(&mut self, state: &State, node: &Arc<Node>, visibility: PeerVisibility) -> Option<Json> {
-        let entry = self.entry(state, node);
-        if let Some((_, json)) = entry.peer.iter().find(|(known, _)| *known == visibility) {
-            return json.clone();
+        let Entry { fields, peer, .. } = self.entry(state, node);
+        cached(peer, visibility, |visibility| node::peer(fields, visibility, &[]))
+    }
+
+    /// Like [`Self::peer`], for a viewer that reaches these service addresses through the node.
+    pub fn peer_with_services(
+        &mut self,
+        state: &State,
+        node: &Arc<Node>,
+        visibility: PeerVisibility,
+        addresses: Vec<IpNet>,
+    ) -> Option<Json> {
+        if addresses.is_empty() {
+            return self.peer(state, node, visibility);
         }
-        let json = node::peer(&entry.fields, &visibility);
-        if entry.peer.len() == MAX_RENDERINGS {
-            entry.peer.remove(0);
-        }
-        entry.peer.push((visibility, json.clone()));
-        json
+        let Entry { fields, with_services, .. } = self.entry(state, node);
+        cached(with_services, (visibility, addresses), |(visibility, addresses)| {
+            node::peer(fields, visibility, addresses)
+        })
     }
 
     /// Returns the patch for a change, for peers that already have the node.
@@ -66,6 +81,7 @@ impl NodeCache {
             fields: NodeFields::new(state, node),
             // Most nodes look the same to every viewer.
             peer: Vec::with_capacity(1),
+            with_services: Vec::new(),
             patches: Vec::new(),
         };
         let entry = self.entries.entry(node.id).or_insert_with(fresh);
@@ -78,4 +94,16 @@ impl NodeCache {
         }
         entry
     }
+}
+
+fn cached<K: PartialEq>(known: &mut Renderings<K>, key: K, render: impl FnOnce(&K) -> Option<Json>) -> Option<Json> {
+    if let Some((_, json)) = known.iter().find(|(other, _)| *other == key) {
+        return json.clone();
+    }
+    let json = render(&key);
+    if known.len() == MAX_RENDERINGS {
+        known.remove(0);
+    }
+    known.push((key, json.clone()));
+    json
 }

@@ -1,13 +1,14 @@
 //! Splits the peers of full maps into blocks that streams can share.
 
 use super::Json;
-use crate::frame;
 use crate::meters::METERS;
 use crate::splice::CompressedPart;
+use crate::{frame, lock};
 use bytes::Bytes;
 use quorumscale_state::State;
 use std::collections::{HashMap, HashSet, VecDeque};
-use std::sync::{Arc, OnceLock};
+use std::ops::Range;
+use std::sync::{Arc, Mutex, OnceLock};
 
 /// The number of consecutive IDs per block. It is large enough to compress as well as a full map, and small enough that
 /// rebuilding a block after a change is cheap.
@@ -20,6 +21,9 @@ const MAX_VERSIONS: usize = 8;
 /// Blocks without nodes are evicted once the cache exceeds twice the node count by this many blocks.
 const SPARE: usize = 16;
 
+/// The maximum number of cached slices per block. One set of service hosts needs at most one slice per peer.
+const MAX_SLICES: usize = 4 * IDS as usize;
+
 /// A run of consecutive peers in a list.
 #[derive(Debug)]
 pub struct PeerBlock {
@@ -27,6 +31,7 @@ pub struct PeerBlock {
     /// The encodings for the start of a list and for later positions, where a comma precedes every peer.
     first: Encodings,
     other: Encodings,
+    slices: Mutex<foldhash::HashMap<Range<usize>, Arc<Self>>>,
 }
 
 /// The lazily computed encodings of a block.
@@ -39,7 +44,27 @@ struct Encodings {
 impl PeerBlock {
     /// Creates a block. `peers` must not be empty.
     pub fn new(peers: Vec<Json>) -> Self {
-        Self { peers, first: Encodings::default(), other: Encodings::default() }
+        Self { peers, first: Encodings::default(), other: Encodings::default(), slices: Mutex::default() }
+    }
+
+    /// Returns the number of peers.
+    pub fn len(&self) -> usize {
+        self.peers.len()
+    }
+
+    /// Returns a shared block with the peers at these positions, or `None` if the range is empty.
+    pub fn slice(self: &Arc<Self>, range: Range<usize>) -> Option<Arc<Self>> {
+        if range.is_empty() {
+            return None;
+        }
+        if range.len() == self.len() {
+            return Some(self.clone());
+        }
+        let mut slices = lock(&self.slices);
+        if slices.len() >= MAX_SLICES {
+            slices.clear();
+        }
+        Some(slices.entry(range.clone()).or_insert_with(|| Arc::new(Self::new(self.peers[range].into()))).clone())
     }
 
     /// Returns the block's JSON.
@@ -122,6 +147,16 @@ mod tests {
         assert_eq!(other.plain(true), &br#""a","b2""#[..]);
         assert!(Arc::ptr_eq(&first, &blocks.get(3, rendered)));
         assert_eq!(first.compressed(true).blocks.as_ptr(), first.compressed(true).blocks.as_ptr());
+    }
+
+    #[test]
+    fn slices_are_shared() {
+        let block = Arc::new(PeerBlock::new(peers(&["a", "b", "c"])));
+        let slice = block.slice(1..3).unwrap();
+        assert_eq!(slice.plain(true), &br#""b","c""#[..]);
+        assert!(Arc::ptr_eq(&slice, &block.slice(1..3).unwrap()));
+        assert!(Arc::ptr_eq(&block, &block.slice(0..3).unwrap()));
+        assert!(block.slice(3..3).is_none());
     }
 
     #[test]

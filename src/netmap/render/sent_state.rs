@@ -2,6 +2,7 @@
 
 use super::Json;
 use super::node::NodeFields;
+use super::service_routes::ServiceRoutes;
 use crate::idset::IdSet;
 use quorumscale_policy::{NetworkOptions, PeerVisibility, RulesId};
 use quorumscale_state::{NodeId, Time};
@@ -43,6 +44,8 @@ pub struct SentState {
     pub messages_due: Option<Time>,
     /// The fingerprints of viewer-specific peer details, for the peers that have any.
     pub visibilities: HashMap<u64, u64>,
+    /// `None` if the client may not use any service.
+    pub services: Option<Box<ServiceRoutes>>,
 }
 
 /// Evidence that a client's map still has the profile of tagged nodes. Searching the peers for one would take too long.

@@ -1,10 +1,12 @@
 //! Tests map streams from the client's side, against an in-memory cluster.
 
 mod access;
+mod c2n;
 mod pings;
 mod policy_options;
 mod posture;
 mod profiles;
+mod services;
 mod sessions;
 mod shapes;
 mod streams;

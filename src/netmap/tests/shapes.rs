@@ -197,12 +197,13 @@ async fn tagging_changes_owner_and_sends_profile() {
     assert_eq!(of_a.next().await, online(b));
     let tags = ["tag:web".parse().unwrap()].into();
     tailnet.write(Command::SetTags { id: b, tags, policy_version: tailnet.cluster.view().policy_version() }).await;
-    for (client, node) in [(&mut of_a, "PeersChanged"), (&mut of_b, "Node")] {
+    let of_peer = (&mut of_a, "PeersChanged", UserId::TAGGED_DEVICES, "tagged-devices");
+    for (client, node, user, login) in [of_peer, (&mut of_b, "Node", UserId::of_tagged_node(b), "b.example.net")] {
         let message = client.next().await;
         assert_eq!(keys(&message), ["DNSConfig", node, "UserProfiles"]);
         let node = if node == "Node" { &message["Node"] } else { &message["PeersChanged"][0] };
-        assert_eq!((&node["Tags"], &node["User"]), (&json!(["tag:web"]), &json!(2_147_455_555_u64)));
-        assert_eq!(message["UserProfiles"][0]["LoginName"], "tagged-devices");
+        assert_eq!((&node["Tags"], &node["User"]), (&json!(["tag:web"]), &json!(user.0)));
+        assert_eq!(message["UserProfiles"][0]["LoginName"], login);
     }
 }
 

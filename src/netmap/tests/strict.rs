@@ -60,6 +60,8 @@ struct PingRequest<'a> {
     is_noise: bool,
     #[serde(rename = "Types")]
     types: &'a str,
+    #[serde(rename = "Payload")]
+    payload: Option<&'a str>,
 }
 
 #[derive(Deserialize)]

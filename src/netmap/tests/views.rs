@@ -33,16 +33,17 @@ fn tags(n: u8) -> std::collections::BTreeSet<Tag> {
 
 /// One client's view of the tailnet.
 #[derive(Debug, Default, PartialEq)]
-struct ClientView {
-    own: Value,
-    peers: BTreeMap<u64, Value>,
-    filters: BTreeMap<String, Value>,
+pub(super) struct ClientView {
+    pub own: Value,
+    pub peers: BTreeMap<u64, Value>,
+    pub dns: Value,
+    pub filters: BTreeMap<String, Value>,
     ssh: Value,
 }
 
 impl ClientView {
     /// Applies a message as a client would (docs/contributing/protocol.md, "Map response").
-    fn apply(&mut self, message: &Value) {
+    pub fn apply(&mut self, message: &Value) {
         let list = |name: &str| message[name].as_array().cloned().unwrap_or_default();
         if message.get("Node").is_some() {
             self.own = stable(&message["Node"]);
@@ -63,6 +64,9 @@ impl ClientView {
                 _ => drop(self.filters.insert(name.clone(), rules.clone())),
             }
         }
+        if let Some(dns) = message.get("DNSConfig") {
+            self.dns = dns.clone();
+        }
         if let Some(ssh) = message.get("SSHPolicy") {
             self.ssh = ssh.clone();
         }
@@ -80,7 +84,7 @@ fn stable(node: &Value) -> Value {
         .collect()
 }
 
-fn fresh_view(tailnet: &Tailnet, id: NodeId) -> ClientView {
+pub(super) fn fresh_view(tailnet: &Tailnet, id: NodeId) -> ClientView {
     let options = StreamOptions { cap_ver: CapVer(142), zstd: false, keep_alive: false, omit_peers: false };
     let map = tailnet.hub.snapshot(id, options).expect("the node exists");
     let mut known = ClientView::default();
