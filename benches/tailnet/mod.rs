@@ -27,14 +27,16 @@ pub fn new_state() -> State {
     state
 }
 
-/// Applies a command as the next log entry.
-pub fn apply(state: &mut State, command: Command) {
+/// Applies a command as the next log entry, and returns its changes.
+pub fn apply(state: &mut State, command: Command) -> Vec<Change> {
     let index = state.index() + 1;
     let request = RequestId { incarnation: 1, sequence: index, acknowledged: index - 1 };
     let (deadline, time) = (Time(1_000_000), Time(1));
     let proposal =
         Proposal { format: COMMAND_FORMAT, request, deadline, time, idempotency_key: None, origin: None, command };
-    state.apply(index, &proposal).outcome.expect("the command is valid");
+    let applied = state.apply(index, &proposal);
+    applied.outcome.expect("the command is valid");
+    applied.changes
 }
 
 /// Returns the command that creates a user.
