@@ -38,12 +38,13 @@ enum Command {
     /// Show which rule allows a connection, or why none does
     ///
     /// Use "SRC DST:PORT" for network traffic, "ssh SRC USER@DST" for an SSH session, "route PREFIX NODE" for a subnet
-    /// or exit route, and "tag TAG USER" to check whether a user can assign a tag. SRC and DST can be nodes (by name,
-    /// ID or address), users, tags, groups or hosts.
+    /// or exit route, "service SERVICE NODE" for a host of a service, and "tag TAG USER" to check whether a user can
+    /// assign a tag. SRC and DST can be nodes (by name, ID or address), users, tags, groups or hosts. For network
+    /// traffic, DST can also be a service, as in "svc:web:443".
     Explain(explain::ExplainArgs),
     /// List the rules that apply to a user or a destination
     ///
-    /// SUBJECT is a user's name, email address or ID, or a destination as IP:PORT.
+    /// SUBJECT is a user's name, email address or ID, or a destination as IP:PORT or svc:NAME:PORT.
     Preview(preview::PreviewArgs),
     /// List policy versions, or print one version
     History(history::Selector),

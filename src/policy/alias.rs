@@ -9,7 +9,7 @@ use super::users::{InvalidUser, UserToken};
 use ipnet::IpNet;
 #[cfg(test)]
 use quorumscale_state::UserId;
-use quorumscale_state::{PostureName, Role, Tag};
+use quorumscale_state::{PostureName, Role, ServiceError, ServiceName, Tag};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -22,6 +22,8 @@ pub(super) enum Alias {
     User(UserToken),
     Group(String),
     Tag(Tag),
+    /// `svc:NAME`, which is valid only as a destination.
+    Service(ServiceName),
     /// A name from `hosts` and its prefix.
     Host(String, IpNet),
     /// An address or prefix, either literal or from an `ipset`.
@@ -125,8 +127,13 @@ pub(super) enum InvalidAlias {
     Autogroup(String),
     #[error("{0:?} cannot be used here: ipsets are only allowed in acls, grants and the targets of nodeAttrs")]
     Ipset(String),
-    #[error("{0:?}: services are not supported; use a tag or a host instead")]
+    #[error(
+        "{0:?} cannot be used here: services are only allowed as destinations in acls, grants and tests; to refer to \
+         a service's hosts, use their tag"
+    )]
     Service(String),
+    #[error(transparent)]
+    ServiceName(ServiceError),
     #[error("{0:?} cannot be used here: postures are only allowed in \"srcPosture\"")]
     Posture(String),
     #[error("{0:?} is not a user, group, tag, host or address")]
@@ -141,6 +148,19 @@ impl Names {
         }
         let set = self.ipsets.get(text).ok_or(AliasError::NotFound(NameKind::Ipset))?;
         Ok((set.len() > 0).then(|| Alias::Set(set.clone())))
+    }
+
+    /// Like [`Names::alias`], but also accepts a service, which doesn't have to exist.
+    pub fn alias_or_service(&self, text: &str) -> Result<Alias, AliasError> {
+        if !text.starts_with(ServiceName::PREFIX) {
+            return self.alias(text);
+        }
+        text.parse().map(Alias::Service).map_err(InvalidAlias::ServiceName).map_err(AliasError::Invalid)
+    }
+
+    /// Parses any name that can appear in a rule's `dst`. Returns `None` for an empty `ipset`.
+    pub fn destination(&self, text: &str) -> Result<Option<Alias>, AliasError> {
+        if text.starts_with("ipset:") { self.alias_or_set(text) } else { self.alias_or_service(text).map(Some) }
     }
 
     /// Parses an alias. The caller checks whether it is allowed in its context.
@@ -230,6 +250,7 @@ impl Alias {
         match self {
             Self::User(token) => token.as_str().len(),
             Self::Tag(tag) => tag.as_str().len(),
+            Self::Service(name) => name.len(),
             Self::Group(name) | Self::Host(name, _) | Self::UsersOf(name) => name.len(),
             _ => 0,
         }
@@ -239,6 +260,14 @@ impl Alias {
     pub fn net(&self) -> Option<IpNet> {
         match self {
             Self::Host(_, net) | Self::Net(net) | Self::InternetNet(net) => Some(*net),
+            _ => None,
+        }
+    }
+
+    /// Returns the name of a service alias.
+    pub fn service(&self) -> Option<&ServiceName> {
+        match self {
+            Self::Service(name) => Some(name),
             _ => None,
         }
     }

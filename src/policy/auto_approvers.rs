@@ -1,10 +1,10 @@
-//! `autoApprovers`: routes that are approved without an administrator.
+//! `autoApprovers`: routes and hosts of services that are approved without an administrator.
 
 use super::Policy;
 use super::document_rules::Approver;
 use super::tailnet::Tailnet;
 use ipnet::IpNet;
-use quorumscale_state::{Owner, UserId};
+use quorumscale_state::{Node, Owner, ServiceName, Tag, UserId};
 use std::collections::BTreeSet;
 
 impl Policy {
@@ -50,5 +50,24 @@ impl Policy {
             .iter()
             .filter(|(prefix, _)| (is_connector || prefix.prefix_len() > 0) && prefix.contains(&route));
         covering.flat_map(|(_, approvers)| approvers).collect()
+    }
+
+    /// Returns the entries of `autoApprovers` that apply to a service with this name and these tags, with their keys.
+    pub(super) fn service_approvers<'p>(
+        &'p self,
+        name: &'p ServiceName,
+        tags: impl IntoIterator<Item = &'p Tag>,
+    ) -> impl Iterator<Item = (&'p str, &'p [Approver])> {
+        let keys = std::iter::once(name.as_str()).chain(tags.into_iter().map(Tag::as_str));
+        keys.filter_map(|key| Some((key, self.approvers.as_ref()?.services.get(key)?.as_slice())))
+    }
+}
+
+/// Returns whether an approver of a service matches a node. Users and groups never do, because hosts must be tagged.
+pub(super) fn approves_host(approver: &Approver, node: &Node) -> bool {
+    match (approver, &node.owner) {
+        (Approver::Tag(tag), Owner::Tags(tags)) => tags.contains(tag),
+        (Approver::Tagged, Owner::Tags(_)) => true,
+        _ => false,
     }
 }

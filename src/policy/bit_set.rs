@@ -56,6 +56,14 @@ impl BitSet {
         self.0.iter_mut().zip(&other.0).for_each(|(a, b)| *a |= b);
     }
 
+    /// Adds the numbers that are in exactly one of two sets.
+    pub fn add_difference(&mut self, a: &Self, b: &Self) {
+        let word = |set: &Self, index: usize| set.0.get(index).copied().unwrap_or_default();
+        let mut words: Vec<u64> = (0..a.0.len().max(b.0.len())).map(|index| word(a, index) ^ word(b, index)).collect();
+        while words.pop_if(|word| *word == 0).is_some() {}
+        self.add(&Self(words));
+    }
+
     /// Iterates over the elements in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = usize> + '_ {
         self.0.iter().enumerate().flat_map(|(index, &word)| {
@@ -95,6 +103,9 @@ mod tests {
             let mut both = x.clone();
             both.add(&y);
             assert!(both.iter().eq(a.union(&b).copied().collect::<BTreeSet<_>>()));
+            let mut difference = BitSet::default();
+            difference.add_difference(&x, &y);
+            assert_eq!(difference, (&a ^ &b).into_iter().collect());
             assert!((0..210).all(|n| x.has(n) == a.contains(&n)));
         }
     }

@@ -79,6 +79,7 @@ impl Policy {
             check_replicas(document, state);
             let unknown = check_users(document, state, budget)?;
             warn_about_users(document, state, unknown);
+            warn_about_services(document, state);
             if policy.has_tests() && document.error_count() == 0 {
                 policy.run_tests(&Tailnet::of(state, policy), budget, document)?;
             }
@@ -191,5 +192,18 @@ fn warn_about_users(document: &Document, state: &State, unknown: Vec<(usize, Str
         let hint = document.suggest(&name, known.iter().map(String::as_str));
         let warnings = &mut document.findings.borrow_mut().warnings;
         warnings.add(offset, Some(&name), format_args!("user {name:?} does not exist{hint}"));
+    }
+}
+
+/// Warns about unknown services. They are not errors, because a policy may name a service before it is created.
+fn warn_about_services(document: &Document, state: &State) {
+    let (findings, mut seen) = (&mut *document.findings.borrow_mut(), BTreeSet::new());
+    for (offset, reference) in &findings.references {
+        let Reference::Service(name) = reference else { continue };
+        if state.service(name).is_none() && seen.insert(name) {
+            let name = name.as_str();
+            let hint = document.suggest(name, state.services().map(|service| service.name.as_str()));
+            findings.warnings.add(*offset, Some(name), format_args!("service {name:?} does not exist{hint}"));
+        }
     }
 }

@@ -12,12 +12,13 @@ use super::attrs::Attributes;
 use super::bit_set::BitSet;
 use super::program::{ClassTraits, Program};
 use super::ranges::{Range, TAILNET};
+use super::services::Services;
 use super::source::{self, SourceList, SourceSet};
-use super::tailnet::{Device, PolicyUser, Tailnet};
+use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
 use super::user_index::UserIndex;
 use super::wire_filter::ClassFilter;
 use imbl::{OrdMap, OrdSet, Vector};
-use quorumscale_state::{NodeId, UserId};
+use quorumscale_state::{NodeId, ServiceName, UserId};
 use quorumscale_util::id_map::IdMap;
 use stamped::Stamped;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +40,7 @@ static NEXT_STAMP: AtomicU64 = AtomicU64::new(1);
 pub(super) struct Classes {
     pub program: Arc<Program>,
     pub users: UserIndex,
+    pub services: Services,
     /// The selectors that match each user's nodes.
     user_bits: IdMap<UserId, BitSet>,
     nodes: IdMap<NodeId, Arc<ClassifiedDevice>>,
@@ -102,6 +104,7 @@ impl Classes {
         Self {
             program: Arc::new(program),
             users: UserIndex::default(),
+            services: Services::default(),
             user_bits: IdMap::default(),
             nodes: IdMap::default(),
             of_user: OrdSet::new(),
@@ -118,17 +121,19 @@ impl Classes {
     /// Classifies the nodes of a tailnet.
     pub fn of(policy: &Policy, tailnet: Tailnet) -> Self {
         let mut classes = Self::new(policy);
+        classes.services = Services::of(&classes.program, tailnet.services.into_iter());
         let users = tailnet.users.into_iter().map(|user| (user.id, Some(user)));
         let devices = tailnet.devices.into_iter().map(|device| (device.id, Some(device)));
-        classes.update(users, devices);
+        classes.update(users, devices, std::iter::empty());
         classes
     }
 
-    /// Applies changes to users and nodes. Returns false if none of the changes affect the policy.
+    /// Applies changes to users, nodes and services. Returns false if none of the changes affect the policy.
     pub fn update(
         &mut self,
         users: impl Iterator<Item = (UserId, Option<PolicyUser>)>,
         devices: impl Iterator<Item = (NodeId, Option<Device>)>,
+        services: impl Iterator<Item = (ServiceName, Option<PolicyService>)>,
     ) -> bool {
         let mut stale = StaleClasses::default();
         let mut affected = BTreeSet::new();
@@ -139,7 +144,14 @@ impl Classes {
         if stale.changed && self.program.uses_email_addresses() {
             stale.classes = self.classes().map(|(id, _)| id).collect();
         }
-        // Users come first, so that a new node is classified only once.
+        // Services and users come first, so that a new node is classified only once.
+        let mut hosts = BTreeSet::new();
+        for (name, service) in services {
+            if self.services.get(&name).map(|known| &known.service) != service.as_ref() {
+                hosts.extend(self.services.set(&self.program, name, service));
+                stale.changed = true;
+            }
+        }
         for user in affected {
             self.update_user(user, &mut stale);
         }
@@ -148,6 +160,10 @@ impl Classes {
             if self.nodes.get(&id).map(|known| &known.device) == device.as_ref() {
                 continue;
             }
+            self.classify(id, device, &mut stale);
+        }
+        for id in hosts {
+            let device = self.classified(id).map(|known| known.device.clone());
             self.classify(id, device, &mut stale);
         }
         self.refresh_caches(&stale);
@@ -256,6 +272,13 @@ impl Classes {
         all
     }
 
+    /// Returns the classes whose nodes are in at least one of these source sets.
+    pub fn classes_in(&self, sources: &BitSet) -> BitSet {
+        let mut all = BitSet::default();
+        sources.iter().for_each(|source| all.add(&self.sources[source].from));
+        all
+    }
+
     /// Returns the address list of a source set.
     pub fn list(&self, source: usize) -> &Arc<SourceList> {
         let state = &self.sources[source];
@@ -328,14 +351,16 @@ impl Classes {
             self.routers.remove(&id);
         }
         self.count_external_ranges(old.as_deref(), new.as_deref(), stale);
-        let same = |a: &ClassifiedDevice, b: &ClassifiedDevice| {
-            a.class == b.class && a.device.ips == b.device.ips && a.device.owner == b.device.owner
-        };
-        if let (Some(old), Some(new)) = (&old, &new)
-            && same(old, new)
-        {
+        let same_identity = old.as_deref().zip(new.as_deref());
+        let same_identity =
+            same_identity.filter(|(a, b)| a.device.ips == b.device.ips && a.device.owner == b.device.owner);
+        if same_identity.is_some_and(|(a, b)| a.class == b.class) {
             return;
         }
+        // A node whose class changes only with the services that it hosts stays in the same source lists.
+        let keeps_lists = same_identity.is_some_and(|(a, b)| {
+            a.device == b.device && self.class(a.class).traits.bits == self.class(b.class).traits.bits
+        });
         for (classified, is_new) in [(&old, false), (&new, true)] {
             let Some(classified) = classified else { continue };
             let class = Arc::make_mut(self.classes.get_mut(&classified.class).expect("every node's class exists"));
@@ -347,6 +372,9 @@ impl Classes {
                 class.nodes.remove(&id);
                 self.empty += usize::from(class.nodes.is_empty());
                 classified.device.user().and_then(|user| self.of_user.remove(&(user, id)));
+            }
+            if keeps_lists {
+                continue;
             }
             for source in class.traits.listed_in.iter() {
                 stale.sources.entry(source).or_default().insert(source::block(id));
@@ -393,7 +421,8 @@ impl Classes {
 
     /// Returns a node's class, creating it if necessary. A new class gets the `preferred` number if that is free.
     fn class_for(&mut self, device: &Device, preferred: Option<ClassId>) -> ClassId {
-        let (id, traits) = self.program.class(self.bits_of(device), device.user(), preferred);
+        let hosting = self.services.hosting(device.id);
+        let (id, traits) = self.program.class(self.bits_of(device), device.user(), hosting, preferred);
         if !self.classes.contains_key(&id) {
             self.register_class(id, &traits);
             self.empty += 1;

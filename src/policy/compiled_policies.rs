@@ -1,12 +1,12 @@
 //! Caches the compiled form of the active policy.
 
-use super::tailnet::{Device, PolicyUser, Tailnet};
+use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
 use super::{Policy, PolicyView};
 use arc_swap::ArcSwapOption;
 use quorumscale_state::State;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The compiled active policy, updated incrementally as users and nodes change.
+/// The compiled active policy, updated incrementally as users, nodes and services change.
 #[derive(Default)]
 pub struct CompiledPolicies {
     cached: ArcSwapOption<CompiledPolicy>,
@@ -77,7 +77,7 @@ impl CompiledPolicy {
         // Which of these nodes are app connectors depends on the policy.
         let connectors = state.app_connectors().filter(|node| state.is_authorized(node));
         let devices = connectors.map(|node| (node.id, Some(Device::of(state, node, &view.policy))));
-        view.updated(std::iter::empty(), devices).unwrap_or(view)
+        view.updated(std::iter::empty(), devices, std::iter::empty()).unwrap_or(view)
     }
 
     /// Returns the view for `state`, which may be older or newer than the cached state. The cost is proportional to the
@@ -93,7 +93,11 @@ impl CompiledPolicy {
             let node = state.node(id).filter(|node| state.is_authorized(node));
             (id, node.map(|node| Device::of(state, node, &self.view.policy)))
         });
-        match self.view.updated(users, devices) {
+        let services = self.state.differing_services(state).into_iter().map(|name| {
+            let service = state.service(&name).map(|service| PolicyService::of(state, service));
+            (name, service)
+        });
+        match self.view.updated(users, devices, services) {
             None => self.view.clone(),
             Some(view) if view.classes.is_sparse() => {
                 let tailnet = Tailnet::of(state, &view.policy);

@@ -320,7 +320,7 @@ fn tailnet(capture: &Value) -> (Tailnet, Vec<String>, Vec<Vec<IpNet>>) {
         });
         names.push(name.clone());
     }
-    (Tailnet { users, devices }, names, all_routes)
+    (Tailnet { users, devices, services: Vec::new() }, names, all_routes)
 }
 
 /// Returns a node's approved routes, preferably from its own netmap. The topology was recorded before the policy was

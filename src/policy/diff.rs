@@ -2,6 +2,7 @@
 
 use super::bit_set::BitSet;
 use super::classes::ClassId;
+use super::services::ServicesDiff;
 use super::view::PolicyView;
 use foldhash::HashMap;
 use quorumscale_state::NodeId;
@@ -19,7 +20,10 @@ pub struct ViewDiff {
     /// The indexes into `groups`, by old class and by new class.
     by_class: [Vec<Vec<usize>>; 2],
     moved: HashMap<NodeId, ClassMove>,
-    plans: Mutex<HashMap<ClassMove, Arc<ClassDiff>>>,
+    /// Empty if the rules differ, because all nodes are then affected anyway.
+    services: ServicesDiff,
+    /// The plans, by the viewer's classes and by whether it is one of the hosts in `services`.
+    plans: Mutex<HashMap<(ClassMove, bool), Arc<ClassDiff>>>,
 }
 
 /// A node's old and new class. `None` if the node is absent from that view.
@@ -43,7 +47,7 @@ pub struct ClassDiff {
     pub seen: Vec<NodeId>,
     /// The nodes that became visible or invisible.
     pub flipped: Vec<NodeId>,
-    /// Whether the viewers' packet filter, SSH rules or attributes may have changed.
+    /// Whether the viewers' packet filter, SSH rules, attributes or usable services may have changed.
     pub rules: bool,
     /// Whether a new policy probably affects these viewers. This only determines who is served first.
     pub is_urgent: bool,
@@ -71,7 +75,9 @@ impl ViewDiff {
         };
         let groups: Vec<Group> = groups.into_iter().map(group).collect();
         let by_class = [index(&groups, |classes| classes.0), index(&groups, |classes| classes.1)];
-        Self { old, new, same_program, groups, by_class, moved, plans: Mutex::default() }
+        let services =
+            if same_program { old.classes.services.diff(&new.classes.services) } else { ServicesDiff::default() };
+        Self { old, new, same_program, groups, by_class, moved, services, plans: Mutex::default() }
     }
 
     /// Returns whether the two views have different rules.
@@ -86,31 +92,50 @@ impl ViewDiff {
             return None;
         }
         let mut classes: BitSet = self.old.classes.with_changed_rules(&self.new.classes).collect();
-        for (before, after) in self.groups.iter().map(|group| group.classes) {
-            before.iter().for_each(|class| classes.add(&self.old.classes.seen_by(*class)));
-            after.iter().for_each(|class| classes.add(&self.new.classes.seen_by(*class)));
+        for group in &self.groups {
+            let (before, after) = self.seen_by(group.classes);
+            if group.changed.is_empty() {
+                // Viewers that still see these nodes have nothing to update.
+                classes.add_difference(&before, &after);
+            } else {
+                classes.add(&before);
+                classes.add(&after);
+            }
+        }
+        for [before, after] in &self.services.users {
+            classes.add_difference(&self.new.classes.classes_in(before), &self.new.classes.classes_in(after));
         }
         let existing: BitSet = classes.iter().filter(|class| self.new.classes.has_class(*class)).collect();
         let count: usize = existing.iter().map(|class| self.new.classes.class(class).nodes.len()).sum();
-        if count + self.moved.len() >= limit {
+        if count + self.moved.len() + self.services.hosts.len() >= limit {
             return None;
         }
-        let others = self.moved.iter().filter(|(_, (_, after))| !after.is_some_and(|class| existing.has(class)));
-        Some(self.new.classes.nodes_of(&existing).chain(others.map(|(id, _)| *id)).collect())
+        let hosts = self.services.hosts.iter().filter(|id| !self.moved.contains_key(*id));
+        let is_missing = |id: &NodeId| !self.new.class_of(*id).is_some_and(|class| existing.has(class));
+        let others = self.moved.keys().chain(hosts).copied().filter(is_missing);
+        Some(self.new.classes.nodes_of(&existing).chain(others).collect())
     }
 
     /// Returns the updates for a viewer. They are computed once per class.
     pub fn plan(&self, viewer: NodeId) -> Arc<ClassDiff> {
         let unmoved = || self.new.class_of(viewer).map_or((None, None), |class| (Some(class), Some(class)));
         let classes = self.moved.get(&viewer).copied().unwrap_or_else(unmoved);
+        let is_host = self.services.hosts.contains(&viewer);
         let mut plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);
-        plans.entry(classes).or_insert_with(|| Arc::new(self.compute_plan(classes))).clone()
+        plans.entry((classes, is_host)).or_insert_with(|| Arc::new(self.compute_plan(classes, is_host))).clone()
     }
 
-    fn compute_plan(&self, viewer: ClassMove) -> ClassDiff {
-        let mut plan = ClassDiff { rules: self.rules_changed(viewer), ..ClassDiff::default() };
-        let before = viewer.0.map(|class| self.old.classes.seen_by(class)).unwrap_or_default();
-        let after = viewer.1.map(|class| self.new.classes.seen_by(class)).unwrap_or_default();
+    /// Returns the classes that are visible to a node in the old and in the new view.
+    fn seen_by(&self, (before, after): ClassMove) -> (BitSet, BitSet) {
+        (
+            before.map(|class| self.old.classes.seen_by(class)).unwrap_or_default(),
+            after.map(|class| self.new.classes.seen_by(class)).unwrap_or_default(),
+        )
+    }
+
+    fn compute_plan(&self, viewer: ClassMove, is_host: bool) -> ClassDiff {
+        let mut plan = ClassDiff { rules: is_host || self.rules_changed(viewer), ..ClassDiff::default() };
+        let (before, after) = self.seen_by(viewer);
         let sees = |classes: &BitSet, peer: Option<ClassId>| peer.is_some_and(|class| classes.has(class));
         let add = |group: &Group| match (sees(&before, group.classes.0), sees(&after, group.classes.1)) {
             (true, true) => plan.seen.extend(&group.changed),
@@ -160,7 +185,9 @@ impl ViewDiff {
     fn rules_changed(&self, viewer: ClassMove) -> bool {
         match viewer {
             (Some(before), Some(after)) if self.same_program && before == after => {
+                let from = &self.new.classes.class(after).traits.from;
                 self.old.classes.stamp(before) != self.new.classes.stamp(after)
+                    || self.services.users.iter().any(|[old, new]| old.intersects(from) != new.intersects(from))
             }
             _ => true,
         }

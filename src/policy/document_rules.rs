@@ -114,11 +114,13 @@ pub(super) struct SshTest {
     pub posture_attrs: MachineAttributes,
 }
 
-/// `autoApprovers`: the owners whose routes are approved automatically.
+/// `autoApprovers`: the owners whose routes and services are approved automatically.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Approvers {
     pub routes: Vec<(IpNet, Vec<Approver>)>,
     pub exit: Vec<Approver>,
+    /// The approvers of hosts, keyed by a service's name or by a tag of services.
+    pub services: BTreeMap<String, Vec<Approver>>,
 }
 
 /// A user, group, tag or autogroup in `autoApprovers`.

@@ -65,6 +65,7 @@ pub(super) enum Reference {
     },
     /// A region that `derpMap` defines.
     Region(u32),
+    Service(quorumscale_state::ServiceName),
 }
 
 /// The text is not a HuJSON object.

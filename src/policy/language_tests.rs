@@ -51,7 +51,8 @@ fn machine(os: &str) -> MachineAttributes {
 
 fn view(policy: &str, devices: Vec<Device>) -> PolicyView {
     let policy = Policy::parse(policy).unwrap_or_else(|error| panic!("{policy}: {error}"));
-    PolicyView::new(Arc::new(policy), Tailnet { users: vec![policy_user(1, "alice"), policy_user(2, "bob")], devices })
+    let users = vec![policy_user(1, "alice"), policy_user(2, "bob")];
+    PolicyView::new(Arc::new(policy), Tailnet { users, devices, services: Vec::new() })
 }
 
 #[test]

@@ -6,9 +6,10 @@
 //! |---|---|
 //! | Parse the text into a [`Policy`] | `hujson`, `parse/`; `document_rules` for the rules, `alias` for their names |
 //! | Validate a submitted policy, and report all errors and warnings | `check`, `diagnostics`, `spelling` |
-//! | Copy the users and authorized nodes from the state | `tailnet` |
+//! | Copy the users, authorized nodes and services from the state | `tailnet` |
 //! | Express the rules as selectors, which are yes-or-no properties of a node | `program`, `selector` |
 //! | Group the nodes with the same selectors into classes | `classes`, `user_index`, `source` |
+//! | Match the services against the rules | `services` |
 //! | Render each class's packet filter, SSH rules and attributes | `wire_filter`, `wire_ssh`, `attrs` |
 //! | Answer queries about a node ([`PolicyView`]) | `view`, `peer_visibility`, `peer_access`, `auto_approvers` |
 //! | Follow the state, and find the nodes that a change affects | `compiled_policies`, `diff` |
@@ -70,6 +71,9 @@ mod reachability;
 mod reference;
 mod selector;
 mod selector_set;
+#[cfg(test)]
+mod service_tests;
+mod services;
 mod source;
 mod spelling;
 mod ssh;

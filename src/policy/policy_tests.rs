@@ -13,9 +13,10 @@ use super::errors::ErrorList;
 use super::hujson::Document;
 use super::posture::MachineAttributes;
 use super::reachability::Reachability;
-use super::tailnet::Tailnet;
+use super::tailnet::{PolicyService, Tailnet};
 use super::{Policy, PolicyError, membership};
-use std::collections::BTreeMap;
+use quorumscale_state::ServiceName;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The heading that Tailscale puts above a list of failures.
@@ -86,7 +87,10 @@ impl Policy {
         if !self.has_tests() {
             return Ok(assertions);
         }
-        let tailnet = tailnet.with_placeholders(self.tag_owners.keys());
+        let mut tailnet = tailnet.with_placeholders(self.tag_owners.keys());
+        let existing_services = tailnet.services.len();
+        tailnet.add_placeholder_services(self.tested_services().iter());
+        let missing_services = &tailnet.services[existing_services..];
         let users = membership::index(&tailnet.users);
         for (posture_attrs, tests) in self.tests_by_posture_attrs() {
             let stopped = |test: TestId, over: OverBudget| {
@@ -101,9 +105,10 @@ impl Policy {
             let devices = || tailnet.with_posture_attrs(&posture_attrs).devices.into_iter();
             // Each node gets a copy of the attributes.
             let copies = budget.fits(tailnet.devices.len() * posture_attrs.0.len() * posture_attrs.weight() * 32);
-            let classes = copies.and_then(|()| Classes::within(budget, self, &names, &users, devices()));
+            let classes =
+                copies.and_then(|()| Classes::within(budget, self, &names, &users, devices(), &tailnet.services));
             let classes = classes.map_err(|over| stopped(tests[0], over))?;
-            let runner = Runner::new(self, &classes, budget);
+            let runner = Runner::new(self, &classes, missing_services, budget);
             for test in tests {
                 let results = match test {
                     TestId::Packets(number) => runner.packet_test(number),
@@ -114,6 +119,13 @@ impl Policy {
         }
         assertions.sort_by_key(|assertion| assertion.test);
         Ok(assertions)
+    }
+
+    /// Returns the services that are destinations in `tests`.
+    fn tested_services(&self) -> BTreeSet<ServiceName> {
+        let destinations = self.tests.iter().flat_map(|test| test.accept.iter().chain(&test.deny));
+        let services = destinations.filter(|text| text.starts_with(ServiceName::PREFIX));
+        services.filter_map(|text| packets::name_and_port(text).ok()?.0.parse().ok()).collect()
     }
 
     /// Groups the tests that can share one classification of the nodes.
@@ -156,11 +168,18 @@ struct Runner<'p, 'c> {
     reachability: Reachability<'c>,
     /// For each class, one address of each family that its nodes have.
     addresses: BTreeMap<ClassId, Vec<IpAddr>>,
+    /// The placeholders for tested services that don't exist, sorted by name.
+    missing_services: &'c [PolicyService],
     budget: &'c Budget,
 }
 
 impl<'p, 'c> Runner<'p, 'c> {
-    fn new(policy: &'p Policy, classes: &'c Classes, budget: &'c Budget) -> Self {
+    fn new(
+        policy: &'p Policy,
+        classes: &'c Classes,
+        missing_services: &'c [PolicyService],
+        budget: &'c Budget,
+    ) -> Self {
         let mut addresses = BTreeMap::<_, Vec<IpAddr>>::new();
         for classified in classes.nodes().filter_map(|(node, _)| classes.classified(node)) {
             let known = addresses.entry(classified.class).or_default();
@@ -171,7 +190,15 @@ impl<'p, 'c> Runner<'p, 'c> {
             }
         }
         let class_ids = addresses.keys().copied().collect();
-        Self { policy, classes, class_ids, reachability: Reachability::new(classes), addresses, budget }
+        Self {
+            policy,
+            classes,
+            class_ids,
+            reachability: Reachability::new(classes),
+            addresses,
+            missing_services,
+            budget,
+        }
     }
 
     /// Returns the classes of the nodes that an alias in a test matches.

@@ -46,6 +46,16 @@ struct DeviceKey {
     bits: BitSet,
     /// The node's user, if a per-user rule such as `autogroup:self` applies.
     own: Option<UserId>,
+    hosting: Hosting,
+}
+
+/// The source sets that a node serves as a host of services, apart from those that may reach every node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Hosting {
+    /// The source sets that may send packets to one of the services.
+    pub users: BitSet,
+    /// The source sets in the rules for the services: `users`, plus those that only get capabilities.
+    pub filtered: BitSet,
 }
 
 /// The properties of a class that do not depend on its members.
@@ -55,9 +65,10 @@ pub(super) struct ClassTraits {
     pub own: Option<UserId>,
     /// The source sets that include this class.
     pub from: BitSet,
-    /// The source sets that may send packets to this class.
+    /// The source sets that may send packets to this class, or to a service that it hosts.
     pub to: BitSet,
-    /// The source sets in this class's packet filter: `to`, plus those whose traffic it forwards as an exit node.
+    /// The source sets in this class's packet filter: `to`, plus those whose traffic it forwards as an exit node or
+    /// that have capabilities at a service that it hosts.
     pub filtered: BitSet,
     /// The source sets whose address lists include this class's addresses.
     pub listed_in: BitSet,
@@ -163,7 +174,7 @@ impl Destination {
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub(super) enum DestinationMatch {
     Everything,
-    /// The selected nodes' own addresses.
+    /// The own addresses of the selected nodes and services.
     Devices,
     Range(Range),
     Internet,
@@ -217,14 +228,20 @@ impl Program {
     }
 
     /// Returns the class of nodes with these selector bits. A new class gets the `preferred` number if that is free.
-    pub fn class(&self, bits: BitSet, user: Option<UserId>, preferred: Option<usize>) -> (usize, Arc<ClassTraits>) {
+    pub fn class(
+        &self,
+        bits: BitSet,
+        user: Option<UserId>,
+        hosting: Hosting,
+        preferred: Option<usize>,
+    ) -> (usize, Arc<ClassTraits>) {
         let own = |index: &&usize| match &self.rules[**index].from {
             SourceMatch::Own(of, _) => user.is_some() && of.as_ref().is_none_or(|of| of.intersects(&bits)),
             SourceMatch::Sources(_) => false,
         };
         let self_rules: Vec<usize> = self.index.self_rules.iter().filter(own).copied().collect();
         let has_own = !self_rules.is_empty() || self.ssh.iter().any(|compiled| compiled.is_for_own(&bits));
-        let key = DeviceKey { bits, own: user.filter(|_| has_own) };
+        let key = DeviceKey { bits, own: user.filter(|_| has_own), hosting };
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         let KnownClasses { by_key, numbers } = &mut *known;
         let (id, traits) = by_key.entry(key).or_insert_with_key(|key| {
@@ -235,21 +252,27 @@ impl Program {
         (*id, traits.clone())
     }
 
-    fn traits(&self, key: &DeviceKey, self_rules: Vec<usize>) -> ClassTraits {
-        let bits = &key.bits;
+    /// Returns the rules with a destination that uses one of these selectors or includes everything, in ascending order.
+    pub fn rules_for(&self, bits: &BitSet) -> Vec<usize> {
         let mut rules: Vec<usize> =
             self.index.rules_for_all_nodes.iter().copied().chain(of(&self.index.rules_by_selector, bits)).collect();
         rules.sort_unstable();
         rules.dedup();
         rules.shrink_to_fit();
+        rules
+    }
+
+    fn traits(&self, key: &DeviceKey, self_rules: Vec<usize>) -> ClassTraits {
+        let bits = &key.bits;
+        let rules = self.rules_for(bits);
         let ssh =
             self.ssh.iter().filter(|compiled| compiled.destinations.intersects(bits) || compiled.is_for_own(bits));
         let is_part = |index: &&usize| self.rules[**index].targets.iter().any(|target| target.is_at(bits));
         let source = |index: &usize| self.rules[*index].source();
         ClassTraits {
             from: self.index.sources_of_all.iter().copied().chain(of(&self.index.sources_of, bits)).collect(),
-            to: rules.iter().filter(is_part).filter_map(source).collect(),
-            filtered: rules.iter().filter_map(source).collect(),
+            to: rules.iter().filter(is_part).filter_map(source).chain(key.hosting.users.iter()).collect(),
+            filtered: rules.iter().filter_map(source).chain(key.hosting.filtered.iter()).collect(),
             listed_in: of(&self.index.listing_sources, bits).collect(),
             ssh: ssh.map(|compiled| compiled.source).collect(),
             rules,
@@ -285,6 +308,11 @@ impl CompiledRule {
             SourceMatch::Sources(source) => Some(source),
             SourceMatch::Own(..) => None,
         }
+    }
+
+    /// Returns whether a rule with a source set grants one of the [`COMPANIONS`], in the opposite direction.
+    pub fn is_companion(&self) -> bool {
+        matches!(self.effect, RuleEffect::Capabilities(_)) && !self.keep_if_empty
     }
 }
 
@@ -511,6 +539,10 @@ impl Builder<'_> {
                         node_selectors = node_selectors.iter().chain([self.selector(Selector::Exit)]).collect();
                     }
                     (DestinationMatch::Range(range), Some(node_selectors))
+                }
+                Alias::Service(name) => {
+                    let service = self.selector(Selector::Service(name.clone()));
+                    (DestinationMatch::Devices, Some(SelectorSet::from_iter([service])))
                 }
                 _ => (DestinationMatch::Devices, Some(self.owners(alias).into_iter().collect())),
             };

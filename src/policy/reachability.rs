@@ -1,5 +1,6 @@
 //! Determines whether packets from one address reach another, and which rules allow them.
 
+use super::bit_set::BitSet;
 use super::budget::{Budget, OverBudget};
 use super::classes::{Classes, ClassifiedDevice};
 use super::posture::{self, Postures};
@@ -12,6 +13,8 @@ use std::net::IpAddr;
 pub(super) struct Reachability<'c> {
     classes: &'c Classes,
     devices: HashMap<IpAddr, &'c ClassifiedDevice>,
+    /// The selectors that match the service with each address.
+    services: HashMap<IpAddr, &'c BitSet>,
     /// The subnets that `*` includes as a source.
     external_ranges: Vec<Range>,
     /// The cost of scanning every destination.
@@ -36,26 +39,28 @@ impl<'c> Reachability<'c> {
         let classified = || classes.nodes().filter_map(|(node, _)| classes.classified(node));
         let devices =
             classified().flat_map(|classified| classified.device.ips.iter().map(|ip| (*ip, &**classified))).collect();
+        let services = classes.services.iter();
+        let services = services.flat_map(|known| known.service.ips.iter().map(|ip| (*ip, &known.bits))).collect();
         let targets = classes.program.rules.iter().flat_map(|compiled| &compiled.targets);
         let scan_steps = targets.map(|target| 2 + target.ports.len() / 4).sum();
-        Self { classes, devices, external_ranges: classes.external_ranges().copied().collect(), scan_steps }
+        Self { classes, devices, services, external_ranges: classes.external_ranges().copied().collect(), scan_steps }
     }
 
     /// Returns the rules that allow the packet to reach an address, from any source.
     pub fn rules_to(&self, to: IpAddr, packet: Packet<'_>, budget: &Budget) -> Result<Vec<usize>, OverBudget> {
         budget.spend(self.scan_steps)?;
-        let traits = self.traits(to);
+        let bits = self.traits(to).map(|traits| &traits.bits).or_else(|| self.services.get(&to).copied());
         let is_open = |compiled: &CompiledRule| {
             let RuleEffect::Packets(protocol) = compiled.effect else { return false };
             if packet.protocols.iter().any(|number| ICMP.contains(number)) {
-                return compiled.targets.iter().any(|target| is_at(target, to, traits));
+                return compiled.targets.iter().any(|target| is_at(target, to, bits));
             }
             let usual = || packet.protocols.iter().any(|number| DEFAULT_PROTOCOLS.contains(number));
             let has_port = |target: &Destination| {
                 target.ports.iter().any(|ports| (ports.first..=ports.last).contains(&packet.port))
             };
             protocol.map_or_else(usual, |protocol| packet.protocols.contains(&protocol))
-                && compiled.targets.iter().any(|target| is_at(target, to, traits) && has_port(target))
+                && compiled.targets.iter().any(|target| is_at(target, to, bits) && has_port(target))
         };
         let rules = self.classes.program.rules.iter().enumerate();
         Ok(rules.filter(|(_, compiled)| is_open(compiled)).map(|(number, _)| number).collect())
@@ -118,12 +123,12 @@ impl<'c> Reachability<'c> {
     }
 }
 
-/// Returns true if a destination includes an address. `traits` is the class of the node with that address.
-fn is_at(target: &Destination, ip: IpAddr, traits: Option<&ClassTraits>) -> bool {
+/// Returns true if a destination includes an address. `bits` are the selectors of its node or service.
+fn is_at(target: &Destination, ip: IpAddr, bits: Option<&BitSet>) -> bool {
     match &target.to {
         DestinationMatch::Everything => true,
         DestinationMatch::Range(range) => range.contains(ip),
         DestinationMatch::Internet => INTERNET.iter().any(|range| range.contains(ip)),
-        DestinationMatch::Devices => traits.is_some_and(|traits| target.is_at(&traits.bits)),
+        DestinationMatch::Devices => bits.is_some_and(|bits| target.is_at(bits)),
     }
 }

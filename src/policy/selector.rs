@@ -5,9 +5,9 @@ use super::alias::{Alias, Names, domain_of};
 use super::bit_set::BitSet;
 use super::posture::{self, Postures};
 use super::ranges::Range;
-use super::tailnet::{Device, PolicyUser};
+use super::tailnet::{Device, PolicyService, PolicyUser};
 use super::users::UserToken;
-use quorumscale_state::{Owner, Tag};
+use quorumscale_state::{Owner, ServiceName, Tag};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -29,6 +29,8 @@ pub(super) enum Selector {
     /// The node is tagged.
     Tagged,
     Tag(Tag),
+    /// Matches the service with this name, and never a node.
+    Service(ServiceName),
     /// One of the node's addresses is in the range.
     In(Range),
     /// The node routes to part of the range.
@@ -106,6 +108,7 @@ impl Selectors {
             Selector::ProviderGroup(_)
             | Selector::Domain(_)
             | Selector::Role(_)
+            | Selector::Service(_)
             | Selector::Member
             | Selector::Tagged => {}
         }
@@ -195,6 +198,17 @@ impl Selectors {
                 bits.set(*number);
             }
         }
+    }
+
+    /// Returns the selectors that match a service by its name, tags or addresses.
+    pub fn of_service(&self, service: &PolicyService) -> BitSet {
+        let name = self.numbers.get(&Selector::Service(service.name.clone()));
+        let tags = service.tags.iter().filter_map(|tag| self.by_tag.get(tag));
+        let addresses = self.dynamic.iter().filter_map(|(number, selector)| match selector {
+            Selector::In(range) if service.ips.iter().any(|ip| range.contains(*ip)) => Some(number),
+            _ => None,
+        });
+        name.into_iter().chain(tags).chain(addresses).copied().collect()
     }
 
     /// Assigns numbers to the selectors for the targets of `nodeAttrs`.

@@ -1,20 +1,21 @@
-//! The input to a policy: users and nodes, reduced to the properties that a policy can test.
+//! The input to a policy: users, nodes and services, reduced to the properties that a policy can test.
 
 use super::Policy;
 use super::alias::autogroups_of;
 use super::posture::{MachineAttributes, Posture};
 use super::ranges::Range;
 use ipnet::IpNet;
-use quorumscale_state::{Node, NodeId, Owner, State, Tag, User, UserId};
+use quorumscale_state::{Node, NodeId, Owner, Service, ServiceName, State, Tag, User, UserId};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
-/// Users and nodes, as a policy sees them.
+/// Users, nodes and services, as a policy sees them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tailnet {
     pub users: Vec<PolicyUser>,
     pub devices: Vec<Device>,
+    pub services: Vec<PolicyService>,
 }
 
 /// A user.
@@ -46,8 +47,18 @@ pub(super) struct Device {
     pub posture_attrs: MachineAttributes,
 }
 
+/// A service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct PolicyService {
+    pub name: ServiceName,
+    pub tags: BTreeSet<Tag>,
+    pub ips: Vec<IpAddr>,
+    /// The approved hosts, including those that are draining or offline.
+    pub hosts: BTreeSet<NodeId>,
+}
+
 impl Tailnet {
-    /// Extracts the users and authorized nodes from a state.
+    /// Extracts the users, authorized nodes and services from a state.
     pub fn of(state: &State, policy: &Policy) -> Self {
         Self {
             users: state.users().map(|user| PolicyUser::of(user)).collect(),
@@ -56,27 +67,18 @@ impl Tailnet {
                 .filter(|node| state.is_authorized(node))
                 .map(|node| Device::of(state, node, policy))
                 .collect(),
+            services: state.services().map(|service| PolicyService::of(state, service)).collect(),
         }
     }
-}
 
-impl Tailnet {
     /// Returns a copy with a placeholder node for each user and each of `tags`, so that the policy can be evaluated for
     /// owners that have no nodes yet. Placeholders get the highest unused addresses.
     pub fn with_placeholders<'t>(&self, tags: impl Iterator<Item = &'t Tag>) -> Self {
-        let used: BTreeSet<IpAddr> = self.devices.iter().flat_map(|device| device.ips.clone()).collect();
-        let last = [Ipv4Addr::new(100, 127, 255, 254).to_bits(), Ipv4Addr::new(100, 115, 94, 0).to_bits()];
-        let free_v4 = (last[1]..last[0]).rev().map(|bits| IpAddr::V4(Ipv4Addr::from_bits(bits)));
-        let mut free_v4 = free_v4.filter(|ip| !used.contains(ip));
-        let free_v6 =
-            (1..u16::MAX).rev().map(|n| Ipv6Addr::new(0xfd7a, 0x115c, 0xa1e0, 0xffff, 0xffff, 0xffff, 0xffff, n));
-        let mut free_v6 = free_v6.map(IpAddr::V6).filter(|ip| !used.contains(ip));
         let owners = self.users.iter().map(|user| Owner::User(user.id));
         let owners: Vec<Owner> = owners.chain(tags.map(|tag| Owner::Tags([tag.clone()].into()))).collect();
         let mut all = self.clone();
         // Real node IDs count up from 1, so these cannot collide with them.
-        for (number, owner) in (0..).zip(owners) {
-            let ips = free_v4.next().into_iter().chain(free_v6.next()).collect();
+        for ((number, owner), ips) in (0..).zip(owners).zip(self.unused_addresses()) {
             let (routes, posture_attrs) = (Vec::new(), MachineAttributes::default());
             all.devices.push(Device {
                 id: NodeId(u64::MAX - number),
@@ -90,14 +92,50 @@ impl Tailnet {
         }
         all
     }
-}
 
-impl Tailnet {
+    /// Adds a placeholder without tags or hosts for each of these services that doesn't exist.
+    pub fn add_placeholder_services<'n>(&mut self, names: impl Iterator<Item = &'n ServiceName>) {
+        let known: BTreeSet<&ServiceName> = self.services.iter().map(|service| &service.name).collect();
+        let missing: BTreeSet<ServiceName> = names.filter(|name| !known.contains(name)).cloned().collect();
+        if missing.is_empty() {
+            return;
+        }
+        for (name, ips) in missing.into_iter().zip(self.unused_addresses()) {
+            self.services.push(PolicyService { name, tags: BTreeSet::new(), ips, hosts: BTreeSet::new() });
+        }
+    }
+
+    /// Returns an endless sequence of unused addresses, highest first, with one of each family until they run out.
+    fn unused_addresses(&self) -> impl Iterator<Item = Vec<IpAddr>> + use<> {
+        let lists =
+            self.devices.iter().map(|device| &device.ips).chain(self.services.iter().map(|service| &service.ips));
+        let used: BTreeSet<IpAddr> = lists.flatten().copied().collect();
+        let last = [Ipv4Addr::new(100, 127, 255, 254).to_bits(), Ipv4Addr::new(100, 115, 94, 0).to_bits()];
+        let mut v4 = (last[1]..last[0]).rev().map(|bits| IpAddr::V4(Ipv4Addr::from_bits(bits)));
+        let v6 = (1..u16::MAX).rev().map(|n| Ipv6Addr::new(0xfd7a, 0x115c, 0xa1e0, 0xffff, 0xffff, 0xffff, 0xffff, n));
+        let mut v6 = v6.map(IpAddr::V6);
+        std::iter::repeat_with(move || {
+            let is_free = |ip: &IpAddr| !used.contains(ip);
+            v4.find(is_free).into_iter().chain(v6.find(is_free)).collect()
+        })
+    }
+
     /// Returns a copy in which every node has the given posture attributes.
     pub fn with_posture_attrs(&self, posture_attrs: &MachineAttributes) -> Self {
         let mut all = self.clone();
         all.devices.iter_mut().for_each(|device| device.posture_attrs = posture_attrs.clone());
         all
+    }
+}
+
+impl PolicyService {
+    pub fn of(state: &State, service: &Service) -> Self {
+        Self {
+            name: service.name.clone(),
+            tags: service.spec.tags.iter().cloned().collect(),
+            ips: service.addresses().collect(),
+            hosts: state.service_hosts(&service.name).collect(),
+        }
     }
 }
 

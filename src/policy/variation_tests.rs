@@ -191,7 +191,7 @@ fn device(number: u64, owner: u64, routes: &[&str]) -> Device {
 fn view(policy: &str) -> PolicyView {
     let users = vec![policy_user(1, "alice@Example.com"), policy_user(2, "bob@example.org")];
     let devices = vec![device(1, 1, &[]), device(2, 2, &["10.1.0.0/16"])];
-    PolicyView::new(Arc::new(parse_valid(policy)), Tailnet { users, devices })
+    PolicyView::new(Arc::new(parse_valid(policy)), Tailnet { users, devices, services: Vec::new() })
 }
 
 #[test]

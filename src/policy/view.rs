@@ -3,16 +3,17 @@
 use super::Policy;
 use super::alias::Alias;
 use super::attrs::Attributes;
+use super::auto_approvers::approves_host;
 use super::bit_set::BitSet;
 use super::classes::{ClassId, Classes, ClassifiedDevice};
 use super::peer_visibility::RouteAccessByClass;
 use super::program::Program;
 use super::ssh::{self, SshAnswer};
-use super::tailnet::{Device, PolicyUser, Tailnet};
+use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
 use super::wire_filter::PacketFilter;
 use super::wire_ssh;
 use ipnet::IpNet;
-use quorumscale_state::{Node, NodeId, Owner, State, Tag, UserId};
+use quorumscale_state::{Node, NodeId, Owner, Service, ServiceName, State, Tag, UserId};
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 
@@ -60,16 +61,17 @@ impl PolicyView {
         Self { policy, classes, users: Arc::default(), route_access: Mutex::default(), special: OnceLock::new() }
     }
 
-    /// Returns a view with the given changes to users and nodes, or `None` if they do not affect the policy.
+    /// Returns a view with the given changes to users, nodes and services, or `None` if they do not affect the policy.
     pub(super) fn updated(
         &self,
         users: impl Iterator<Item = (UserId, Option<PolicyUser>)>,
         devices: impl Iterator<Item = (NodeId, Option<Device>)>,
+        services: impl Iterator<Item = (ServiceName, Option<PolicyService>)>,
     ) -> Option<Self> {
         let mut users = users.peekable();
         let list = if users.peek().is_none() { self.users.clone() } else { Arc::default() };
         let mut classes = self.classes.clone();
-        let changed = classes.update(users, devices);
+        let changed = classes.update(users, devices, services);
         changed.then(|| Self {
             policy: self.policy.clone(),
             classes,
@@ -130,10 +132,12 @@ impl PolicyView {
         self.is_open() && self.classes.device_count() == state.node_count()
     }
 
-    /// Returns whether no rule has this node as a source or as a destination.
+    /// Returns whether no rule has this node as a source, as a destination or as the host of a destination.
     pub fn isolates(&self, node: NodeId) -> bool {
         let traits = self.class_of(node).map(|class| &self.classes.class(class).traits);
-        traits.is_none_or(|traits| traits.from.len() == 0 && traits.rules.is_empty() && traits.self_rules.is_empty())
+        traits.is_none_or(|traits| {
+            traits.from.len() + traits.to.len() == 0 && traits.rules.is_empty() && traits.self_rules.is_empty()
+        })
     }
 
     /// Returns the nodes that a viewer sees, in ascending order and possibly including the viewer. The cost does not
@@ -187,7 +191,7 @@ impl PolicyView {
     pub fn filter_parts(&self, node: NodeId) -> PacketFilter {
         self.classes
             .classified(node)
-            .map(|classified| self.classes.filter(classified.class).of(&classified.device))
+            .map(|classified| self.classes.filter(classified.class).of(&self.classes, classified))
             .unwrap_or_default()
     }
 
@@ -195,7 +199,7 @@ impl PolicyView {
     pub fn filter_fingerprint(&self, node: &Node) -> u64 {
         self.classes
             .classified(node.id)
-            .map_or(0, |classified| self.classes.filter(classified.class).fingerprint(&classified.device))
+            .map_or(0, |classified| self.classes.filter(classified.class).fingerprint(&self.classes, classified))
     }
 
     /// Returns the node's `SSHPolicy` as JSON (docs/contributing/protocol.md, "SSH policy").
@@ -258,6 +262,17 @@ impl PolicyView {
             && self.policy.approves(self.users(), &node.owner, route, self.policy.is_connector(node))
     }
 
+    /// Returns whether `autoApprovers` approves a node as a host of the service.
+    pub fn approves_service_host(&self, service: &Service, node: &Node) -> bool {
+        let entries = self.policy.service_approvers(&service.name, &service.spec.tags);
+        entries.flat_map(|(_, approvers)| approvers).any(|approver| approves_host(approver, node))
+    }
+
+    /// Returns whether `autoApprovers` has any entry for services.
+    pub fn has_service_approvers(&self) -> bool {
+        self.policy.approvers.as_ref().is_some_and(|approvers| !approvers.services.is_empty())
+    }
+
     /// Evaluates an SSH session from `source` to `destination` that runs as `local_user`.
     pub fn ssh_answer(&self, source: NodeId, destination: NodeId, local_user: &str) -> SshAnswer {
         match (self.classes.classified(source), self.classes.classified(destination)) {
@@ -269,7 +284,7 @@ impl PolicyView {
     fn users(&self) -> &Tailnet {
         self.users.get_or_init(|| Tailnet {
             users: self.classes.users.iter().map(|user| PolicyUser::clone(user)).collect(),
-            devices: Vec::new(),
+            ..Tailnet::default()
         })
     }
 

@@ -1,15 +1,18 @@
 //! Renders each class's packet filter in the clients' wire format (docs/contributing/protocol.md, "Packet filter").
 //!
-//! The filters of nodes in the same class differ only in each node's own addresses. Source lists make up most of a
-//! filter, and are shared by all filters that contain them.
+//! The filters of nodes in the same class differ only in each node's own addresses and in the rules for the services
+//! that it hosts. Source lists make up most of a filter, and are shared by all filters that contain them.
 
-use super::classes::{ClassId, Classes};
+mod services;
+
+use super::classes::{ClassId, Classes, ClassifiedDevice};
 use super::document_rules::Ports;
 use super::posture::Posture;
 use super::program::{Destination, DestinationMatch, RuleEffect, SourceMatch};
 use super::ranges::{INTERNET, Range};
 use super::source::SourceList;
 use super::tailnet::Device;
+use services::RenderedRule;
 use std::collections::{HashMap, HashSet};
 use std::fmt::Write;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -144,19 +147,23 @@ impl ClassFilter {
     }
 
     /// Renders the filter for one node of the class.
-    pub fn of(&self, device: &Device) -> PacketFilter {
-        if self.is_shared() && !device.connector {
-            return self.shared.get_or_init(|| self.render(device)).clone();
+    pub fn of(&self, classes: &Classes, ClassifiedDevice { device, .. }: &ClassifiedDevice) -> PacketFilter {
+        let hosted = services::rules(classes, device.id);
+        if self.is_shared() && !device.connector && hosted.is_empty() {
+            return self.shared.get_or_init(|| self.render(device, hosted)).clone();
         }
-        self.render(device)
+        self.render(device, hosted)
     }
 
     /// Returns a hash that changes whenever the node's filter changes.
-    pub fn fingerprint(&self, device: &Device) -> u64 {
+    pub fn fingerprint(&self, classes: &Classes, ClassifiedDevice { device, .. }: &ClassifiedDevice) -> u64 {
         let mut hasher = DefaultHasher::new();
         (self.hash, device.connector).hash(&mut hasher);
         if !self.is_shared() {
             (&device.ips, &device.routes).hash(&mut hasher);
+        }
+        for (sources, rest) in services::rules(classes, device.id) {
+            (sources.hash, rest).hash(&mut hasher);
         }
         hasher.finish()
     }
@@ -169,21 +176,21 @@ impl ClassFilter {
         })
     }
 
-    fn render(&self, device: &Device) -> PacketFilter {
+    fn render(&self, device: &Device, hosted: Vec<RenderedRule>) -> PacketFilter {
         let (mut text, mut lists) = (String::from("["), Vec::new());
-        let rules = self.rules.iter().filter_map(|rule| Some((rule, rule.rest.render(device)?)));
+        let rules = self.rules.iter().filter_map(|rule| Some((rule.sources.clone(), rule.rest.render(device)?)));
         // A connector resolves names for every source that may send packets to it or through it.
         let mut seen = HashSet::new();
         let is_dns_source = |rule: &&WireRule| {
             device.connector && matches!(rule.rest, RuleTail::Packets { .. }) && seen.insert(rule.sources.hash)
         };
-        let dns = self.rules.iter().filter(is_dns_source).map(|rule| (rule, CONNECTOR_DNS.to_owned()));
-        for (rule, rest) in rules.chain(dns) {
+        let dns = self.rules.iter().filter(is_dns_source).map(|rule| (rule.sources.clone(), CONNECTOR_DNS.to_owned()));
+        for (sources, rest) in rules.chain(dns).chain(hosted) {
             text.push_str(if text.len() > 1 { ",{\"SrcIPs\":[" } else { "{\"SrcIPs\":[" });
-            if rule.sources.text_len() < LONG_LIST {
-                rule.sources.write_to(&mut text);
+            if sources.text_len() < LONG_LIST {
+                sources.write_to(&mut text);
             } else {
-                lists.push((text.len(), rule.sources.clone()));
+                lists.push((text.len(), sources));
             }
             text.push_str("],");
             text.push_str(&rest);
@@ -209,8 +216,7 @@ impl RuleTail {
                         }
                     }
                 }
-                let protocol = protocol.map_or_else(String::new, |number| format!(r#""IPProto":[{number}],"#));
-                (!list.is_empty()).then(|| format!(r#"{protocol}"DstPorts":[{list}]"#))
+                packets(*protocol, &list)
             }
             Self::Capabilities { map, to } => {
                 let grants: Vec<String> = to.iter().filter_map(|to| capability(device, to, map)).collect();
@@ -218,6 +224,12 @@ impl RuleTail {
             }
         }
     }
+}
+
+/// Renders the protocol and the destinations of a packet rule, or returns `None` if the list of destinations is empty.
+fn packets(protocol: Option<u8>, list: &str) -> Option<String> {
+    let protocol = protocol.map_or_else(String::new, |number| format!(r#""IPProto":[{number}],"#));
+    (!list.is_empty()).then(|| format!(r#"{protocol}"DstPorts":[{list}]"#))
 }
 
 /// Renders one grant, or returns `None` if it does not apply to the node.

@@ -47,6 +47,12 @@ pub fn operations() -> Vec<Operation> {
             "Explains how a route is approved and which nodes can use it",
             route,
         ),
+        Operation::post(
+            "/policy/explain/service",
+            "explainService",
+            "Explains how a service's host is approved and which nodes can use the service",
+            service,
+        ),
         Operation::post("/policy/explain/tag", "explainTag", "Explains whether a user can assign a tag", tag),
         Operation::post(
             "/policy/explain/rules",
@@ -107,7 +113,7 @@ async fn compare(
 struct Access {
     /// The source, in policy syntax: a user, tag, node or address.
     source: String,
-    /// The destination and port, such as `server:443`.
+    /// The destination and port, such as `server:443` or `svc:web:443`.
     destination: String,
     /// The protocol. The default is `tcp`.
     #[serde(default)]
@@ -155,6 +161,22 @@ async fn route(ReadState(view): ReadState, Body(body): Body<Route>) -> Result<Js
 }
 
 #[derive(Deserialize, JsonSchema)]
+struct ServiceQuestion {
+    /// The service, such as `svc:web`.
+    service: String,
+    /// The name or ID of the node that hosts the service.
+    node: String,
+    /// A policy to evaluate instead of the active one.
+    #[schemars(with = "Option<formats::Policy>")]
+    policy: Option<String>,
+}
+
+async fn service(ReadState(view): ReadState, Body(body): Body<ServiceQuestion>) -> Result<Json<Explanation>, ApiError> {
+    let ServiceQuestion { service, node, policy } = body;
+    respond(view, policy, Question::Service { service, node }).await
+}
+
+#[derive(Deserialize, JsonSchema)]
 struct Tag {
     /// The tag.
     #[schemars(with = "formats::Tag")]
@@ -173,7 +195,7 @@ async fn tag(ReadState(view): ReadState, Body(body): Body<Tag>) -> Result<Json<E
 
 #[derive(Deserialize, JsonSchema)]
 struct Preview {
-    /// A user's name, email address or ID, or a destination such as `100.64.0.4:443`.
+    /// A user's name, email address or ID, or a destination such as `100.64.0.4:443` or `svc:web:443`.
     subject: String,
     /// A policy to evaluate instead of the active one.
     #[schemars(with = "Option<formats::Policy>")]
@@ -187,14 +209,11 @@ struct PreviewedRules {
 
 async fn rules(ReadState(view): ReadState, Body(body): Body<Preview>) -> Result<Json<PreviewedRules>, ApiError> {
     const ACTION: &str = "previewing policy";
-    let subject = match body.subject.parse() {
-        Ok(destination) => PreviewSubject::Destination(destination),
-        Err(_) => PreviewSubject::User(body.subject),
-    };
+    let subject = PreviewSubject::destination(&body.subject).unwrap_or(PreviewSubject::User(body.subject));
     let matches = preview(view, body.policy, subject).await?.map_err(|error| match error {
         ExplainError::Policy(error) => refused(ACTION, &error),
         ExplainError::Question(_) => {
-            ApiError::not_found(ACTION).because(format!("{error}. For a destination, use IP:PORT"))
+            ApiError::not_found(ACTION).because(format!("{error}. For a destination, use IP:PORT or svc:NAME:PORT"))
         }
     })?;
     Ok(Json(PreviewedRules { matches }))

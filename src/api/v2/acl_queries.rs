@@ -108,7 +108,7 @@ struct PreviewQuery {
     /// Whether `previewFor` is a source user or a destination.
     #[schemars(length(min = 1), extend("enum" = ["user", "ipport"]))]
     r#type: String,
-    /// A user's name, email address or ID, or an IP address and port.
+    /// A user's name, email address or ID, or an IP address or service and a port.
     #[schemars(length(min = 1))]
     preview_for: String,
 }
@@ -130,9 +130,8 @@ async fn preview(
     let subject = match r#type.as_str() {
         "user" if preview_for.is_empty() => return Err(invalid("a user's name, email address or ID")),
         "user" => PreviewSubject::User(preview_for.clone()),
-        "ipport" => PreviewSubject::Destination(
-            preview_for.parse().map_err(|_| invalid("an IP address and port, such as 100.64.0.4:443"))?,
-        ),
+        "ipport" => PreviewSubject::destination(&preview_for)
+            .ok_or_else(|| invalid("an IP address and port, such as 100.64.0.4:443"))?,
         other => return Err(invalid_param("type", "user or ipport", other)),
     };
     let policy = body.unwrap_or_else(|| current(&view).to_owned());

@@ -6,8 +6,8 @@ use super::super::table::{Cell, Table};
 use super::read;
 use clap::Args;
 use quorumscale_policy::explain::{
-    AccessExplanation, AccessVerdict, End, Explanation, NearMiss, Place, RouteExplanation, RuleMatch, SshExplanation,
-    TagExplanation, Trials,
+    AccessExplanation, AccessVerdict, End, Explanation, NearMiss, Place, RouteApprover, RouteExplanation, RouteUse,
+    RuleMatch, ServiceExplanation, SshExplanation, TagExplanation, Trials,
 };
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -63,6 +63,7 @@ pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Res
     let (path, body) = match words.as_slice() {
         ["ssh", source, destination] => ("ssh", json!({ "source": source, "destination": destination })),
         ["route", prefix, node] => ("route", json!({ "prefix": prefix, "node": node })),
+        ["service", service, node] => ("service", json!({ "service": service, "node": node })),
         ["tag", tag, user] => ("tag", json!({ "tag": tag, "user": user })),
         [source, destination] => {
             ("access", json!({ "source": source, "destination": destination, "protocol": args.proto }))
@@ -74,6 +75,7 @@ pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Res
                  {program} policy explain SRC DST:PORT [--proto PROTOCOL]\n  \
                  {program} policy explain ssh SRC USER@DST\n  \
                  {program} policy explain route PREFIX NODE\n  \
+                 {program} policy explain service SERVICE NODE\n  \
                  {program} policy explain tag TAG USER"
             )));
         }
@@ -85,6 +87,7 @@ pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Res
         Explanation::Access(report) => access(report),
         Explanation::Ssh(report) => ssh(report),
         Explanation::Route(report) => route(report),
+        Explanation::Service(report) => service(report),
         Explanation::Tag(report) => tag(report),
     };
     context.show(text.trim_end(), &explanation)
@@ -141,7 +144,6 @@ fn ssh(report: &SshExplanation) -> String {
 fn route(report: &RouteExplanation) -> String {
     let RouteExplanation { prefix, node, owner, .. } = report;
     let mut table = Table::new(&["Route", "Node", "Owner", "Announced", "Approved", "Primary", "Auto-approved"]);
-    let flag = |flag: bool| Cell::from(if flag { "yes" } else { "no" });
     table.row(vec![
         prefix.clone().into(),
         node.clone().into(),
@@ -151,22 +153,48 @@ fn route(report: &RouteExplanation) -> String {
         flag(report.primary),
         flag(report.auto_approved),
     ]);
-    let mut text = table.render(false);
-    if report.approvers.is_empty() {
-        text += "\nNo autoApprovers entry covers this route, so an administrator must approve it.\n";
-    } else {
-        text += "\nApproved automatically for:\n";
-        for entry in &report.approvers {
-            let matches = if entry.matches { "the owner" } else { "not the owner" };
-            text += &format!("  {} (line {}, {}): {matches}\n", entry.name, entry.place.line, entry.place.name);
-        }
+    table.render(false) + &approvers(&report.approvers, "route") + &uses(&report.uses, "route") + &notes(&report.notes)
+}
+
+fn service(report: &ServiceExplanation) -> String {
+    let ServiceExplanation { service, node, owner, .. } = report;
+    let mut table = Table::new(&["Service", "Node", "Owner", "Advertised", "Approved", "Auto-approved"]);
+    table.row(vec![
+        service.clone().into(),
+        node.clone().into(),
+        owner.clone().into(),
+        flag(report.advertised),
+        flag(report.approved),
+        flag(report.auto_approved),
+    ]);
+    let text = table.render(false) + &approvers(&report.approvers, "service's host");
+    text + &uses(&report.uses, "service") + &notes(&report.notes)
+}
+
+fn flag(flag: bool) -> Cell {
+    Cell::from(if flag { "yes" } else { "no" })
+}
+
+/// Formats the entries of `autoApprovers` that cover a route or a host, which `subject` names.
+fn approvers(approvers: &[RouteApprover], subject: &str) -> String {
+    if approvers.is_empty() {
+        return format!("\nNo autoApprovers entry covers this {subject}, so an administrator must approve it.\n");
     }
-    if report.uses.is_empty() {
-        text += "\nNo rule grants access to this route.\n";
-    } else {
-        text += "\nUsed by:\n";
+    let mut text = String::from("\nApproved automatically for:\n");
+    for entry in approvers {
+        let matches = if entry.matches { "the owner" } else { "not the owner" };
+        text += &format!("  {} (line {}, {}): {matches}\n", entry.name, entry.place.line, entry.place.name);
     }
-    for entry in &report.uses {
+    text
+}
+
+/// Formats the rules that allow traffic to a route or a service, which `subject` names.
+fn uses(uses: &[RouteUse], subject: &str) -> String {
+    if uses.is_empty() {
+        return format!("\nNo rule grants access to this {subject}.\n");
+    }
+    let mut text = String::from("\nUsed by:\n");
+    for entry in uses {
         let (sources, ports) = (entry.sources.join(", "), entry.ports.join(", "));
         text += &format!("  {sources} ({}, ports {ports}): {}\n", entry.protocols, head(&entry.rule));
         text += &format!(
@@ -174,7 +202,7 @@ fn route(report: &RouteExplanation) -> String {
             if entry.nodes.is_empty() { "none".into() } else { entry.nodes.join(", ") }
         );
     }
-    text + &notes(&report.notes)
+    text
 }
 
 fn tag(report: &TagExplanation) -> String {

@@ -46,6 +46,8 @@ export function diagram(text) {
           rule,
           h("p", {}, `${edge.from} can reach ${edge.to} on ${[...edge.ports].join(", ")}:`),
           edge.rules.slice(0, 10).map((entry) => h("p", {}, `Line ${entry.line} `, h("code", {}, entry.text))),
+          isService(edge.to) &&
+            h("p", { class: "soft" }, "Access to a service does not include the machines that host it."),
         );
       }),
     );
@@ -128,7 +130,7 @@ function renderGraph(edges, onSelect) {
     svg(
       "g",
       {},
-      svg("rect", { x, y: middle - 13, width: boxWidth, height: 26, rx: 6 }),
+      svg("rect", { x, y: middle - 13, width: boxWidth, height: 26, rx: isService(name) ? 13 : 6 }),
       svg("text", { x: x + 10, y: middle + 5 }, truncate(name, nameLength), svg("title", {}, name)),
     );
   const titles = [
@@ -165,4 +167,9 @@ function renderGraph(edges, onSelect) {
  */
 function truncate(text, maxLength) {
   return text.length > maxLength ? `${text.slice(0, maxLength - 1)}…` : text;
+}
+
+/** @param {string} name */
+function isService(name) {
+  return name.startsWith("svc:");
 }

@@ -203,7 +203,11 @@ function editor(app, before) {
  */
 function previewForm(text) {
   const output = h("div", { role: "status" });
-  const subject = h("input", { id: "preview-subject", placeholder: "alice or 100.64.0.4:443", required: true });
+  const subject = h("input", {
+    id: "preview-subject",
+    placeholder: "alice, 100.64.0.4:443 or svc:web:443",
+    required: true,
+  });
   const element = h(
     "form",
     { class: "bar" },

@@ -9,7 +9,8 @@ use super::super::budget::{Budget, OverBudget};
 use super::super::document_rules::SshUser;
 use super::super::program::{ClassTraits, CompiledRule, DestinationMatch, Program, RuleEffect, SourceMatch};
 use super::super::ranges::INTERNET;
-use super::super::tailnet::Device;
+use super::super::services::CompiledService;
+use super::super::tailnet::{Device, PolicyService, Tailnet};
 use super::super::user_index::UserIndex;
 use super::{Classes, StaleClasses};
 use quorumscale_state::NodeId;
@@ -29,18 +30,15 @@ impl Classes {
         extra: &[Alias],
         users: &UserIndex,
         devices: impl Iterator<Item = Device>,
+        services: &[PolicyService],
     ) -> Result<Self, OverBudget> {
-        Self::measured(budget, policy, extra, users, devices).map(|(classes, _)| classes)
+        Self::measured(budget, policy, extra, users, devices, services).map(|(classes, _)| classes)
     }
 
     /// Like [`Classes::within`], but charges the memory to the budget for the rest of the request.
-    pub fn retained(
-        budget: &Budget,
-        policy: &Policy,
-        users: &UserIndex,
-        devices: Vec<Device>,
-    ) -> Result<Self, OverBudget> {
-        let (classes, bytes) = Self::measured(budget, policy, &[], users, devices.into_iter())?;
+    pub fn retained(budget: &Budget, policy: &Policy, users: &UserIndex, tailnet: Tailnet) -> Result<Self, OverBudget> {
+        let (classes, bytes) =
+            Self::measured(budget, policy, &[], users, tailnet.devices.into_iter(), &tailnet.services)?;
         budget.keep(bytes).map(|()| classes)
     }
 
@@ -51,6 +49,7 @@ impl Classes {
         extra: &[Alias],
         users: &UserIndex,
         devices: impl Iterator<Item = Device>,
+        services: &[PolicyService],
     ) -> Result<(Self, usize), OverBudget> {
         budget.fits(policy.size.saturating_mul(BYTES_PER_ENTRY))?;
         let mut program = Program::new(policy);
@@ -61,6 +60,15 @@ impl Classes {
         let own_steps = own_steps(&program);
         let mut bytes = policy.size * BYTES_PER_ENTRY;
         let mut classes = Self { users: users.clone(), ..Self::without_devices(program) };
+        for service in services {
+            budget.spend(DEVICE_STEPS * (1 + service.hosts.len()) + 50 * service.tags.len() + 2 * selector_steps)?;
+            classes.services.set(&classes.program, service.name.clone(), Some(service.clone()));
+            let Some(compiled) = classes.services.get(&service.name) else { continue };
+            let rules = classes.program.rules_for(&compiled.bits).into_iter();
+            budget.spend(rules.map(|number| 10 + classes.program.rules[number].targets.len()).sum())?;
+            bytes += service_bytes(&classes.program, compiled);
+            budget.fits(bytes)?;
+        }
         for device in devices {
             budget.spend(DEVICE_STEPS + own_steps + selector_steps * (1 + device.routes.len()))?;
             budget.spend(posture_steps.saturating_mul(device.posture_attrs.weight()))?;
@@ -110,7 +118,25 @@ impl Classes {
             });
             20 * addresses + targets.sum::<usize>()
         };
-        traits.rules.iter().chain(&traits.self_rules).map(|index| &self.program.rules[*index]).map(rule_bytes).sum()
+        let rules = traits.rules.iter().chain(&traits.self_rules).map(|index| &self.program.rules[*index]);
+        rules.map(rule_bytes).sum::<usize>() + self.service_filter_bytes(node)
+    }
+
+    /// Estimates the bytes of the rules for the services that a node hosts.
+    fn service_filter_bytes(&self, node: NodeId) -> usize {
+        let (mut bytes, mut rendered) = (0, HashSet::new());
+        for (number, rule, target) in self.services.hosted_by(node).flat_map(|hosted| hosted.targets(&self.program)) {
+            let Some(source) = rule.source() else { continue };
+            let (key, capabilities) = match &rule.effect {
+                RuleEffect::Packets(protocol) => ((source, *protocol, None), 0),
+                RuleEffect::Capabilities(map) => ((source, None, Some(number)), map.len()),
+            };
+            if rendered.insert(key) {
+                bytes += 20 * self.address_count(source) + capabilities;
+            }
+            bytes += 120 * target.ports.len().max(1);
+        }
+        bytes
     }
 
     /// Estimates the memory that rendering a node's SSH rules needs.
@@ -182,4 +208,10 @@ fn class_bytes(program: &Program, traits: &ClassTraits) -> usize {
     let rules = size_of::<usize>() * (traits.rules.capacity() + traits.self_rules.capacity());
     // Each source has four sets of classes, with up to one bit for this class.
     1500 + sets.map(|set| set.bytes()).iter().sum::<usize>() + rules + program.sources.len() / 2
+}
+
+fn service_bytes(program: &Program, compiled: &CompiledService) -> usize {
+    let PolicyService { tags, hosts, .. } = &compiled.service;
+    let targets = size_of::<(usize, usize)>() * compiled.targets(program).count();
+    500 + 100 * (tags.len() + hosts.len()) + compiled.bits.bytes() + 3 * compiled.users.bytes() + targets
 }

@@ -5,13 +5,14 @@
 
 use super::super::Policy;
 use super::super::bit_set::BitSet;
+use super::super::services::Services;
 use super::{ClassId, Classes, ClassifiedDevice};
 use foldhash::HashMap;
 use quorumscale_state::NodeId;
 use std::sync::Arc;
 
 impl Classes {
-    /// Classifies the same users and nodes under `policy`.
+    /// Classifies the same users, nodes and services under `policy`.
     pub fn reclassified(&self, policy: &Policy) -> Self {
         let mut new = Self {
             users: self.users.clone(),
@@ -21,6 +22,7 @@ impl Classes {
             external_ranges: self.external_ranges.clone(),
             ..Self::new(policy)
         };
+        new.services = Services::of(&new.program, self.services.iter().map(|known| known.service.clone()));
         for user in self.users.iter() {
             if let Some(bits) = self.users.bits(user.id, &new.program.selectors) {
                 new.user_bits.insert(user.id, bits);
@@ -52,8 +54,11 @@ impl Classes {
         let (mut members, mut known) = (HashMap::<_, Vec<_>>::default(), HashMap::default());
         for (id, classified) in old.nodes.iter() {
             let device = &classified.device;
-            let class =
-                *known.entry((self.bits_of(device), device.user())).or_insert_with(|| self.class_for(device, None));
+            let class = if self.services.is_host(id) {
+                self.class_for(device, None)
+            } else {
+                *known.entry((self.bits_of(device), device.user())).or_insert_with(|| self.class_for(device, None))
+            };
             if class != classified.class {
                 self.nodes.insert(id, Arc::new(ClassifiedDevice { device: device.clone(), class }));
             }

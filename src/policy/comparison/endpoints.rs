@@ -1,11 +1,12 @@
-//! The endpoints of connections: groups of nodes that both policies treat identically, subnets, and the internet.
+//! The endpoints of connections: groups of nodes that both policies treat identically, services, subnets, and the
+//! internet.
 
 use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
 use super::super::classes::{ClassId, Classes};
 use super::super::program::DestinationMatch;
 use super::super::ranges::{Range, TAILNET};
-use quorumscale_state::{NodeId, Owner, UserId};
+use quorumscale_state::{NodeId, Owner, ServiceName, UserId};
 use std::collections::{BTreeSet, HashMap};
 
 /// All endpoints, indexed by number.
@@ -15,6 +16,8 @@ pub(super) struct Endpoints {
     pub devices: Vec<NodeId>,
     /// The owner of each node in `devices`.
     pub owners: Vec<Owner>,
+    /// All services, sorted by name.
+    pub services: Vec<ServiceName>,
 }
 
 pub(super) struct Endpoint {
@@ -30,6 +33,8 @@ pub(super) struct Endpoint {
 pub(super) enum EndpointKind {
     /// The nodes that are equivalent to this node.
     Nodes(NodeId),
+    /// An index into [`Endpoints::services`].
+    Service(usize),
     /// A subnet or another range outside the tailnet.
     Range(Range),
     /// The addresses reached through exit nodes.
@@ -44,9 +49,11 @@ impl Endpoint {
 }
 
 impl Endpoints {
-    /// Returns the endpoints that either policy distinguishes. Both classifications must have the same nodes.
+    /// Returns the endpoints that either policy distinguishes. Both classifications must have the same nodes and
+    /// services.
     pub fn of(before: &Classes, after: &Classes, budget: &Budget) -> Result<Self, OverBudget> {
-        let mut found = Self { all: Vec::new(), devices: Vec::new(), owners: Vec::new() };
+        let services = before.services.iter().map(|known| known.service.name.clone()).collect();
+        let mut found = Self { all: Vec::new(), devices: Vec::new(), owners: Vec::new(), services };
         // Merge per-user classes that differ only in their owner.
         let mut by_class: HashMap<(ClassId, ClassId), usize> = HashMap::new();
         let mut by_traits: HashMap<(BitSet, BitSet, bool), usize> = HashMap::new();
@@ -86,6 +93,7 @@ impl Endpoints {
         let mut add_external = |kind| {
             found.all.push(Endpoint { kind, devices: BitSet::default(), user: None, is_shared: false });
         };
+        (0..found.services.len()).map(EndpointKind::Service).for_each(&mut add_external);
         ranges(before).union(&ranges(after)).for_each(|range| add_external(EndpointKind::Range(*range)));
         if has_internet(before) || has_internet(after) {
             add_external(EndpointKind::Internet);

@@ -1,8 +1,8 @@
 //! Reports who gains and who loses access when one policy replaces another.
 //!
-//! Nodes that both policies treat identically form one endpoint, as does each subnet. The comparison looks at
-//! the traffic allowed into each endpoint, so its cost grows with the number of endpoints, not with the number of node
-//! pairs. Identical changes are merged, and described in terms of groups, tags and users where possible.
+//! Nodes that both policies treat identically form one endpoint, as does each subnet and each service. The comparison
+//! looks at the traffic allowed into each endpoint, so its cost grows with the number of endpoints, not with the number
+//! of node pairs. Identical changes are merged, and described in terms of groups, tags and users where possible.
 
 mod endpoints;
 mod names;
@@ -10,6 +10,7 @@ mod permits;
 #[cfg(test)]
 mod tests;
 
+use super::alias::Alias;
 use super::bit_set::BitSet;
 use super::budget::{Budget, OverBudget};
 use super::classes::Classes;
@@ -18,7 +19,7 @@ use super::{Policy, PolicyError, membership};
 use endpoints::Endpoints;
 use names::Names;
 use permits::{Access, Permit, Permits, Service};
-use quorumscale_state::State;
+use quorumscale_state::{ServiceName, State};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -78,11 +79,16 @@ pub fn compare_within(before: &str, after: &str, state: &State, budget: &Budget)
 
 fn compare_policies(policies: [&Policy; 2], state: &State, budget: &Budget) -> Result<Comparison, OverBudget> {
     let tags: BTreeSet<_> = policies.iter().flat_map(|policy| policy.tag_owners.keys()).collect();
-    // Placeholders reveal changes for users and tags that have no node yet.
-    let [before, after] = policies.map(|policy| Tailnet::of(state, policy).with_placeholders(tags.iter().copied()));
+    let services: BTreeSet<_> = policies.into_iter().flat_map(named_services).collect();
+    // Placeholders reveal changes for users and tags that have no node yet, and for services that don't exist yet.
+    let [before, after] = policies.map(|policy| {
+        let mut tailnet = Tailnet::of(state, policy).with_placeholders(tags.iter().copied());
+        tailnet.add_placeholder_services(services.iter().copied());
+        tailnet
+    });
     let users = membership::index(&before.users);
-    let old = Classes::retained(budget, policies[0], &users, before.devices)?;
-    let new = Classes::retained(budget, policies[1], &users, after.devices)?;
+    let old = Classes::retained(budget, policies[0], &users, before)?;
+    let new = Classes::retained(budget, policies[1], &users, after)?;
     let endpoints = Endpoints::of(&old, &new, budget)?;
     let mut found = Blocks::default();
     let is_complete = found.collect(&endpoints, &mut Permits::new(&endpoints, [&old, &new], budget)?).is_ok();
@@ -90,6 +96,13 @@ fn compare_policies(policies: [&Policy; 2], state: &State, budget: &Budget) -> R
     let budget = &budget.renewed();
     let names = Names::new(state, &endpoints, policies, &users, budget)?;
     Ok(Comparison { is_complete, ..describe(found.merged(), &names, budget)? })
+}
+
+/// Returns the services that a policy's rules name.
+fn named_services(policy: &Policy) -> impl Iterator<Item = &ServiceName> {
+    let rules = || policy.rules.iter().flatten();
+    let network = rules().flat_map(|rule| &rule.access).flat_map(|access| &access.destinations).map(|(alias, _)| alias);
+    network.chain(rules().flat_map(|rule| &rule.app_destinations)).filter_map(Alias::service)
 }
 
 /// Describes the largest changes.

@@ -169,9 +169,15 @@ impl<'e> Names<'e> {
                 None => side.more += 1,
             }
         }
-        // `*` already includes subnets and the internet.
-        for endpoint in endpoints.iter().filter_map(|endpoint| self.endpoints.all.get(endpoint)).filter(|_| !is_all) {
-            let name = match endpoint.kind {
+        let kinds = || endpoints.iter().filter_map(|endpoint| self.endpoints.all.get(endpoint)).map(|found| found.kind);
+        let services = kinds().filter(|kind| matches!(kind, EndpointKind::Service(_))).count();
+        let has_all_services = is_all && services == self.endpoints.services.len();
+        for kind in kinds() {
+            let name = match kind {
+                EndpointKind::Service(service) if !has_all_services => self.endpoints.services[service].to_string(),
+                EndpointKind::Service(_) => continue,
+                // `*` already includes subnets and the internet.
+                _ if is_all => continue,
                 EndpointKind::Nodes(_) => continue,
                 EndpointKind::Internet => "autogroup:internet".into(),
                 EndpointKind::Range(range) => self.hosts.get(&range).cloned().unwrap_or_else(|| range.to_string()),

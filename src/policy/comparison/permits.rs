@@ -213,6 +213,7 @@ impl<'p> Permits<'p> {
         let (classes, endpoint) = (*classes, &self.endpoints.all[endpoint]);
         let program = &classes.program;
         let traits = match endpoint.kind {
+            EndpointKind::Service(service) => return self.of_service(side, service),
             EndpointKind::Nodes(node) => {
                 classes.classified(node).map(|classified| &classes.class(classified.class).traits)
             }
@@ -248,6 +249,19 @@ impl<'p> Permits<'p> {
                 self.budget,
             )?;
             append(&mut found, logins, self.budget)?;
+        }
+        Ok(found)
+    }
+
+    /// Returns the permits at one of [`Endpoints::services`].
+    fn of_service(&mut self, side: usize, service: usize) -> Result<Vec<Permit>, OverBudget> {
+        let Side { classes, sources } = &self.sides[side];
+        let compiled = classes.services.get(&self.endpoints.services[service]);
+        let mut found = Vec::new();
+        for (_, rule, target) in compiled.into_iter().flat_map(|compiled| compiled.targets(&classes.program)) {
+            let Some(source) = rule.source() else { continue };
+            let new = permits(&mut self.services, &rule.effect, &target.ports, sources[source], self.budget)?;
+            append(&mut found, new, self.budget)?;
         }
         Ok(found)
     }
@@ -419,6 +433,7 @@ impl<'p> SourceIndex<'p> {
                 EndpointKind::Nodes(_) => spec.any || spec.everywhere,
                 EndpointKind::Range(range) => spec.everywhere || self.has(spec, &range),
                 EndpointKind::Internet => spec.everywhere,
+                EndpointKind::Service(_) => false,
             };
             if is_part {
                 found.set(number);

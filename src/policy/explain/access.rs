@@ -90,15 +90,21 @@ impl<'q> Outcome<'q> {
 }
 
 pub(super) fn explain(
-    explainer: &Explainer,
+    explainer: &mut Explainer,
     source: &str,
     destination: &str,
     protocol: &str,
 ) -> Result<AccessExplanation, ExplainError> {
     let protocol = read_protocol(protocol)?;
     let (name, port) = read_destination(destination, protocol)?;
-    let mut notes = Vec::new();
-    let (sources, destinations) = (explainer.subjects(source, &mut notes)?, explainer.subjects(&name, &mut notes)?);
+    let (service, explainer) = (explainer.service_subject(&name)?, &*explainer);
+    let mut notes =
+        Vec::from_iter(explainer.service.as_ref().and_then(|service| explainer.service_note(&service.name)));
+    let sources = explainer.subjects(source, &mut notes)?;
+    let destinations = match service {
+        Some(service) => vec![service],
+        None => explainer.subjects(&name, &mut notes)?,
+    };
     if destinations.iter().any(|subject| subject.device.is_none()) {
         notes.push(format!("{name} is unreachable: no node has this address or a route to it"));
     }

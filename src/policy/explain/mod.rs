@@ -13,6 +13,7 @@ mod preview;
 mod route;
 mod rule_location;
 mod separate_tests;
+mod service;
 mod ssh;
 mod subject;
 mod tag;
@@ -26,6 +27,7 @@ pub use preview::{PreviewMatch, PreviewSubject, preview};
 pub use route::{RouteApprover, RouteExplanation, RouteUse};
 pub use rule_location::Place;
 pub use separate_tests::run_separate_tests;
+pub use service::ServiceExplanation;
 pub use ssh::{SshExplanation, SshPair};
 pub use subject::End;
 pub use tag::{TagExplanation, TagOwner};
@@ -35,7 +37,7 @@ use super::budget::{Budget, OverBudget};
 use super::classes::Classes;
 use super::document_rules::{Rule, SshRule};
 use super::errors::shortened;
-use super::tailnet::{Device, Tailnet};
+use super::tailnet::{Device, PolicyService, Tailnet};
 use super::user_index::UserIndex;
 use super::wire_filter::ClassFilter;
 use super::{Policy, PolicyError, membership, wire_ssh};
@@ -60,6 +62,8 @@ pub enum Question {
     Route { prefix: String, node: String },
     /// Whether a user may assign a tag to nodes.
     Tag { tag: String, user: String },
+    /// How a node is approved as a host of a service, and which sources may use the service.
+    Service { service: String, node: String },
 }
 
 /// The result of a policy query.
@@ -70,6 +74,7 @@ pub enum Explanation {
     Ssh(SshExplanation),
     Route(RouteExplanation),
     Tag(TagExplanation),
+    Service(ServiceExplanation),
 }
 
 /// The reason that a query failed.
@@ -134,14 +139,18 @@ pub fn explain_within(
 ) -> Result<Explanation, ExplainError> {
     let policy = Arc::new(Policy::parse_submitted(text, state)?);
     let tailnet = Tailnet::of(state, &policy);
-    let explainer = Explainer { text, users: membership::index(&tailnet.users), policy, state, tailnet, budget };
+    let users = membership::index(&tailnet.users);
+    let mut explainer = Explainer { text, users, policy, state, tailnet, service: None, budget };
     let explanation = match question {
         Question::Access { source, destination, protocol } => {
-            access::explain(&explainer, source, destination, protocol).map(Explanation::Access)
+            access::explain(&mut explainer, source, destination, protocol).map(Explanation::Access)
         }
         Question::Ssh { source, destination } => ssh::explain(&explainer, source, destination).map(Explanation::Ssh),
         Question::Route { prefix, node } => route::explain(&explainer, prefix, node).map(Explanation::Route),
         Question::Tag { tag, user } => tag::explain(&explainer, tag, user).map(Explanation::Tag),
+        Question::Service { service, node } => {
+            service::explain(&mut explainer, service, node).map(Explanation::Service)
+        }
     };
     explanation.map_err(|error| match error {
         ExplainError::Question(text) => ExplainError::Question(shortened(text)),
@@ -156,6 +165,8 @@ struct Explainer<'e> {
     state: &'e State,
     tailnet: Tailnet,
     users: UserIndex,
+    /// The queried service, with a placeholder as its host. Other services don't affect the result.
+    service: Option<PolicyService>,
     budget: &'e Budget,
 }
 
@@ -183,7 +194,7 @@ impl Explainer<'_> {
     }
 
     fn apply(&self, policy: &Policy, devices: &[Device]) -> Result<Classes, OverBudget> {
-        Classes::within(self.budget, policy, &[], &self.users, devices.iter().cloned())
+        Classes::within(self.budget, policy, &[], &self.users, devices.iter().cloned(), self.service.as_slice())
     }
 
     /// Renders a node's packet filter and parses it as a client does. It is not cached, so memory stays bounded.
@@ -192,7 +203,7 @@ impl Explainer<'_> {
         let bytes = classes.filter_bytes(node);
         self.budget.fits(bytes * FILTER_COPIES)?;
         self.budget.spend(200 + 2 * bytes)?;
-        Ok(client_rules::filter(&ClassFilter::new(classes, classified.class).of(&classified.device).to_json()))
+        Ok(client_rules::filter(&ClassFilter::new(classes, classified.class).of(classes, classified).to_json()))
     }
 
     /// Like [`Explainer::filter`], for SSH rules.

@@ -14,7 +14,7 @@ use super::super::{Policy, parse};
 use super::ExplainError;
 use super::rule_location::RuleLocations;
 use super::subject::{find_user, unknown_user};
-use quorumscale_state::{Owner, State};
+use quorumscale_state::{Owner, ServiceName, State};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
@@ -25,6 +25,17 @@ pub enum PreviewSubject {
     /// The name, email address or ID of a user, as the source.
     User(String),
     Destination(SocketAddr),
+    /// A service, which doesn't have to exist, and a port, as the destination.
+    Service(ServiceName, u16),
+}
+
+impl PreviewSubject {
+    /// Parses `IP:PORT` or `svc:NAME:PORT`.
+    pub fn destination(text: &str) -> Option<Self> {
+        let (name, port) = text.rsplit_once(':')?;
+        let service = || Some(Self::Service(name.parse().ok()?, port.parse().ok()?));
+        text.parse().ok().map(Self::Destination).or_else(service)
+    }
 }
 
 /// A rule that applies to the subject of a preview. The field names are Tailscale's.
@@ -50,12 +61,24 @@ pub fn preview(
     budget: &Budget,
 ) -> Result<Vec<PreviewMatch>, ExplainError> {
     let policy = Policy::parse_submitted(text, state)?;
+    let service = match subject {
+        PreviewSubject::User(_) => None,
+        PreviewSubject::Destination(to) => state.service_by_ip(to.ip()).map(|service| &service.name),
+        PreviewSubject::Service(name, _) => Some(name),
+    };
+    let record = service.and_then(|name| state.service(name));
+    let service_tags = record.map(|service| Owner::Tags(service.spec.tags.iter().cloned().collect()));
     let (owner, ips): (_, Vec<_>) = match subject {
         PreviewSubject::User(name) => {
             let user = find_user(state, name)?.ok_or_else(|| unknown_user(name))?.id;
             (Some(Owner::User(user)), state.nodes_of_user(user).flat_map(|node| node.addresses()).collect())
         }
-        PreviewSubject::Destination(to) => (state.node_by_ip(to.ip()).map(|node| node.owner.clone()), vec![to.ip()]),
+        PreviewSubject::Destination(to) => {
+            (state.node_by_ip(to.ip()).map(|node| node.owner.clone()).or(service_tags), vec![to.ip()])
+        }
+        PreviewSubject::Service(..) => {
+            (service_tags, record.into_iter().flat_map(|service| service.addresses()).collect())
+        }
     };
     let Some(rules) = &policy.rules else {
         let (users, ports) = (vec!["*".into()], vec!["*:*".into()]);
@@ -66,7 +89,7 @@ pub fn preview(
     let membership = Membership::new(named, &policy.names, &users);
     let selectors = owner.as_ref().map(|owner| membership.of_owner(owner)).unwrap_or_default();
     let is_personal = matches!(owner, Some(Owner::User(_)));
-    let endpoint = Endpoint { membership, selectors, is_personal, ips, budget };
+    let endpoint = Endpoint { membership, selectors, is_personal, service, ips, budget };
 
     let locations = RuleLocations::of(text);
     let mut matches = Vec::new();
@@ -74,6 +97,7 @@ pub fn preview(
         let applies = match subject {
             PreviewSubject::User(_) => endpoint.is_source(rule)?,
             PreviewSubject::Destination(to) => endpoint.is_destination(rule, to.port())?,
+            PreviewSubject::Service(_, port) => endpoint.is_destination(rule, *port)?,
         };
         if applies {
             matches.push(describe(&locations, rule, budget)?);
@@ -95,6 +119,7 @@ struct Endpoint<'e> {
     selectors: BitSet,
     /// Whether the owner is a user.
     is_personal: bool,
+    service: Option<&'e ServiceName>,
     ips: Vec<IpAddr>,
     budget: &'e Budget,
 }
@@ -128,6 +153,8 @@ impl Endpoint<'_> {
         let has_address = |alias: &Alias| alias.net().is_some_and(|net| self.ips.iter().any(|ip| net.contains(ip)));
         Ok(match alias {
             Alias::Any | Alias::DangerAll => true,
+            Alias::Service(name) => self.service == Some(name),
+            Alias::Tagged if self.service.is_some() => false,
             Alias::Internet => self.ips.iter().any(|ip| INTERNET.iter().any(|range| range.contains(*ip))),
             alias => alias.members().iter().any(has_address) || self.membership.includes(alias)(&self.selectors),
         })
@@ -175,8 +202,7 @@ mod tests {
         let mut state = tailnet(&["alice", "bob", "carol"]);
         let (tags, policy_version) = (["tag:db".parse().unwrap()].into(), state.policy_version());
         run(&mut state, Command::SetTags { id: NodeId(3), tags, policy_version });
-        let subject =
-            subject.parse().map_or_else(|_| PreviewSubject::User(subject.into()), PreviewSubject::Destination);
+        let subject = PreviewSubject::destination(subject).unwrap_or_else(|| PreviewSubject::User(subject.into()));
         preview(text, &state, &subject, &Budget::of(&state))
     }
 

@@ -50,7 +50,7 @@ pub struct RouteApprover {
     pub matches: bool,
 }
 
-/// A rule that allows traffic to the route.
+/// A rule that allows traffic to a route or a service.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RouteUse {
@@ -167,11 +167,22 @@ fn uses(explainer: &Explainer, locations: &RuleLocations, id: NodeId, net: IpNet
         _ => router.routes = vec![net],
     }
     let router = router.clone();
-    let classes = explainer.apply_full_policy(&devices)?;
+    uses_of(explainer, locations, &devices, &router, &[net])
+}
+
+/// Returns the rules that allow traffic through `router`, which is one of `devices`, to any of these prefixes.
+pub(super) fn uses_of(
+    explainer: &Explainer,
+    locations: &RuleLocations,
+    devices: &[Device],
+    router: &Device,
+    nets: &[IpNet],
+) -> Result<Vec<RouteUse>, OverBudget> {
+    let classes = explainer.apply_full_policy(devices)?;
     let mut found = Vec::new();
     for (rule, source) in explainer.policy.rules.iter().flatten().zip(&classes.program.rule_sources) {
-        let devices = first_sources(explainer, &classes, *source, &router)?;
-        found.extend(route_use(explainer, locations, rule, &devices, id, net)?);
+        let devices = first_sources(explainer, &classes, *source, router)?;
+        found.extend(route_use(explainer, locations, rule, &devices, router.id, nets)?);
     }
     Ok(found)
 }
@@ -210,16 +221,17 @@ fn route_use(
     rule: &Rule,
     devices: &[Device],
     router: NodeId,
-    net: IpNet,
+    nets: &[IpNet],
 ) -> Result<Option<RouteUse>, OverBudget> {
     let filter = explainer.filter(&explainer.with_rule(rule.clone(), devices)?, router)?;
-    let matching: Vec<&FilterRule> = filter.iter().filter(|rule| !rule.ports_in(net).is_empty()).collect();
+    let ports_of = |rule: &FilterRule| nets.iter().flat_map(|net| rule.ports_in(*net)).collect::<Vec<_>>();
+    let matching: Vec<&FilterRule> = filter.iter().filter(|rule| !ports_of(rule).is_empty()).collect();
     let Some(first) = matching.first() else { return Ok(None) };
     let is_source = |device: &&Device| device.ips.iter().any(|ip| matching.iter().any(|rule| rule.is_from(*ip)));
     let sources = devices.iter().filter(|device| device.id != router).filter(is_source);
     let name = |device: &Device| explainer.state.node(device.id).map(|node| node.given_name.clone());
     let (section, number) = rule.number;
-    let mut ports: Vec<String> = matching.iter().flat_map(|rule| rule.ports_in(net)).collect();
+    let mut ports: Vec<String> = matching.iter().flat_map(|rule| ports_of(rule)).collect();
     ports.sort();
     ports.dedup();
     ports.shrink_to_fit();

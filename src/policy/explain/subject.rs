@@ -1,6 +1,6 @@
 //! Resolves the names in a query to nodes and addresses.
 
-use super::super::alias::Alias;
+use super::super::alias::{Alias, AliasError, InvalidAlias};
 use super::super::budget::OverBudget;
 use super::super::membership::Membership;
 use super::super::ranges::Range;
@@ -17,9 +17,9 @@ use std::net::IpAddr;
 #[serde(rename_all = "camelCase")]
 pub struct End {
     pub ip: String,
-    /// The node that has the address or routes to it.
+    /// The node or service that has the address, or the node that routes to it.
     pub node: String,
-    /// The node's user or tags.
+    /// The node's user, or the tags of the node or service.
     pub owner: String,
 }
 
@@ -41,6 +41,10 @@ impl Subject {
     pub fn show(&self, explainer: &Explainer, ip: Option<IpAddr>) -> End {
         let ip = ip.or(self.ips.first().copied()).map_or_else(String::new, |ip| ip.to_string());
         let Some(device) = &self.device else { return End { ip, node: String::new(), owner: String::new() } };
+        if let Some(service) = explainer.service.as_ref().filter(|service| service.hosts.contains(&device.id)) {
+            let tags = owner(explainer.state, &Owner::Tags(service.tags.clone()));
+            return End { ip, node: service.name.to_string(), owner: tags };
+        }
         let name = match explainer.state.node(device.id) {
             Some(node) => node.given_name.clone(),
             None => "(no node yet)".into(),
@@ -84,6 +88,11 @@ impl Explainer<'_> {
                 return Ok(self.named(alias, notes));
             }
             Ok(alias @ (Alias::Member | Alias::Tagged)) => return Ok(self.named(alias, notes)),
+            Err(AliasError::Invalid(InvalidAlias::Service(_))) => {
+                return Err(ExplainError::Question(format!(
+                    "{text:?} is a service, which can only be the destination of network traffic; specify a node instead"
+                )));
+            }
             _ => {}
         }
         match find_user(self.state, text)? {

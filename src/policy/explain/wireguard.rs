@@ -85,7 +85,8 @@ impl<'e> Exceptions<'e> {
     fn can_send(&self, client: &Device, peer: &Node, destination: &Subject) -> Result<bool, OverBudget> {
         let Explainer { policy, state, tailnet, budget, .. } = self.explainer;
         let view = self.view.get_or_init(|| {
-            PolicyView::new(policy.clone(), Tailnet { users: tailnet.users.clone(), devices: self.devices.to_vec() })
+            let (users, devices) = (tailnet.users.clone(), self.devices.to_vec());
+            PolicyView::new(policy.clone(), Tailnet { users, devices, services: Vec::new() })
         });
         let sees = view.reach_each_other(client.id, peer.id);
         if !sees || !destination.routed {

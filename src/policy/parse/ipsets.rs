@@ -115,9 +115,12 @@ impl<'a> Reader<'_, '_, 'a> {
             self.document.uses_new_syntax(span, target);
             of(range)
         } else {
-            let error = match target.starts_with("ipset:") {
-                true => format!("ipset not found: {target:?}"),
-                false => format!("{target:?} is not an address, prefix, range, host, ipset or autogroup:internet"),
+            let error = match target.split_once(':') {
+                Some(("ipset", _)) => format!("ipset not found: {target:?}"),
+                Some(("svc", _)) => {
+                    format!("an ipset cannot contain the service {target:?}; list it in the rule's \"dst\"")
+                }
+                _ => format!("{target:?} is not an address, prefix, range, host, ipset or autogroup:internet"),
             };
             let defined = self.texts.keys().copied().chain(self.hosts.keys().map(String::as_str));
             let hint = self.document.suggest(target.trim_start_matches("host:"), defined);

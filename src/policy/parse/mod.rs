@@ -127,7 +127,7 @@ fn sections<'a>(
     policy.randomize_client_port = sections.flag("randomizeClientPort");
     policy.disable_ipv4 = sections.flag("disableIPv4");
     policy.options = Arc::new(network_options::options(document, &mut sections));
-    sections.ignore("services", "Tailscale Services are not supported");
+    sections.ignore("services", "define services with \"services create\" or the API");
     sections.ignore("externalTailnets", "nodes cannot be shared with other tailnets");
     sections.finish();
     let postures = policy.rules.iter().flatten().map(|rule| &rule.postures);

@@ -3,6 +3,7 @@
 use super::super::alias::{Alias, Names, SHARED, is_synced_group};
 use super::super::hujson::{Document, Reference};
 use jsonc_parser::ast::Value;
+use quorumscale_state::ServiceName;
 use std::fmt::Display;
 
 const AUTOGROUPS: [&str; 12] = [
@@ -42,7 +43,8 @@ pub(super) fn resolve_in<T, E: Display>(
     let parsed = parse(names, text);
     let parsed = parsed.map_err(|error| document.error(span, format_args!("{error}{}", hint(document, names, text))));
     let parsed = parsed.ok()?;
-    match names.alias(text) {
+    match names.alias_or_service(text) {
+        Ok(Alias::Service(name)) => refer_to_service(document, name, span),
         Ok(Alias::User(token)) => document.refer(span, Reference::User(token)),
         Ok(Alias::UsersOf(_)) => check_domain(in_ssh, document, text.trim_start_matches("user:*@"), span),
         Ok(Alias::Host(..)) if text.starts_with("host:") => document.uses_new_syntax(span, text),
@@ -50,6 +52,12 @@ pub(super) fn resolve_in<T, E: Display>(
         Err(_) => {}
     }
     Some(parsed)
+}
+
+/// Records a service's name, which release 0.2.0 rejects.
+pub(super) fn refer_to_service(document: &Document, name: ServiceName, span: &Value) {
+    document.uses_new_syntax(span, &name);
+    document.refer(span, Reference::Service(name));
 }
 
 /// Returns a suffix for an error that suggests a defined name, or an empty string.

@@ -1,11 +1,11 @@
 //! Parses `hosts`, `autoApprovers`, `tests` and `sshTests`.
 
-use super::super::alias::{Alias, AliasError, NameKind, Names, UndefinedName, network};
+use super::super::alias::{Alias, AliasError, InvalidAlias, NameKind, Names, UndefinedName, network};
 use super::super::document_rules::{Approver, Approvers, PolicyTest, SshTest};
 use super::super::hujson::Document;
 use super::expansion::{Expansion, text_entries};
 use super::fields::Fields;
-use super::names::{check_members, resolve};
+use super::names::{check_members, refer_to_service, resolve};
 use super::{Stopped, ports, postures};
 use ipnet::IpNet;
 use jsonc_parser::ast::Value;
@@ -19,6 +19,10 @@ enum EntryError {
     UndefinedApprover(UndefinedName),
     #[error("autoApprovers: {0:?} is not a user, group or tag")]
     InvalidApprover(String),
+    #[error("autoApprovers: {0}")]
+    InvalidServiceName(InvalidAlias),
+    #[error("autoApprovers: {0:?} is not a service or a tag of services; use a key such as \"svc:web\" or \"tag:web\"")]
+    InvalidServiceKey(String),
     #[error("SSH tests dst contains unknown tag {0:?}")]
     UndefinedTestTag(String),
     /// Tailscale returns either half of this message.
@@ -62,9 +66,41 @@ pub(super) fn approvers<'a>(document: &Document<'a>, names: &Names, value: &Valu
         }
     }
     let exit = resolve_all(fields.texts("exitNode"));
-    fields.ignore("services", "Tailscale Services are not supported");
+    fields.added_after_0_2(&["services"]);
+    let services = fields.take("services").map(|value| service_approvers(document, names, value)).unwrap_or_default();
     fields.finish();
-    Some(Approvers { routes, exit })
+    Some(Approvers { routes, exit, services })
+}
+
+/// Parses `services` in `autoApprovers`.
+fn service_approvers<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> BTreeMap<String, Vec<Approver>> {
+    let mut services = BTreeMap::new();
+    for (key, value) in document.members(value, "autoApprovers \"services\"") {
+        // `resolve` trims the text, but lookups use the key as it is written.
+        resolve(document, names, (&key, value), |names, _| check_service_key(names, &key));
+        let mut approvers = Vec::new();
+        for (text, span) in document.strings(value, &format!("autoApprovers[{key:?}]")) {
+            let Some(approver) = resolve(document, names, (text, span), approver) else { continue };
+            if !matches!(approver, Approver::Tag(_) | Approver::Tagged) {
+                let reason = "only tagged nodes can host a service, so use the hosts' tag";
+                document.warn(span, format_args!("autoApprovers: {text:?} has no effect: {reason}"));
+            }
+            approvers.push(approver);
+        }
+        services.insert(key, approvers);
+    }
+    services
+}
+
+fn check_service_key(names: &Names, text: &str) -> Result<(), EntryError> {
+    match names.alias_or_service(text) {
+        Ok(Alias::Service(_) | Alias::Tag(_)) => Ok(()),
+        Err(AliasError::NotFound(kind @ NameKind::Tag)) => {
+            Err(EntryError::UndefinedApprover(UndefinedName::new(kind, text)))
+        }
+        Err(AliasError::Invalid(error @ InvalidAlias::ServiceName(_))) => Err(EntryError::InvalidServiceName(error)),
+        _ => Err(EntryError::InvalidServiceKey(text.into())),
+    }
 }
 
 fn approver(names: &Names, text: &str) -> Result<Approver, EntryError> {
@@ -93,7 +129,9 @@ pub(super) fn tests<'a>(
     let mut tests = Vec::new();
     for (number, value) in document.list(value, "\"tests\"").iter().enumerate() {
         let Some(mut fields) = Fields::of(document, value, "an entry of \"tests\"") else { continue };
-        let owned = |texts: Vec<(&str, &Value<'a>)>| texts.into_iter().map(|(text, _)| text.to_owned()).collect();
+        let destinations = |texts: Vec<(&str, &Value<'a>)>| {
+            texts.into_iter().map(|(text, span)| test_destination(document, text, span)).collect()
+        };
         fields.added_after_0_2(&["user", "allow"]);
         let (src, accept) = (fields.either("src", "user"), fields.either("accept", "allow"));
         let (source, span) = fields.text(src).unwrap_or(("", value));
@@ -106,8 +144,8 @@ pub(super) fn tests<'a>(
             offset: value.start(),
             source: source.into(),
             protocol: protocol.into(),
-            accept: owned(fields.texts(accept)),
-            deny: owned(fields.texts("deny")),
+            accept: destinations(fields.texts(accept)),
+            deny: destinations(fields.texts("deny")),
             posture_attrs: postures::of_test(&mut fields, document),
         };
         fields.finish();
@@ -117,6 +155,14 @@ pub(super) fn tests<'a>(
         tests.push(test);
     }
     Ok(tests)
+}
+
+/// Copies a test's destination, and records the service that it names. Other problems are reported when the test runs.
+fn test_destination(document: &Document, text: &str, span: &Value) -> String {
+    if let Some(name) = text.rsplit_once(':').and_then(|(name, _)| name.parse().ok()) {
+        refer_to_service(document, name, span);
+    }
+    text.to_owned()
 }
 
 /// Parses `sshTests`.

@@ -177,7 +177,7 @@ fn without_repeated_sets<P>(texts: Vec<(&str, P)>) -> impl Iterator<Item = (&str
 /// Suggests a fix for a destination in `grants` that has ports, as it would in `acls`.
 fn has_ports(names: &Names, text: &str) -> Option<String> {
     let (name, ports) = text.rsplit_once(':')?;
-    let has_port_suffix = names.alias_or_set(name).is_ok() && ports::ports(ports).is_ok();
+    let has_port_suffix = names.destination(name).is_ok() && ports::ports(ports).is_ok();
     has_port_suffix.then(|| format!("; grants specify ports in \"ip\": use \"dst\": [{name:?}], \"ip\": [{ports:?}]"))
 }
 
@@ -419,7 +419,7 @@ fn source(names: &Names, text: &str) -> Result<Option<Alias>, RuleError> {
 }
 
 fn destination(names: &Names, text: &str) -> Result<Option<Alias>, RuleError> {
-    match names.alias_or_set(text) {
+    match names.destination(text) {
         Ok(Some(alias)) if alias.is_source_only() => Err(RuleError::InvalidDestination(text.into())),
         Ok(alias) => Ok(alias),
         Err(AliasError::NotFound(kind)) => {

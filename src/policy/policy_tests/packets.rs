@@ -1,6 +1,6 @@
 //! Runs an entry of `tests`.
 
-use super::super::alias::Alias;
+use super::super::alias::{Alias, AliasError, InvalidAlias};
 use super::super::budget::OverBudget;
 use super::super::document_rules::PolicyTest;
 use super::super::parse::{self, PortError, RuleError, host_and_ports};
@@ -10,6 +10,8 @@ use std::net::IpAddr;
 
 const TCP: u8 = 6;
 const UDP: u8 = 17;
+
+const MISSING_SERVICE: &str = "; the service does not exist, so no rule can match it by its tags or addresses";
 
 /// The protocol or a destination of a test is invalid, so its assertions fail.
 #[derive(Debug, thiserror::Error)]
@@ -26,6 +28,8 @@ pub(super) enum InvalidTest {
     SeveralPorts,
     #[error("{0:?} is not a known user, group, tag, host or address")]
     UnknownName(String),
+    #[error(transparent)]
+    ServiceName(InvalidAlias),
     #[error("test destination must be a single host, not a CIDR range")]
     Prefix,
     #[error("{0:?} does not resolve to specific addresses")]
@@ -46,7 +50,12 @@ impl<'p> Runner<'p, '_> {
             Err(error) => return self.fail_all(assertions, &format!("{source}: {error}")),
         };
         let protocols = protocols.as_slice();
-        let alias = self.policy.names.alias(source).ok();
+        let alias = match self.policy.names.alias(source) {
+            Err(AliasError::Invalid(error @ InvalidAlias::Service(_))) => {
+                return self.fail_all(assertions, &error.to_string());
+            }
+            other => other.ok(),
+        };
         let sources = alias.as_ref().map(|alias| self.addresses_of(alias)).transpose()?.flatten();
         let (Some(alias), Some(sources)) = (alias, sources) else {
             let error = format!("{source:?}: the source is not a known user, group, tag, host or address");
@@ -64,7 +73,9 @@ impl<'p> Runner<'p, '_> {
                 Ok((targets, port)) if self.holds(must_reach, &sources, &targets, Packet { protocols, port })? => {}
                 Ok(_) => {
                     let (expected, got) = if must_reach { ("ALLOWED", "DENIED") } else { ("DENIED", "ALLOWED") };
-                    let error = || format!("{source} -> {destination}{shown_protocol}: expected {expected}, got {got}");
+                    let note = if must_reach && self.is_missing_service(destination) { MISSING_SERVICE } else { "" };
+                    let error =
+                        || format!("{source} -> {destination}{shown_protocol}: expected {expected}, got {got}{note}");
                     self.fail(assertion, error)?;
                 }
             }
@@ -72,10 +83,18 @@ impl<'p> Runner<'p, '_> {
         Ok(assertions)
     }
 
+    fn is_missing_service(&self, destination: &str) -> bool {
+        let find = |name: &str| self.missing_services.binary_search_by(|service| service.name.as_str().cmp(name));
+        destination.rsplit_once(':').is_some_and(|(name, _)| find(name).is_ok())
+    }
+
     /// Returns representative addresses for an alias, or `None` if it is an unknown user or a whole prefix.
     fn addresses_of(&self, alias: &Alias) -> Result<Option<Vec<IpAddr>>, OverBudget> {
         if let Some(net) = alias.net() {
             return Ok((net.prefix_len() == net.max_prefix_len()).then(|| vec![net.addr()]));
+        }
+        if let Some(name) = alias.service() {
+            return Ok(self.classes.services.get(name).map(|known| known.service.ips.clone()));
         }
         let classes = self.classes_of(alias)?;
         self.budget.spend(10 * classes.len())?;
@@ -105,7 +124,10 @@ impl<'p> Runner<'p, '_> {
 
     fn parse_destination(&self, destination: &str) -> Result<(String, Alias, u16), InvalidTest> {
         let (name, port) = name_and_port(destination)?;
-        let alias = self.policy.names.alias(&name).map_err(|_| InvalidTest::UnknownName(name.clone()))?;
+        let alias = self.policy.names.alias_or_service(&name).map_err(|error| match error {
+            AliasError::Invalid(error @ InvalidAlias::ServiceName(_)) => InvalidTest::ServiceName(error),
+            _ => InvalidTest::UnknownName(name.clone()),
+        })?;
         // Tailscale rejects prefix notation even for a single address.
         let is_range = matches!(alias, Alias::Net(_)) && name.contains('/')
             || alias.net().is_some_and(|net| net.prefix_len() < net.max_prefix_len());

@@ -4,9 +4,10 @@ use crate::alias::{Alias, Names};
 use crate::document_rules::{Ports, Rule};
 use crate::program::COMPANIONS;
 use crate::ranges::{INTERNET, Range, TAILNET};
-use crate::tailnet::{Device, Tailnet};
-use quorumscale_state::{Tag, UserId};
+use crate::tailnet::{Device, PolicyService, Tailnet};
+use quorumscale_state::{ServiceName, Tag, UserId};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// A set of sources and the access that they are granted.
@@ -42,6 +43,8 @@ pub(super) struct Target {
     pub ports: Vec<Ports>,
     /// If not empty, traffic must go through a router with one of these tags.
     pub via: Vec<Tag>,
+    /// The addresses of services that the destination includes.
+    pub services: BTreeMap<ServiceName, Vec<IpAddr>>,
 }
 
 #[derive(Clone, Debug)]
@@ -59,8 +62,8 @@ pub(super) fn entries(rules: Option<&[Rule]>, names: &Names, tailnet: &Tailnet) 
         Compiler { names, tailnet, routes: routes(tailnet), entries: Vec::new(), known: BTreeMap::new() };
     match rules {
         None => {
-            let target = Target { to: ReferenceDevice::Everything, ports: vec![Ports::ALL], via: Vec::new() };
-            compiler.packets(compiler.sources(&[Alias::Any]), None, vec![target]);
+            let targets = compiler.targets([(&Alias::Any, [Ports::ALL].as_slice())].into_iter(), &[]);
+            compiler.packets(compiler.sources(&[Alias::Any]), None, targets);
         }
         Some(rules) => rules.iter().for_each(|rule| compiler.rule(rule)),
     }
@@ -105,7 +108,7 @@ impl Compiler<'_> {
                 .collect();
             if !own.is_empty() {
                 for (sources, to) in self.own_devices(&rule.sources) {
-                    let target = Target { to, ports: own.clone(), via: Vec::new() };
+                    let target = Target { to, ports: own.clone(), via: Vec::new(), services: BTreeMap::new() };
                     self.packets(sources, access.protocol, vec![target]);
                 }
             }
@@ -148,20 +151,22 @@ impl Compiler<'_> {
             Vec::new()
         };
         for (sources, to) in &own {
-            let target = Target { to: to.clone(), ports: Vec::new(), via: Vec::new() };
+            let target = Target { to: to.clone(), ports: Vec::new(), via: Vec::new(), services: BTreeMap::new() };
             self.grant(sources.clone(), &map, vec![target]);
         }
         if reverse_maps.is_empty() {
             return;
         }
         let back_sources = self.sources(&rule.app_destinations);
-        let back_targets = self.targets(rule.sources.iter().map(|alias| (alias, [].as_slice())), &[]);
+        let mut back_targets = self.targets(rule.sources.iter().map(|alias| (alias, [].as_slice())), &[]);
+        // Services are never sources, so they don't get companions.
+        back_targets.iter_mut().for_each(|target| target.services.clear());
         for map in &reverse_maps {
             if !back_sources.is_empty() {
                 self.grant(back_sources.clone(), map, back_targets.clone());
             }
             for (sources, to) in &own {
-                let target = Target { to: to.clone(), ports: Vec::new(), via: Vec::new() };
+                let target = Target { to: to.clone(), ports: Vec::new(), via: Vec::new(), services: BTreeMap::new() };
                 self.grant(sources.clone(), map, vec![target]);
             }
         }
@@ -234,7 +239,10 @@ impl Compiler<'_> {
                     ReferenceDevice::Devices(devices.map(|device| alias.owns(users.as_ref(), device)).collect())
                 }
             };
-            targets.push(Target { to, ports: ports.to_vec(), via: via.to_vec() });
+            let services =
+                self.tailnet.services.iter().map(|service| (service.name.clone(), addresses(alias, service)));
+            let services = services.filter(|(_, ips)| via.is_empty() && !ips.is_empty()).collect();
+            targets.push(Target { to, ports: ports.to_vec(), via: via.to_vec(), services });
         }
         targets
     }
@@ -252,6 +260,17 @@ impl Compiler<'_> {
         };
         users.into_iter().map(own).filter(|(sources, _)| !sources.is_empty()).collect()
     }
+}
+
+/// Returns the addresses of a service that a destination includes.
+fn addresses(alias: &Alias, service: &PolicyService) -> Vec<IpAddr> {
+    let includes = |ip: &IpAddr| match alias {
+        Alias::Any => true,
+        Alias::Service(name) => *name == service.name,
+        Alias::Tag(tag) => service.tags.contains(tag),
+        _ => alias.net().is_some_and(|net| net.contains(ip)),
+    };
+    service.ips.iter().copied().filter(includes).collect()
 }
 
 impl Sources {

@@ -5,12 +5,14 @@ use crate::document_rules::Ports;
 use crate::ranges::{INTERNET, Range};
 use crate::tailnet::Device;
 use crate::wire_filter::prefix;
+use quorumscale_state::ServiceName;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::net::IpAddr;
 
 /// Renders the filter of the node at index `index`, keeping only the entries and destinations that apply to it.
-pub(super) fn packet_filter(entries: &[Entry], device: &Device, index: usize) -> String {
-    let rules = entries.iter().filter_map(|entry| rule(entry, device, index));
+pub(super) fn packet_filter(entries: &[Entry], device: &Device, index: usize, hosted: &[&ServiceName]) -> String {
+    let rules = entries.iter().flat_map(|entry| [rule(entry, device, index), service_rule(entry, hosted)]).flatten();
     format!("[{}]", rules.collect::<Vec<_>>().join(","))
 }
 
@@ -20,11 +22,7 @@ fn rule(entry: &Entry, device: &Device, index: usize) -> Option<String> {
     let rest = match &entry.grant {
         Grant::Packets { protocol, .. } => {
             let destinations: Vec<String> = matching.flat_map(|target| destinations(target, device)).collect();
-            if destinations.is_empty() {
-                return None;
-            }
-            let protocol = protocol.map_or_else(String::new, |number| format!(r#""IPProto":[{number}],"#));
-            format!(r#"{protocol}"DstPorts":[{}]"#, destinations.join(","))
+            packets(*protocol, &destinations)?
         }
         Grant::Capabilities { map, separate, .. } => {
             let matching: Vec<&Target> = matching.collect();
@@ -38,6 +36,37 @@ fn rule(entry: &Entry, device: &Device, index: usize) -> Option<String> {
     };
     let sources = source_list(entry);
     Some(format!(r#"{{"SrcIPs":[{sources}],{rest}}}"#))
+}
+
+/// Renders an entry for the addresses of the `hosted` services.
+fn service_rule(entry: &Entry, hosted: &[&ServiceName]) -> Option<String> {
+    let addresses = |target: &Target| -> Vec<IpAddr> {
+        hosted.iter().filter_map(|name| target.services.get(*name)).flatten().copied().collect()
+    };
+    let rest = match &entry.grant {
+        _ if entry.sources.is_empty() => return None,
+        Grant::Packets { protocol, targets } => {
+            // The node's own rule for `*` already includes the services.
+            let targets = targets.iter().filter(|target| !matches!(target.to, ReferenceDevice::Everything));
+            let names = |target| addresses(target).iter().map(IpAddr::to_string).collect::<Vec<_>>();
+            let destinations: Vec<String> = targets.flat_map(|target| with_ports(&names(target), target)).collect();
+            packets(*protocol, &destinations)?
+        }
+        Grant::Capabilities { map, targets, .. } => {
+            let ips: BTreeSet<IpAddr> = targets.iter().flat_map(addresses).collect();
+            if ips.is_empty() {
+                return None;
+            }
+            let prefixes: Vec<String> = ips.into_iter().map(|ip| format!("\"{}\"", prefix(ip.into()))).collect();
+            format!(r#""CapGrant":[{{"Dsts":[{}],"CapMap":{map}}}]"#, prefixes.join(","))
+        }
+    };
+    Some(format!(r#"{{"SrcIPs":[{}],{rest}}}"#, source_list(entry)))
+}
+
+fn packets(protocol: Option<u8>, destinations: &[String]) -> Option<String> {
+    let protocol = protocol.map_or_else(String::new, |number| format!(r#""IPProto":[{number}],"#));
+    (!destinations.is_empty()).then(|| format!(r#"{protocol}"DstPorts":[{}]"#, destinations.join(",")))
 }
 
 /// Renders one grant for the node's own addresses and its routed subnets.
@@ -81,6 +110,10 @@ fn destinations(target: &Target, device: &Device) -> Vec<String> {
         // Tailscale always writes these as ranges, never as prefixes.
         ReferenceDevice::Internet => INTERNET.iter().map(|Range { first, last }| format!("{first}-{last}")).collect(),
     };
+    with_ports(&names, target)
+}
+
+fn with_ports(names: &[String], target: &Target) -> Vec<String> {
     let one = |name: &String| {
         let name = name.clone();
         target

@@ -10,7 +10,8 @@ use super::Policy;
 use super::alias::Alias;
 use super::attrs::Attributes;
 use super::tailnet::Tailnet;
-use compile::Entry;
+use compile::{Entry, Grant};
+use quorumscale_state::ServiceName;
 use std::sync::Arc;
 
 /// A policy applied to each node of a tailnet separately. Nodes are identified by index.
@@ -29,20 +30,35 @@ impl Reference {
         Self { policy, tailnet, entries, ssh }
     }
 
-    /// Returns whether either node may reach the other.
+    /// Returns whether either node may reach the other, or a service that the other hosts.
     fn see_each_other(&self, a: usize, b: usize) -> bool {
         let reaches = |from: usize, to: usize| {
             let device = &self.tailnet.devices[to];
             let allows = |entry: &Entry| {
                 entry.sources.devices[from] && entry.grant.targets().iter().any(|target| target.is_at(device, to))
             };
-            self.entries.iter().any(allows)
+            self.entries.iter().any(allows) || self.hosted_by(to).into_iter().any(|name| self.may_use(from, name))
         };
         reaches(a, b) || reaches(b, a)
     }
 
+    fn hosted_by(&self, index: usize) -> Vec<&ServiceName> {
+        let hosted =
+            self.tailnet.services.iter().filter(|service| service.hosts.contains(&self.tailnet.devices[index].id));
+        hosted.map(|service| &service.name).collect()
+    }
+
+    fn may_use(&self, index: usize, service: &ServiceName) -> bool {
+        self.entries.iter().any(|entry| match &entry.grant {
+            Grant::Packets { targets, .. } => {
+                entry.sources.devices[index] && targets.iter().any(|target| target.services.contains_key(service))
+            }
+            Grant::Capabilities { .. } => false,
+        })
+    }
+
     fn filter(&self, index: usize) -> String {
-        filter::packet_filter(&self.entries, &self.tailnet.devices[index], index)
+        filter::packet_filter(&self.entries, &self.tailnet.devices[index], index, &self.hosted_by(index))
     }
 
     fn ssh(&self, index: usize) -> String {

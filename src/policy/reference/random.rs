@@ -5,10 +5,10 @@ use super::Reference;
 use crate::alias::Alias;
 use crate::document_rules::SshTest;
 use crate::posture::MachineAttributes;
-use crate::tailnet::{Device, PolicyUser, Tailnet};
+use crate::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
 use crate::{Budget, Policy, PolicyView, ViewDiff};
 use proptest::prelude::*;
-use quorumscale_state::{NodeId, Owner, State, Tag, UserId};
+use quorumscale_state::{NodeId, Owner, ServiceName, State, Tag, UserId};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -32,6 +32,9 @@ impl Choices<'_> {
 }
 
 const TAGS: [&str; 3] = ["tag:x", "tag:y", "tag:z"];
+const SERVICES: [&str; 3] = ["svc:a", "svc:b", "svc:c"];
+/// Only a few IDs, but spread over two blocks of a source list.
+const NODES: [u64; 7] = [1, 2, 3, 4, 5, 140, 141];
 const ROUTES: [&str; 4] = ["10.0.0.0/8", "10.1.0.0/16", "192.168.1.0/24", "2001:db8::/32"];
 const SOURCES: [&str; 20] = [
     "*",
@@ -55,7 +58,7 @@ const SOURCES: [&str; 20] = [
     "user:*@x.org",
     "100.64.0.0/24",
 ];
-const DESTINATIONS: [&str; 20] = [
+const DESTINATIONS: [&str; 25] = [
     "*",
     "a@",
     "b@x.org",
@@ -76,6 +79,11 @@ const DESTINATIONS: [&str; 20] = [
     "10.0.0.0/8",
     "user:*@y.org",
     "8.8.8.0/24",
+    "svc:a",
+    "svc:a",
+    "svc:b",
+    "svc:missing",
+    "100.64.1.0/31",
 ];
 const PORTS: [&str; 4] = ["*", "22", "80,443", "1000-2000"];
 const PROTOCOLS: [&str; 4] = ["", "tcp", "udp", "sctp"];
@@ -150,35 +158,66 @@ fn ssh(choices: &mut Choices) -> Value {
     json!({"action": action, "src": from, "dst": to, "users": choices.pick_several(&LOGINS)})
 }
 
-/// A changing set of users and nodes.
+/// A changing set of users, nodes and services.
 #[derive(Default)]
 struct World {
     users: BTreeMap<UserId, PolicyUser>,
     devices: BTreeMap<NodeId, Device>,
+    services: BTreeMap<ServiceName, PolicyService>,
 }
 
-/// The users and nodes that a step changed.
-type Change = (Vec<(UserId, Option<PolicyUser>)>, Vec<(NodeId, Option<Device>)>);
+/// The users, nodes and services that a step changed.
+struct Change {
+    users: Vec<(UserId, Option<PolicyUser>)>,
+    devices: Vec<(NodeId, Option<Device>)>,
+    services: Vec<(ServiceName, Option<PolicyService>)>,
+}
 
 impl World {
     fn tailnet(&self) -> Tailnet {
-        Tailnet { users: self.users.values().cloned().collect(), devices: self.devices.values().cloned().collect() }
+        Tailnet {
+            users: self.users.values().cloned().collect(),
+            devices: self.devices.values().cloned().collect(),
+            services: self.services.values().cloned().collect(),
+        }
     }
 
     fn mutate(&mut self, choices: &mut Choices) -> Change {
-        let (mut users, mut devices) = (Vec::new(), Vec::new());
+        let (mut users, mut devices, mut services) = (Vec::new(), Vec::new(), Vec::new());
         for _ in 0..=choices.next_below(3) {
-            match choices.next_below(8) {
+            match choices.next_below(11) {
                 0 => users.push(self.change_user(choices)),
                 1 => {
                     let id = NodeId(1 + choices.next_below(150) as u64);
                     self.devices.remove(&id);
                     devices.push((id, None));
                 }
+                2..5 => services.push(self.change_service(choices)),
                 _ => devices.push(self.change_device(choices)),
             }
         }
-        (users, devices)
+        Change { users, devices, services }
+    }
+
+    fn change_service(&mut self, choices: &mut Choices) -> (ServiceName, Option<PolicyService>) {
+        let number = choices.next_below(SERVICES.len());
+        let name: ServiceName = SERVICES[number].parse().expect("valid name");
+        let old = self.services.remove(&name);
+        let hosts = (0..choices.next_below(5)).map(|_| NodeId(NODES[choices.next_below(NODES.len())])).collect();
+        let service = match (choices.next_below(6), old) {
+            (0, _) => return (name, None),
+            (1..4, Some(old)) => PolicyService { hosts, ..old },
+            _ => {
+                let tags =
+                    (0..choices.next_below(3)).map(|_| choices.pick(&TAGS).parse().expect("valid tag")).collect();
+                let ips =
+                    [format!("100.64.{}.{number}", 1 + choices.next_below(2)), format!("fd7a:115c:a1e0::1:{number}")];
+                let ips = ips.iter().map(|ip| ip.parse().expect("valid address")).collect();
+                PolicyService { name: name.clone(), tags, ips, hosts }
+            }
+        };
+        self.services.insert(name.clone(), service.clone());
+        (name, Some(service))
     }
 
     fn change_user(&mut self, choices: &mut Choices) -> (UserId, Option<PolicyUser>) {
@@ -197,8 +236,7 @@ impl World {
     }
 
     fn change_device(&mut self, choices: &mut Choices) -> (NodeId, Option<Device>) {
-        // Use only a few IDs, but spread them over two blocks of a source list.
-        let number = [1, 2, 3, 4, 5, 140, 141][choices.next_below(7)];
+        let number = NODES[choices.next_below(NODES.len())];
         let users: Vec<UserId> = self.users.keys().copied().collect();
         let owner = match users.get(choices.next_below(users.len() + 2)) {
             Some(user) => Owner::User(*user),
@@ -236,8 +274,15 @@ fn compare(view: &PolicyView, reference: &Reference, known: &mut Known) {
         assert_eq!(sorted(&view.filter_of(id)), sorted(&reference.filter(index)), "the filter of {device:?}");
         assert_eq!(&*view.ssh_of(id), reference.ssh(index), "the SSH rules of {device:?}");
         assert_eq!(view.attributes_of(id), reference.attributes(index), "the attributes of {device:?}");
-        let class = view.classes.classified(id).expect("the node has a class").class;
-        let seen = view.classes.seen_by(class);
+        let names = reference.tailnet.services.iter().map(|service| &service.name);
+        let usable: Vec<ServiceName> = names.clone().filter(|name| reference.may_use(index, name)).cloned().collect();
+        assert_eq!(*view.usable_services(id), *usable, "the services of {device:?}");
+        for name in names {
+            let is_user = [view.may_use_service(id, name), view.service_users(name).contains(&id)];
+            assert_eq!(is_user, [usable.contains(name); 2], "{device:?} may use {name}");
+        }
+        let classified = view.classes.classified(id).expect("the node has a class");
+        let seen = view.classes.seen_by(classified.class);
         for (other, peer) in devices.iter().enumerate() {
             let expected = reference.see_each_other(index, other);
             assert_eq!(view.reach_each_other(id, peer.id), expected, "{device:?} sees {peer:?}");
@@ -245,7 +290,7 @@ fn compare(view: &PolicyView, reference: &Reference, known: &mut Known) {
             assert_eq!(seen.has(peer_class), expected, "the visible classes of {device:?} include {peer:?}");
         }
         let filter = view.filter_of(id).to_string();
-        let fingerprint = view.classes.filter(class).fingerprint(device);
+        let fingerprint = view.classes.filter(classified.class).fingerprint(&view.classes, classified);
         let before = known.entry((id, fingerprint)).or_insert_with(|| filter.clone());
         assert_eq!(sorted(before), sorted(&filter), "different filters have the same fingerprint");
     }
@@ -253,12 +298,25 @@ fn compare(view: &PolicyView, reference: &Reference, known: &mut Known) {
     assert!(view.classes.nodes().map(|(id, _)| id).eq(all), "the classified nodes differ from the tailnet's");
 }
 
-/// Checks that each viewer's plan lists exactly the nodes that became visible or invisible.
+/// Checks that each viewer's plan lists exactly the nodes that became visible or invisible, that it reports changed
+/// rules, and that the audience includes every viewer with an update.
 fn compare_diff(old: &Arc<PolicyView>, new: &Arc<PolicyView>) {
     let diff = ViewDiff::new(old.clone(), new.clone(), std::iter::empty());
+    let audience = diff.audience(usize::MAX);
     for (viewer, _) in new.classes.nodes() {
+        let plan = diff.plan(viewer);
         let [before, after] = [old, new].map(|view| BTreeSet::from_iter(view.visible_nodes(viewer)));
-        assert_eq!(BTreeSet::from_iter(diff.plan(viewer).flipped.clone()), &before ^ &after, "for node {viewer}");
+        assert_eq!(BTreeSet::from_iter(plan.flipped.clone()), &before ^ &after, "for node {viewer}");
+        // A node whose own record changes checks its rules regardless of the plan.
+        let [before, after] = [old, new].map(|view| view.classes.classified(viewer).map(|known| &known.device));
+        if before == after && !plan.rules {
+            let [before, after] =
+                [old, new].map(|view| (sorted(&view.filter_of(viewer)), view.usable_services(viewer)));
+            assert_eq!(before, after, "the plan misses new rules for node {viewer}");
+        }
+        if let Some(audience) = audience.as_ref().filter(|_| plan.rules || !plan.flipped.is_empty()) {
+            assert_eq!(audience.iter().filter(|id| **id == viewer).count(), 1, "node {viewer} in {audience:?}");
+        }
     }
 }
 
@@ -348,7 +406,7 @@ proptest! {
     fn classes_match_the_reference(
         rules in proptest::collection::vec(any::<u8>(), 0..120),
         other_rules in proptest::collection::vec(any::<u8>(), 0..120),
-        changes in proptest::collection::vec(any::<u8>(), 0..160),
+        changes in proptest::collection::vec(any::<u8>(), 0..220),
     ) {
         let other = Arc::new(policy(&mut Choices(other_rules.iter())));
         let policy = Arc::new(policy(&mut Choices(rules.iter())));
@@ -357,8 +415,8 @@ proptest! {
         let mut view = Arc::new(PolicyView::new(policy.clone(), world.tailnet()));
         while choices.0.len() > 0 {
             let old_reference = Reference::new(policy.clone(), world.tailnet());
-            let (users, devices) = world.mutate(&mut choices);
-            let updated = view.updated(users.into_iter(), devices.into_iter());
+            let Change { users, devices, services } = world.mutate(&mut choices);
+            let updated = view.updated(users.into_iter(), devices.into_iter(), services.into_iter());
             let before = view.clone();
             view = updated.map_or(view, Arc::new);
             compare_diff(&before, &view);
