@@ -1,4 +1,4 @@
-//! Address allocation for new nodes. Follows Headscale's rules, and reuses freed addresses.
+//! Address allocation for nodes and services. Follows Headscale's rules, and reuses freed addresses.
 
 use super::{Allocation, Settings, State};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
@@ -51,10 +51,11 @@ fn taken_until(state: &State, pool: IpNet, address: IpAddr) -> Option<u128> {
 }
 
 fn is_assigned(state: &State, address: IpAddr) -> bool {
-    match address {
+    let to_node = match address {
         IpAddr::V4(address) => state.indexes.node_by_v4.contains_key(&address),
         IpAddr::V6(address) => state.indexes.node_by_v6.contains_key(&address),
-    }
+    };
+    to_node || state.indexes.services.by_address.contains_key(&address)
 }
 
 fn to_bits(address: IpAddr) -> u128 {
@@ -111,7 +112,7 @@ impl Range {
 }
 
 /// Mixes the bits of a seed (splitmix64).
-fn mix(seed: u64) -> u64 {
+pub(super) fn mix(seed: u64) -> u64 {
     let z = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

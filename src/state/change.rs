@@ -1,6 +1,6 @@
 //! Change notifications for subscribers to the state.
 
-use super::{AuthId, NodeId, ReplicaId, SessionId, UserId};
+use super::{AuthId, NodeId, ReplicaId, ServiceName, SessionId, UserId};
 
 /// A change made by a command. The new value is in the accompanying view.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub enum Change {
     SettingsChanged,
     /// A tailnet-wide setting was set or unset.
     StoredSettingsChanged,
-    /// DNS records or name servers changed, or a node that they depend on changed (a CNAME target or an app connector).
+    /// DNS records or name servers changed, or something that they depend on did (a CNAME target or an app connector).
     DnsChanged,
     /// A replica was added or removed, or its addresses or relay changed.
     ReplicasChanged(ReplicaId),
@@ -31,6 +31,27 @@ pub enum Change {
     LoginDecided(AuthId),
     /// A session was closed, for any reason.
     SessionClosed(SessionId),
+    /// A service or its hosts changed. A rename is reported under both names.
+    ServiceChanged {
+        service: ServiceName,
+        what: ServiceChange,
+    },
+    /// A node's `Hostinfo.ServicesHash` no longer matches its stored advertisement. This is repeated whenever the node
+    /// or its sessions change, until the advertisement has been requested again.
+    ServicesHashChanged(NodeId),
+}
+
+/// The parts of a service that changed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ServiceChange {
+    /// The service was created, edited or deleted.
+    pub record: bool,
+    /// The result of [`State::service_hosts`](super::State::service_hosts).
+    pub hosts: bool,
+    /// The host of some clients, possibly only of those that come online later.
+    pub routing: bool,
+    /// An approval or an advertisement, which does not affect any map on its own. The service may not exist.
+    pub status: bool,
 }
 
 /// The parts of a node that changed, ordered from cheapest to most expensive to send to peers.
@@ -45,7 +66,7 @@ pub struct NodeChange {
     /// The node key or its expiry.
     pub key: bool,
     /// Anything that requires resending the whole record: name, owner, tags, addresses, routes or host info. Excludes
-    /// `NetInfo`, from which peers need only the home relay.
+    /// `NetInfo`, from which peers need only the home relay, and `ServicesHash`.
     pub record: bool,
 }
 

@@ -20,6 +20,8 @@ pub(super) struct Indexes {
     pub user_by_provider_id: OrdSet<(String, UserId)>,
     pub auth_key_by_prefix: OrdMap<SmolStr, AuthKeyId>,
     pub revoked_auth_key: OrdSet<(Time, AuthKeyId)>,
+    /// Disposable auth keys that no node has used, by expiration.
+    pub unused_disposable_key: OrdSet<(Time, AuthKeyId)>,
     pub api_key_by_prefix: OrdMap<String, ApiKeyId>,
 
     pub node_by_key: OrdMap<NodeKey, NodeId>,
@@ -37,6 +39,7 @@ pub(super) struct Indexes {
     /// Tagged nodes that offer to be app connectors.
     pub app_connector: OrdSet<NodeId>,
     pub dns: DnsIndex,
+    pub services: service::index::ServiceIndex,
 
     pub expired_node: OrdSet<NodeId>,
     pub node_awaiting_approval: OrdSet<NodeId>,
@@ -126,6 +129,8 @@ pub(super) fn pre_auth_keys(ix: &mut Indexes, id: &AuthKeyId, old: Option<&PreAu
     move_unique(&mut ix.auth_key_by_prefix, *id, old.map(prefix), new.map(prefix));
     let revoked = |key: &PreAuthKey| key.revoked.map(|time| (time, *id));
     move_member(&mut ix.revoked_auth_key, old.and_then(revoked), new.and_then(revoked));
+    let unused = |key: &PreAuthKey| key.expiration.filter(|_| key.note.disposable && !key.used).map(|end| (end, *id));
+    move_member(&mut ix.unused_disposable_key, old.and_then(unused), new.and_then(unused));
 }
 
 pub(super) fn api_keys(ix: &mut Indexes, id: &ApiKeyId, old: Option<&ApiKey>, new: Option<&ApiKey>) {
@@ -227,7 +232,7 @@ pub(super) fn acme_challenges(
     old: Option<&AcmeChallenges>,
     new: Option<&AcmeChallenges>,
 ) {
-    let end = |known: &AcmeChallenges| known.challenges.first().map(|first| (first.expires, id));
+    let end = |known: &AcmeChallenges| known.first_expiry().map(|first| (first, id));
     move_member(&mut ix.acme_challenge_end, old.and_then(end), new.and_then(end));
 }
 

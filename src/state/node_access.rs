@@ -13,6 +13,7 @@
 //! | cannot use the built-in relay, if the relay verifies clients | `derp/authorize.rs` |
 //! | cannot pass an SSH check | `control/machine/ssh.rs`, `state/apply/ssh.rs` |
 //! | is not chosen as the primary router of a subnet | `state/apply/routes.rs` |
+//! | is not a host of any service | `state/service/host.rs` |
 //! | is not resolved as the target of a CNAME record | `dns/managed.rs` |
 //! | cannot get a TLS certificate | `state/acme_challenge.rs` |
 

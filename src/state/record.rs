@@ -254,7 +254,7 @@ pub struct Node {
     pub idle_since: Option<Time>,
     /// The routes approved by an admin or the policy, whether or not they are advertised.
     pub approved_routes: BTreeSet<IpNet>,
-    /// The session in which a subnet router failed to answer its last probe. Ignored once that session is closed.
+    /// The session in which a subnet router or service host failed its last probe. Ignored once it is closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_in: Option<SessionId>,
     /// The log index of the last command that changed how peers see this node, through its record, its sessions or its

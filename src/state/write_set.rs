@@ -1,6 +1,6 @@
 //! Tracks the records that a command wrote, from which its [`Change`](super::Change)s are derived.
 
-use super::{AuthId, NodeId, ReplicaId, SessionId, UserId};
+use super::{AuthId, NodeId, ReplicaId, ServiceName, SessionId, UserId};
 use ipnet::IpNet;
 use std::collections::BTreeSet;
 
@@ -14,6 +14,10 @@ pub(super) struct WriteSet {
     pub logins: BTreeSet<AuthId>,
     pub ssh_checks: BTreeSet<AuthId>,
     pub replicas: BTreeSet<ReplicaId>,
+    pub services: BTreeSet<ServiceName>,
+    pub service_approvals: BTreeSet<ServiceName>,
+    pub service_routings: BTreeSet<ServiceName>,
+    pub advertisements: BTreeSet<NodeId>,
     pub policy: bool,
     pub settings: bool,
     pub stored_settings: bool,
@@ -78,4 +82,20 @@ pub(super) fn dns<K>(touched: &mut WriteSet, _: &K) {
 
 pub(super) fn primary(touched: &mut WriteSet, _: &IpNet) {
     touched.primaries = true;
+}
+
+pub(super) fn service(touched: &mut WriteSet, name: &ServiceName) {
+    touched.services.insert(name.clone());
+}
+
+pub(super) fn service_approvals(touched: &mut WriteSet, name: &ServiceName) {
+    touched.service_approvals.insert(name.clone());
+}
+
+pub(super) fn service_routing(touched: &mut WriteSet, name: &ServiceName) {
+    touched.service_routings.insert(name.clone());
+}
+
+pub(super) fn advertisement(touched: &mut WriteSet, id: &NodeId) {
+    touched.advertisements.insert(*id);
 }

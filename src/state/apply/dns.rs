@@ -23,6 +23,8 @@ enum DnsConflict {
     CnameAtApex(DnsName),
     #[error("{name} would hide the name of node {node} ({given_name}): choose another name, or rename the node")]
     HidesNode { name: DnsName, node: NodeId, given_name: String },
+    #[error("{name} would hide the name of the service {service}: choose another name, or rename the service")]
+    HidesService { name: DnsName, service: ServiceName },
     #[error(
         "{name} has the record {} {other}, and a CNAME has to be the only record of a name: remove it first",
         other.kind()
@@ -49,7 +51,12 @@ enum DnsConflict {
         describe_claim(*kind, claimed)
     )]
     NodeNameClaimed { node: NodeId, name: String, kind: ClaimKind, claimed: String },
-    /// A node's name is invalid in the new domain.
+    #[error(
+        "the service {service} would be named {name}, but {}: rename the service, or remove the record",
+        describe_claim(*kind, claimed)
+    )]
+    ServiceNameClaimed { service: ServiceName, name: String, kind: ClaimKind, claimed: String },
+    /// The name of a node or service is invalid in the new domain.
     #[error(transparent)]
     NodeName(#[from] names::NameError),
     /// A record's name or target is invalid in the new domain.
@@ -168,7 +175,11 @@ fn add_record(state: &State, dns: &mut ManagedDns, record: &DnsRecord) -> Result
             return Err(DnsConflict::CnameAtApex(name.clone()));
         }
         Some(labels) => {
-            if let Some(node) = state.node_by_name(labels.strip_prefix("_acme-challenge.").unwrap_or(labels)) {
+            let label = labels.strip_prefix("_acme-challenge.").unwrap_or(labels);
+            if let Some(service) = state.service_by_label(label) {
+                return Err(DnsConflict::HidesService { name: name.clone(), service: service.name.clone() });
+            }
+            if let Some(node) = state.node_by_name(label) {
                 return Err(DnsConflict::HidesNode {
                     name: name.clone(),
                     node: node.id,
@@ -224,6 +235,7 @@ fn set_domain(txn: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, Dns
     let old = txn.settings().cloned().ok_or(DnsConflict::NotBootstrapped)?;
     if txn.has_strict_access() {
         txn.nodes().try_for_each(|node| check_moved_node(txn, node, domain))?;
+        txn.services().try_for_each(|service| check_moved_service(txn, &service.name, domain))?;
     }
     txn.put::<SettingsTable>((), Settings { base_domain: domain.to_string(), ..Settings::clone(&old) });
     let moved = |name: &DnsName| match name.within(&old.base_domain) {
@@ -247,20 +259,35 @@ fn set_domain(txn: &mut Transaction, domain: &DnsName) -> Result<ManagedDns, Dns
 
 /// Checks that a node does not take over a name that is already in use in the new domain.
 fn check_moved_node(state: &State, node: &Node, domain: &DnsName) -> Result<(), DnsConflict> {
-    if domain.as_str() == state.base_domain() {
-        return Ok(());
-    }
     let name = format!("{}.{domain}", node.given_name);
+    match claim_after_move(state, &name, domain) {
+        Some((kind, used)) => Err(DnsConflict::NodeNameClaimed { node: node.id, name, kind, claimed: used.into() }),
+        None => Ok(()),
+    }
+}
+
+/// Checks that a service's name is valid and not already in use in the new domain.
+fn check_moved_service(state: &State, service: &ServiceName, domain: &DnsName) -> Result<(), DnsConflict> {
+    names::validate(service.label(), domain.as_str())?;
+    let name = format!("{}.{domain}", service.label());
+    match claim_after_move(state, &name, domain) {
+        Some((kind, used)) => {
+            Err(DnsConflict::ServiceNameClaimed { service: service.clone(), name, kind, claimed: used.into() })
+        }
+        None => Ok(()),
+    }
+}
+
+/// Returns a claim that a name would conflict with after the tailnet moves to a new domain.
+fn claim_after_move<'a>(state: &'a State, name: &str, domain: &DnsName) -> Option<(ClaimKind, &'a str)> {
+    if domain.as_str() == state.base_domain() {
+        return None;
+    }
     // Stored records and their targets move with the domain. Records from the configuration file never move.
     let stays = |(kind, used): &(ClaimKind, &str)| {
         *kind == ClaimKind::Configured || !used.ends_with(&format!(".{}", state.base_domain()))
     };
-    match state.indexes.dns.claims_on(&name).find(stays) {
-        Some((kind, used)) => {
-            Err(DnsConflict::NodeNameClaimed { node: node.id, name: name.clone(), kind, claimed: used.into() })
-        }
-        None => Ok(()),
-    }
+    state.indexes.dns.claims_on(name).find(stays)
 }
 
 /// Checks that a name is valid and available to `owner` (or to a new node). A node can always keep its current name.
@@ -269,6 +296,12 @@ pub(super) fn check_name(state: &State, name: &str, owner: Option<NodeId>) -> Re
     let holder = state.node_by_name(name).map(|node| node.id);
     if holder.is_some() && holder != owner {
         return Err(Refused::NameTaken(name.into()));
+    }
+    if let Some(service) = state.service_by_label(name) {
+        return Err(Refused::Conflict(format!(
+            "the service {} has the name {name:?}: choose another name, or rename the service",
+            service.name
+        )));
     }
     if is_record_name(state, name) {
         return Err(Refused::Conflict(format!(
@@ -295,10 +328,12 @@ pub(super) fn check_name(state: &State, name: &str, owner: Option<NodeId>) -> Re
 /// Returns true if this label is unavailable for a reason other than another node using it.
 pub(super) fn is_unavailable(state: &State, label: &str) -> bool {
     is_record_name(state, label)
+        || state.service_by_label(label).is_some()
         || state.has_strict_access() && (names::is_reserved(label) || claim_on_label(state, label).is_some())
 }
 
-fn claim_on_label<'a>(state: &'a State, label: &str) -> Option<(ClaimKind, &'a str)> {
+/// Returns a record that uses or points to a name in the tailnet's domain.
+pub(super) fn claim_on_label<'a>(state: &'a State, label: &str) -> Option<(ClaimKind, &'a str)> {
     let index = &state.indexes.dns;
     if index.is_empty() { None } else { index.claims_on(&format!("{label}.{}", state.base_domain())).next() }
 }
@@ -318,11 +353,15 @@ fn is_record_name(state: &State, label: &str) -> bool {
     !dns.records.is_empty() && format!("{label}.{}", state.base_domain()).parse().is_ok_and(has_records)
 }
 
-/// Returns true if a change to a node can affect other nodes' DNS configuration. `record` looks up the node.
+/// Returns true if a change to a node or service can affect the DNS records of all nodes. `record` looks up the node.
 pub(super) fn depends_on(state: &State, change: &Change, record: impl Fn(NodeId) -> Option<Arc<Node>>) -> bool {
     let (id, affects_aliases) = match change {
         Change::NodeAdded(id) | Change::NodeRemoved(id) => (id, true),
         Change::NodeChanged { node, what } if what.record || what.online || what.key => (node, what.record || what.key),
+        Change::ServiceChanged { service, what } if what.record => {
+            let name = state.service_domain_name(service);
+            return name.is_some_and(|name| state.indexes.dns.has(ClaimKind::Target, &name));
+        }
         _ => return false,
     };
     let index = &state.indexes.dns;

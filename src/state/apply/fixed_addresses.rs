@@ -12,24 +12,28 @@ const MAX_RESERVATIONS: usize = 10_000;
 pub(super) fn assign(txn: &mut Transaction, id: NodeId, addresses: &[IpAddr]) -> Outcome {
     txn.node(id).ok_or(Refused::NodeNotFound)?;
     for &address in addresses {
-        let prefix = tailnet_prefix(txn, address.into())?;
-        if addresses::is_special(address) || [prefix.network(), prefix.broadcast()].contains(&address) {
-            return Err(Refused::Conflict(format!(
-                "{address} has a special meaning in {prefix}: choose another address"
-            )));
-        }
-        if let Some(other) = txn.node_by_ip(address).filter(|other| other.id != id) {
-            let (other, name) = (other.id, &other.given_name);
-            return Err(Refused::Conflict(format!(
-                "{address} belongs to node {other} ({name}): give that node another address first"
-            )));
-        }
+        check_available(txn, address, Some(id))?;
         txn.edit_node(id, |node| match address {
             IpAddr::V4(address) => node.ipv4 = Some(address),
             IpAddr::V6(address) => node.ipv6 = Some(address),
         })?;
     }
     Ok(Done::Node(id))
+}
+
+/// Checks that an address is assignable, and that no service and no node other than `owner` has it.
+pub(super) fn check_available(state: &State, address: IpAddr, owner: Option<NodeId>) -> Result<(), Refused> {
+    let prefix = tailnet_prefix(state, address.into())?;
+    let problem = if addresses::is_special(address) || [prefix.network(), prefix.broadcast()].contains(&address) {
+        format!("has a special meaning in {prefix}: choose another address")
+    } else if let Some(other) = state.node_by_ip(address).filter(|other| Some(other.id) != owner) {
+        format!("belongs to node {} ({}): give that node another address first", other.id, other.given_name)
+    } else if let Some(service) = state.service_by_ip(address) {
+        format!("belongs to the service {}: give that service another address first", service.name)
+    } else {
+        return Ok(());
+    };
+    Err(Refused::Conflict(format!("{address} {problem}")))
 }
 
 pub(super) fn reserve(txn: &mut Transaction, prefix: IpNet, comment: &str) -> Outcome {

@@ -1,6 +1,6 @@
 //! Applies changes to existing nodes: names, tags, expiry, addresses and deletion.
 
-use super::super::table::{AcmeChallengeTable, Nodes, Sessions};
+use super::super::table::{AcmeChallengeTable, ClientUpdateTable, Nodes, Sessions};
 use super::super::*;
 use super::transaction::Transaction;
 use ipnet::{Ipv4Net, Ipv6Net};
@@ -157,6 +157,7 @@ pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
         txn.delete::<Sessions>(&session);
     }
     txn.delete::<AcmeChallengeTable>(&id);
+    txn.delete::<ClientUpdateTable>(&id);
     super::login_retry::end(txn, id);
     super::posture::clear(txn, id);
     txn.delete::<Nodes>(&id);

@@ -190,7 +190,8 @@ pub(super) fn create(
 }
 
 /// Reauthenticates an existing node. The node keeps its ID, addresses, name and endpoints. It keeps its approval,
-/// approved routes and posture attributes only if its owner is unchanged, because they were granted to that owner.
+/// approved routes, approved services and posture attributes only if its owner is unchanged, because they were granted
+/// to that owner.
 pub(super) fn renew(
     txn: &mut Transaction,
     id: NodeId,
@@ -209,6 +210,7 @@ pub(super) fn renew(
     login_retry::end(txn, id);
     if changes_owner {
         super::posture::clear(txn, id);
+        super::service_hosts::revoke_approvals(txn, id);
     }
     session::merge_hostinfo(txn, id, machine.hostinfo)?;
     txn.edit_node(id, |node| {

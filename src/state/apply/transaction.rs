@@ -6,7 +6,7 @@ use super::super::view::session_range;
 use super::super::write_set::WriteSet;
 use super::super::*;
 use super::undo_log::UndoLog;
-use super::{dns, routes};
+use super::{dns, routes, service_hosts};
 use serde::Serialize;
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -137,13 +137,18 @@ impl<'a> Transaction<'a> {
         result
     }
 
-    /// Returns a label for a host name that is not reserved, and that no other node or DNS record uses.
+    /// Returns a label for a host name that is not reserved, and that no other node, service or DNS record uses.
     pub fn choose_name(&mut self, base: &str) -> String {
         let mut names = std::mem::take(&mut self.state.indexes.names);
         let is_taken = |name: &str| self.indexes.node_by_name.contains_key(name) || dns::is_unavailable(self, name);
         let name = names.choose(base, is_taken);
         self.state.indexes.names = names;
         name
+    }
+
+    /// Returns the keys of the records that this command has written so far.
+    pub fn touched(&self) -> &WriteSet {
+        &self.touched
     }
 
     /// Returns the nodes whose records or sessions this command wrote.
@@ -175,7 +180,8 @@ impl<'a> Transaction<'a> {
         if self.touched.has_node_context() { self.before() } else { self.state }
     }
 
-    fn was_online(&self, node: NodeId) -> bool {
+    /// Returns true if the node had a session before this command.
+    pub fn was_online(&self, node: NodeId) -> bool {
         let written = self.touched.sessions.range(session_range(node)).copied();
         written.chain(self.sessions_of(node)).any(|session| self.record_before::<Sessions>(&session).is_some())
     }
@@ -185,9 +191,10 @@ impl<'a> Transaction<'a> {
         self.touched.nodes.insert(id);
     }
 
-    /// Elects primary routers, updates the state hash, and returns the changes and the rows to store.
+    /// Elects primary routers and service hosts, updates the state hash, and returns the changes and the rows to store.
     pub fn finish(mut self, outcome: Outcome) -> Applied {
         routes::elect(&mut self);
+        service_hosts::reconcile(&mut self);
         let changes = self.changes();
         let mut rows = Vec::with_capacity(self.written.len());
         for (key, WrittenRecord { before, now }) in self.written {
@@ -215,6 +222,7 @@ impl<'a> Transaction<'a> {
         changes.extend(added);
         changes.extend(rest);
         changes.extend(touched.postures.iter().copied().map(Change::PostureChanged));
+        changes.extend(service_hosts::changes(self));
         let changes_dns = |change| {
             dns::depends_on(self.context_before(), change, |id| self.record_before::<Nodes>(&id))
                 || dns::depends_on(self, change, |id| self.node(id).cloned())
@@ -288,7 +296,7 @@ impl<'a> Transaction<'a> {
             home_derp: old.hostinfo.preferred_derp.unwrap_or(0) != new.hostinfo.preferred_derp.unwrap_or(0),
             disco_key: old.disco_key != new.disco_key,
             key: (old.node_key, old.expiry, old.expired) != (new.node_key, new.expiry, new.expired),
-            record: !same_record(old, new)
+            record: !same_record(self, old, new)
                 || (old.awaits_approval, before.is_authorized(old)) != (new.awaits_approval, self.is_authorized(new))
                 || self.login_deadline_changed(new)
                 || routes::effective_routes(old) != routes::effective_routes(new)
@@ -298,13 +306,15 @@ impl<'a> Transaction<'a> {
 }
 
 /// Returns true if the differences between two versions of a node don't require resending the whole record to peers.
-fn same_record(old: &Node, new: &Node) -> bool {
+fn same_record(state: &State, old: &Node, new: &Node) -> bool {
     let shown = |node: &Node| (node.ipv4, node.ipv6, node.cap_ver, node.machine_key, node.created);
     let (a, b) = (&old.hostinfo, &new.hostinfo);
     shown(old) == shown(new)
         && old.owner == new.owner
         && old.wireguard == new.wireguard
         && old.given_name == new.given_name
-        && (&a.json, &a.hostname, &a.os, &a.ipn_version) == (&b.json, &b.hostname, &b.os, &b.ipn_version)
+        && (&a.hostname, &a.os, &a.ipn_version) == (&b.hostname, &b.os, &b.ipn_version)
         && (&a.routable_ips, &a.request_tags) == (&b.routable_ips, &b.request_tags)
+        // Older releases update the node's version when the hash of its services changes.
+        && (a.json == b.json || state.has_strict_access() && old.differs_only_in_services_hash(new))
 }
