@@ -1,18 +1,18 @@
-//! Probes redundant subnet routers (`node.routes.ha`).
+//! Probes redundant subnet routers and service hosts (`node.routes.ha`).
 //!
-//! Each replica pings the routers that are connected to it, and records in the state when one stops or resumes
-//! responding. All replicas derive each route's primary router from the state.
+//! Each replica pings the nodes that are connected to it, and records in the state when one stops or resumes
+//! responding. All replicas derive each route's primary router and each client's service host from the state.
 
 use futures::future::join_all;
 use quorumscale_cluster::{Cluster, Unavailable, WriteError};
 use quorumscale_config::RouterProbing;
 use quorumscale_netmap::{Hub, PingOutcome};
-use quorumscale_state::{Command, Probe, SessionId};
+use quorumscale_state::{Command, NodeId, Probe, SessionId, State};
 use std::collections::BTreeSet;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-/// Periodically pings the redundant subnet routers until `stop` is canceled.
+/// Periodically pings the redundant subnet routers and service hosts until `stop` is canceled.
 pub async fn run(cluster: Cluster, hub: Hub, probing: RouterProbing, stop: CancellationToken) {
     let mut round = tokio::time::interval(probing.interval);
     round.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -22,8 +22,8 @@ pub async fn run(cluster: Cluster, hub: Hub, probing: RouterProbing, stop: Cance
             _ = round.tick() => {}
             () = stop.cancelled() => return,
         }
-        let routers = cluster.view().redundant_routers();
-        let outcomes = join_all(routers.into_iter().map(|node| hub.ping(node, probing.timeout))).await;
+        let nodes = nodes_to_probe(&cluster.view());
+        let outcomes = join_all(nodes.into_iter().map(|node| hub.ping(node, probing.timeout))).await;
         let outcomes: Vec<PingOutcome> = outcomes.into_iter().flatten().collect();
         let view = cluster.view();
         let is_silent = |session: SessionId| view.node(session.node).is_some_and(|n| n.silent_in == Some(session));
@@ -34,7 +34,11 @@ pub async fn run(cluster: Cluster, hub: Hub, probing: RouterProbing, stop: Cance
     }
 }
 
-/// Returns the probe results that differ from the health recorded in the cluster state. A router counts as unresponsive
+fn nodes_to_probe(view: &State) -> BTreeSet<NodeId> {
+    view.redundant_routers().into_iter().chain(view.probed_service_hosts()).collect()
+}
+
+/// Returns the probe results that differ from the health recorded in the cluster state. A node counts as unresponsive
 /// only if it has replied on the same stream before, because a client that has just connected may still be processing
 /// its map, and Tailscale's Rust client never replies.
 fn probes(
@@ -51,8 +55,10 @@ fn probes(
 async fn report(cluster: &Cluster, probes: Vec<Probe>) {
     for Probe { session, answered } in &probes {
         match answered {
-            true => tracing::info!(node = %session.node, "subnet router is responding again"),
-            false => tracing::warn!(node = %session.node, "subnet router is connected but not responding"),
+            true => tracing::info!(node = %session.node, "subnet router or service host is responding again"),
+            false => {
+                tracing::warn!(node = %session.node, "subnet router or service host is connected but not responding")
+            }
         }
     }
     match cluster.write(Command::Probed(probes)).await {
@@ -62,14 +68,14 @@ async fn report(cluster: &Cluster, probes: Vec<Probe>) {
             tracing::debug!(%error, "probe results are not recorded until all replicas are upgraded")
         }
         // The write is retried after the next round of probes.
-        Err(error) => tracing::warn!(%error, "failed to record subnet router probe results"),
+        Err(error) => tracing::warn!(%error, "failed to record probe results"),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorumscale_state::{NodeId, ReplicaId};
+    use quorumscale_state::ReplicaId;
     use std::time::Duration;
 
     fn session(number: u64) -> SessionId {

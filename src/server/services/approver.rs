@@ -1,0 +1,250 @@
+//! Approves service hosts according to the policy (`autoApprovers.services`). The leader does this for the whole
+//! cluster.
+//!
+//! The leader checks a service when its definition, its advertisements or the tags of its advertisers change, and
+//! checks all services after a policy change or an election. Unlike an approved route, an automatic approval is revoked
+//! when the policy no longer grants it, because a host can get certificates for the service's name.
+
+use quorumscale_cluster::{Cluster, FeedEvent, Unavailable, WriteError};
+use quorumscale_policy::{CompiledPolicies, Policy};
+use quorumscale_state::{
+    AutoApprovals, Batch, Change, Command, HostApproval, MAX_SERVICE_HOSTS, NodeId, Refused, Service, ServiceEdit,
+    ServiceName, State,
+};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The delay before retrying after the cluster failed to accept a write.
+const RETRY: Duration = Duration::from_millis(500);
+/// A command takes no further services once it has this many decisions, which keeps log entries small.
+const DECISIONS_PER_COMMAND: usize = 500;
+
+/// Applies `autoApprovers.services` whenever this replica is the leader.
+pub async fn run(cluster: Cluster, policies: Arc<CompiledPolicies>) {
+    let mut leadership = cluster.leadership();
+    let mut batches = cluster.changes();
+    let mut before = cluster.view();
+    let mut pending = all_services(&before);
+    loop {
+        if !cluster.is_leader() {
+            pending.clear();
+        } else if let Err(error) = apply(&cluster, &policies, &mut pending).await {
+            tracing::debug!(%error, "failed to auto-approve service hosts; retrying");
+        }
+        tokio::select! {
+            event = batches.recv() => match event {
+                Some(FeedEvent::Batch(batch)) => {
+                    pending.extend(affected_services(&before, &batch));
+                    before = batch.view.clone();
+                }
+                Some(FeedEvent::Resync) => {
+                    before = cluster.view();
+                    pending = all_services(&before);
+                }
+                None => return,
+            },
+            changed = leadership.changed() => match changed {
+                Ok(()) => pending = all_services(&cluster.view()),
+                Err(_) => return,
+            },
+            () = tokio::time::sleep(RETRY), if !pending.is_empty() => {}
+        }
+    }
+}
+
+fn all_services(view: &State) -> BTreeSet<ServiceName> {
+    view.services().map(|service| service.name.clone()).collect()
+}
+
+/// Returns the services whose automatic approvals may have to change.
+fn affected_services(before: &State, batch: &Batch) -> BTreeSet<ServiceName> {
+    let (view, mut names) = (&batch.view, BTreeSet::new());
+    if !view.has_services() {
+        return names;
+    }
+    let has_new_owner = |id| before.node(id).map(|node| &node.owner) != view.node(id).map(|node| &node.owner);
+    for change in &batch.changes {
+        match change {
+            Change::PolicyChanged => return all_services(view),
+            Change::ServiceChanged { service, what } if what.record || what.status => {
+                names.insert(service.clone());
+            }
+            Change::NodeChanged { node, what } if what.record && has_new_owner(*node) => {
+                names.extend(view.advertisement(*node).into_iter().flat_map(|listed| listed.services.keys().cloned()));
+            }
+            _ => {}
+        }
+    }
+    names
+}
+
+/// Writes the decisions for the pending services, and removes each service once it needs no further change.
+async fn apply(
+    cluster: &Cluster,
+    policies: &CompiledPolicies,
+    pending: &mut BTreeSet<ServiceName>,
+) -> Result<(), Unavailable> {
+    // A local view is enough, because the state rejects a decision whose inputs have changed.
+    while let Some(approvals) = decide(&cluster.view(), policies, pending) {
+        match cluster.write(Command::EditServices { edit: ServiceEdit::AutoApprove(approvals) }).await {
+            Ok(_) | Err(WriteError::Refused(Refused::Stale)) => {}
+            Err(WriteError::Unavailable(error)) => return Err(error),
+            Err(WriteError::Refused(error)) => {
+                tracing::warn!(%error, "failed to auto-approve service hosts");
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the next changes to write, and removes the services that need none from `pending`.
+fn decide(view: &State, policies: &CompiledPolicies, pending: &mut BTreeSet<ServiceName>) -> Option<AutoApprovals> {
+    if pending.is_empty() {
+        return None;
+    }
+    let policy = policies.in_force(view);
+    let mut approvals = AutoApprovals { policy_version: view.policy_version(), ..AutoApprovals::default() };
+    pending.retain(|name| {
+        let Some(service) = view.service(name) else { return false };
+        let is_allowed = |id| view.node(id).is_some_and(|node| policy.approves_service_host(service, node));
+        approvals.approve.len() + approvals.revoke.len() >= DECISIONS_PER_COMMAND
+            || add_decisions(&mut approvals, view, service, &is_allowed)
+    });
+    // If a newer release wrote a policy that this one cannot read, its approvals must not be revoked.
+    if pending.is_empty() || view.policy().is_some_and(|active| Policy::parse(&active.text).is_err()) {
+        pending.clear();
+        return None;
+    }
+    Some(approvals)
+}
+
+/// Adds the changes that one service needs, and returns true if there are any.
+fn add_decisions(
+    approvals: &mut AutoApprovals,
+    view: &State,
+    service: &Service,
+    is_allowed: &dyn Fn(NodeId) -> bool,
+) -> bool {
+    let name = &service.name;
+    let advertisers =
+        |approval| view.service_advertisers(name).filter(move |id| view.host_approval(name, *id) == approval);
+    let revoke: Vec<NodeId> = advertisers(Some(HostApproval::Auto)).filter(|id| !is_allowed(*id)).collect();
+    let room = (MAX_SERVICE_HOSTS + revoke.len()).saturating_sub(view.approved_hosts(name).count());
+    let mut approve: Vec<NodeId> = advertisers(None).filter(|id| is_allowed(*id)).collect();
+    if approve.len() > room {
+        tracing::warn!(service = %name, waiting = approve.len() - room, "service has reached its limit of hosts");
+        approve.truncate(room);
+    }
+    if approve.is_empty() && revoke.is_empty() {
+        return false;
+    }
+    let nodes = approve.iter().chain(&revoke).filter_map(|id| view.node(*id));
+    approvals.owners.extend(nodes.map(|node| (node.id, node.owner.clone())));
+    approvals.service_versions.insert(name.clone(), service.version);
+    approvals.approve.extend(approve.into_iter().map(|id| (name.clone(), id)));
+    approvals.revoke.extend(revoke.into_iter().map(|id| (name.clone(), id)));
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testing::{self, edit, put, until};
+    use super::*;
+    use quorumscale_state::{AdvertisedService, Advertisement, HostDecision};
+
+    fn start() -> Cluster {
+        let cluster = testing::cluster();
+        tokio::spawn(run(cluster.clone(), Arc::default()));
+        cluster
+    }
+
+    /// Sets a policy that approves nodes with `tag:host` for a service name or tag.
+    async fn approve_for(cluster: &Cluster, key: &str) {
+        let text = serde_json::json!({
+            "tagOwners": {"tag:host": [], "tag:other": [], "tag:shop": []},
+            "autoApprovers": {"services": {key: ["tag:host"]}},
+        });
+        let set = Command::SetPolicy { text: text.to_string(), author: String::new(), expected_version: None };
+        cluster.write(set).await.unwrap();
+    }
+
+    /// Registers a node that lists `svc:web` as inactive.
+    async fn advertiser(cluster: &Cluster, number: u8, tag: &str) -> NodeId {
+        let node = testing::register(cluster, number, tag).await;
+        let services = [("svc:web".parse().unwrap(), AdvertisedService::default())].into();
+        edit(cluster, ServiceEdit::Advertise { node, advertisement: Advertisement { hash: "h".into(), services } })
+            .await;
+        node
+    }
+
+    async fn hosts_become(cluster: &Cluster, expected: &[NodeId]) {
+        until(cluster, |view| view.service_hosts("svc:web").eq(expected.iter().copied())).await;
+    }
+
+    #[tokio::test]
+    async fn approves_whichever_input_comes_last() {
+        for order in [["policy", "service", "host"], ["host", "policy", "service"], ["service", "host", "policy"]] {
+            let cluster = start();
+            advertiser(&cluster, 1, "tag:other").await;
+            for step in order {
+                match step {
+                    "policy" => approve_for(&cluster, "svc:web").await,
+                    "service" => put(&cluster, "svc:web", &[]).await,
+                    _ => _ = advertiser(&cluster, 2, "tag:host").await,
+                }
+            }
+            hosts_become(&cluster, &[NodeId(2)]).await;
+        }
+    }
+
+    #[tokio::test]
+    async fn follows_changes_to_tags_and_policy() {
+        let cluster = start();
+        approve_for(&cluster, "tag:shop").await;
+        let id = advertiser(&cluster, 1, "tag:host").await;
+        for (tags, hosts) in [(&["tag:shop"][..], &[id][..]), (&[], &[]), (&["tag:shop"], &[id])] {
+            put(&cluster, "svc:web", tags).await;
+            hosts_become(&cluster, hosts).await;
+        }
+        for (tag, hosts) in [("tag:other", &[][..]), ("tag:host", &[id])] {
+            let (tags, policy_version) = ([tag.parse().unwrap()].into(), cluster.view().policy_version());
+            cluster.write(Command::SetTags { id, tags, policy_version }).await.unwrap();
+            hosts_become(&cluster, hosts).await;
+        }
+        approve_for(&cluster, "svc:db").await;
+        hosts_become(&cluster, &[]).await;
+    }
+
+    #[tokio::test]
+    async fn admin_decisions_override_the_policy() {
+        let cluster = start();
+        put(&cluster, "svc:web", &[]).await;
+        let (rejected, manual) =
+            (advertiser(&cluster, 1, "tag:host").await, advertiser(&cluster, 2, "tag:other").await);
+        let automatic = advertiser(&cluster, 3, "tag:host").await;
+        let decision = |node, decision| ServiceEdit::DecideHost { name: "svc:web".parse().unwrap(), node, decision };
+        edit(&cluster, decision(rejected, HostDecision::Reject)).await;
+        edit(&cluster, decision(manual, HostDecision::Approve)).await;
+        approve_for(&cluster, "svc:web").await;
+        hosts_become(&cluster, &[manual, automatic]).await;
+        edit(&cluster, decision(rejected, HostDecision::Reset)).await;
+        hosts_become(&cluster, &[rejected, manual, automatic]).await;
+    }
+
+    #[tokio::test]
+    async fn new_leader_catches_up() {
+        let cluster = testing::cluster();
+        approve_for(&cluster, "svc:web").await;
+        put(&cluster, "svc:web", &[]).await;
+        let host = advertiser(&cluster, 1, "tag:host").await;
+        tokio::spawn(run(cluster.clone(), Arc::default()));
+        hosts_become(&cluster, &[host]).await;
+
+        let unreadable = Command::SetPolicy { text: "{".into(), author: String::new(), expected_version: None };
+        cluster.write(unreadable).await.unwrap();
+        let view = cluster.view();
+        assert_eq!(decide(&view, &CompiledPolicies::default(), &mut all_services(&view)), None);
+    }
+}
