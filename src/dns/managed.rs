@@ -48,7 +48,7 @@ impl DnsSettings {
     }
 
     /// Returns the addresses that a record resolves to. Clients support only A and AAAA records, so a CNAME is
-    /// flattened to the addresses of its target node or records.
+    /// flattened to the addresses of its target node, service or records.
     pub fn addresses_of(&self, state: &State, record: &DnsRecord) -> Vec<IpAddr> {
         let Some(target) = record.data.target() else { return address(record).into_iter().collect() };
         let Some(name) = state.dns().canonical(target) else { return Vec::new() };
@@ -59,8 +59,13 @@ impl DnsSettings {
         if !addresses.is_empty() {
             return addresses;
         }
-        let node = name.within(state.base_domain()).and_then(|label| state.node_by_name(label));
-        node.into_iter()
+        let Some(label) = name.within(state.base_domain()) else { return Vec::new() };
+        if let Some(service) = state.service_by_label(label) {
+            return service.addresses().collect();
+        }
+        state
+            .node_by_name(label)
+            .into_iter()
             .filter(|node| state.applied_node_access(node).is_granted())
             .flat_map(|node| node.addresses())
             .collect()
@@ -88,7 +93,7 @@ fn address(record: &DnsRecord) -> Option<IpAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::authoritative::testing::{apply, state};
+    use crate::authoritative::testing::{add_service, apply, state};
     use quorumscale_state::{Command, DnsEdit, Expiry};
 
     #[test]
@@ -109,5 +114,14 @@ mod tests {
             apply(&mut state, command.clone());
             assert_eq!(DnsSettings::default().with_managed(&state).extra_records, expected, "after {command:?}");
         }
+    }
+
+    #[test]
+    fn cname_resolves_to_a_service() {
+        let mut state = state(0);
+        add_service(&mut state, "svc:shop");
+        let data = RecordData::Cname("shop.net.example.com".parse().unwrap());
+        let record = DnsRecord { name: "www.example.org".parse().unwrap(), data, public: false };
+        assert_eq!(DnsSettings::default().addresses_of(&state, &record), [IpAddr::from([100, 64, 0, 4])]);
     }
 }

@@ -14,7 +14,8 @@ use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_dns::Certificates;
 use quorumscale_dns::update::UpdateError;
 use quorumscale_state::{
-    AcmeDigest, AcmeDigestError, CertificateDenied, Command, Node, NodeId, Refused, State as View,
+    AcmeDigest, AcmeDigestError, CertificateDenied, Command, Node, NodeId, Refused, ServiceConflict, ServiceEdit,
+    ServiceName, State as View,
 };
 use quorumscale_tailcfg::NodeKey;
 use quorumscale_util::live::Live;
@@ -27,6 +28,10 @@ const LIFETIME: Duration = Duration::from_secs(60 * 60);
 /// How long to wait for the record to reach all replicas, because a CA may query any of them immediately. A replica
 /// that takes longer is probably down and cannot respond to the CA either.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often a service's responses are sent to an external name server while other hosts keep adding to them.
+const MAX_UPDATES: usize = 5;
+/// The label prepended to a name for its challenge records.
+const CHALLENGE_PREFIX: &str = "_acme-challenge.";
 
 /// The state of the endpoint.
 pub(super) struct Publisher {
@@ -47,6 +52,16 @@ struct SetDnsRequest {
     kind: String,
     #[serde(default)]
     value: String,
+}
+
+/// A challenge record that a node may publish.
+#[derive(Clone)]
+struct ChallengeRecord {
+    /// The canonical name of the record.
+    name: String,
+    node: NodeId,
+    /// The service that the certificate is for, or `None` if it is for the node itself.
+    service: Option<ServiceName>,
 }
 
 /// Returns an empty object once the record is published. Clients truncate errors to 200 characters.
@@ -87,8 +102,8 @@ enum SetDnsError {
     Busy(#[from] PublishBusy),
     #[error("the server is stopping: try again")]
     Interrupted,
-    /// The record has the wrong name or type. Contains the name that the node may set.
-    #[error("this node may only set TXT records for {0}")]
+    /// The record has the wrong name or type. Contains the node's own challenge name.
+    #[error("this node may only set TXT records for {0} and for the services that it hosts")]
     ForbiddenRecord(String),
     #[error(transparent)]
     Value(#[from] AcmeDigestError),
@@ -107,9 +122,10 @@ impl IntoResponse for SetDnsError {
         let text = self.to_string();
         let status = match self {
             Self::NodeNotFound | Self::Write(WriteError::Refused(Refused::NodeNotFound)) => StatusCode::NOT_FOUND,
-            Self::Denied(_) | Self::ForbiddenRecord(_) | Self::Write(WriteError::Refused(Refused::Conflict(_))) => {
-                StatusCode::FORBIDDEN
-            }
+            Self::Denied(_)
+            | Self::ForbiddenRecord(_)
+            | Self::Write(WriteError::Refused(Refused::Conflict(_)))
+            | Self::Write(WriteError::Refused(Refused::Service(ServiceConflict::NotFound(_)))) => StatusCode::FORBIDDEN,
             Self::Busy(_) => {
                 metrics::counter!("quorumscale_limited_total", "what" => "DNS records").increment(1);
                 return (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "60")], text).into_response();
@@ -138,9 +154,9 @@ impl Publisher {
 
         // The node may have lost its access or its name while the request waited.
         let view = self.cluster.view();
-        let name = request.check(&view, view.node(node.id).ok_or(SetDnsError::NodeNotFound)?, peer)?;
+        let record = request.check(&view, view.node(node.id).ok_or(SetDnsError::NodeNotFound)?, peer)?;
         // The task keeps the permit even if the client cancels its request, because the program keeps running.
-        let task = tokio::spawn(self.clone().write(node.id, name.clone(), digest, permit));
+        let task = tokio::spawn(self.clone().write(record.clone(), digest, permit));
         task.await.map_err(|_| SetDnsError::Interrupted)??;
         match &self.certificates.get() {
             Certificates::Command(_) => {}
@@ -149,39 +165,86 @@ impl Publisher {
                 self.cluster.applied_everywhere(PROPAGATION_TIMEOUT).await
             }
         }
-        tracing::info!(node = %node.id, name, "published ACME challenge response");
+        tracing::info!(node = %node.id, name = record.name, "published ACME challenge response");
         Ok(())
     }
 
-    /// Stores the response, and sends the node's responses to the external name server if there is one.
+    /// Stores the response, and sends all responses for the name to the external name server if there is one.
     async fn write(
         self: Arc<Self>,
-        node: NodeId,
-        name: String,
+        record: ChallengeRecord,
         digest: AcmeDigest,
         _permit: PublishPermit,
     ) -> Result<(), SetDnsError> {
-        self.cluster.write(Command::PutAcmeChallenge { node, digest, lifetime: LIFETIME }).await?;
-        let values: Vec<_> =
-            self.cluster.view().acme_challenges(node).iter().map(|challenge| challenge.digest.to_string()).collect();
-        match &self.certificates.get() {
-            Certificates::Command(program) => publish(program, &name, values).await?,
-            Certificates::Update(server) => server.replace_texts(&name, &values).await?,
-            Certificates::NameServer | Certificates::Nowhere => {}
+        self.cluster.write(record.command(digest)).await?;
+        let mut values = record.values(&self.cluster.view());
+        for _ in 0..MAX_UPDATES {
+            match &self.certificates.get() {
+                Certificates::Command(program) => publish(program, &record.name, values.clone()).await?,
+                Certificates::Update(server) => server.replace_texts(&record.name, &values).await?,
+                Certificates::NameServer | Certificates::Nowhere => break,
+            }
+            if record.service.is_none() {
+                break;
+            }
+            // An update replaces all values, so it may have overwritten one that another host added in the meantime.
+            let latest = record.values(&*self.cluster.linearizable().await.map_err(WriteError::from)?);
+            if latest == values {
+                break;
+            }
+            values = latest;
         }
         Ok(())
     }
 }
 
+impl ChallengeRecord {
+    fn command(&self, digest: AcmeDigest) -> Command {
+        let (node, lifetime) = (self.node, LIFETIME);
+        match self.service.clone() {
+            Some(name) => {
+                Command::EditServices { edit: ServiceEdit::PutAcmeChallenge { name, node, digest, lifetime } }
+            }
+            None => Command::PutAcmeChallenge { node, digest, lifetime },
+        }
+    }
+
+    /// Returns all current responses for this name.
+    fn values(&self, view: &View) -> Vec<String> {
+        let challenges = match &self.service {
+            Some(service) => view.service_acme_challenges(service, now(view)),
+            None => view.acme_challenges(self.node).iter().collect(),
+        };
+        challenges.iter().map(|challenge| challenge.digest.to_string()).collect()
+    }
+}
+
 impl SetDnsRequest {
-    /// Checks that the machine may publish this record for the node, and returns the record's canonical name.
-    fn check(&self, view: &View, node: &Node, peer: &ClientMachine) -> Result<String, SetDnsError> {
+    /// Checks that the machine may publish this record for the node, or for a service that the node hosts.
+    fn check(&self, view: &View, node: &Node, peer: &ClientMachine) -> Result<ChallengeRecord, SetDnsError> {
         if node.machine_key != peer.machine_key {
             return Err(SetDnsError::NodeNotFound);
         }
-        view.check_certificate_access(node, now(view))?;
-        let own = view.domain_name(node).map(|name| format!("_acme-challenge.{name}")).unwrap_or_default();
-        let is_own = !own.is_empty() && self.name.trim_end_matches('.').eq_ignore_ascii_case(&own);
-        if is_own && self.kind.eq_ignore_ascii_case("TXT") { Ok(own) } else { Err(SetDnsError::ForbiddenRecord(own)) }
+        let name = self.name.trim_end_matches('.').to_ascii_lowercase();
+        let domain = name.strip_prefix(CHALLENGE_PREFIX).filter(|_| self.kind.eq_ignore_ascii_case("TXT"));
+        let is_requested = |own: Option<String>| own.zip(domain).is_some_and(|(a, b)| a.eq_ignore_ascii_case(b));
+        // Other services are treated like unknown names, so that the response does not reveal them.
+        let service =
+            view.services_hosted_by(node.id).find(|hosted| is_requested(view.service_domain_name(&hosted.name)));
+        let (domain, service) = match service {
+            Some(service) => {
+                view.check_service_certificate_access(service, node, now(view))?;
+                (view.service_domain_name(&service.name), Some(service.name.clone()))
+            }
+            None => {
+                view.check_certificate_access(node, now(view))?;
+                (view.domain_name(node), None)
+            }
+        };
+        let allowed = domain.as_ref().map(|domain| format!("{CHALLENGE_PREFIX}{domain}")).unwrap_or_default();
+        match is_requested(domain) {
+            true => Ok(ChallengeRecord { name: allowed, node: node.id, service }),
+            false => Err(SetDnsError::ForbiddenRecord(allowed)),
+        }
     }
 }

@@ -258,3 +258,25 @@ fn challenge_is_withdrawn_with_access_or_name() {
         assert_eq!(response.metadata.response_code, ResponseCode::NXDomain);
     }
 }
+
+#[test]
+fn serves_the_challenges_of_all_service_hosts() {
+    use super::super::testing::{add_service, apply};
+    use quorumscale_state::{Command, Expiry, NodeId, ServiceEdit, State};
+    let texts = |state: &State| -> Vec<String> {
+        let query = question("_acme-challenge.Shop.net.example.com.", RecordType::TXT).to_vec().unwrap();
+        let response = answer(&ZoneData { state, settings: &settings(), may_be_behind: false }, &query, Transport::Udp);
+        Message::from_vec(&response.unwrap()).unwrap().answers.iter().map(|record| record.data.to_string()).collect()
+    };
+    let mut state = state(1);
+    add_service(&mut state, "svc:shop");
+    let digests = ["a".repeat(43), "b".repeat(43)];
+    for (node, digest) in [NodeId(1), NodeId(2)].into_iter().zip(&digests) {
+        let (name, digest) = ("svc:shop".parse().unwrap(), digest.parse().unwrap());
+        let edit = ServiceEdit::PutAcmeChallenge { name, node, digest, lifetime: std::time::Duration::from_secs(60) };
+        apply(&mut state, Command::EditServices { edit });
+    }
+    assert_eq!(texts(&state), digests);
+    apply(&mut state, Command::SetNodeExpiry { id: NodeId(1), expiry: Expiry::Now });
+    assert_eq!(texts(&state), digests[1..]);
+}

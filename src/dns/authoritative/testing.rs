@@ -65,6 +65,16 @@ pub fn state(challenges: u64) -> State {
     state
 }
 
+/// Creates a service, and approves the nodes `web` and `db` as its hosts.
+pub fn add_service(state: &mut State, name: &str) {
+    let (name, expect) = (name.parse::<ServiceName>().unwrap(), ServicePrecondition::Absent);
+    let put = ServiceEdit::Put { name: name.clone(), rename_to: None, addresses: vec![], spec: Box::default(), expect };
+    let approve = |node| ServiceEdit::DecideHost { name: name.clone(), node, decision: HostDecision::Approve };
+    for edit in [put, approve(NodeId(1)), approve(NodeId(2))] {
+        apply(state, Command::EditServices { edit });
+    }
+}
+
 /// Applies a command that must succeed.
 pub fn apply(state: &mut State, command: Command) {
     let sequence = state.index() + 1;

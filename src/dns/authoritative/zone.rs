@@ -82,16 +82,20 @@ impl<'a> Zone<'a> {
         }
     }
 
-    /// Returns the challenge responses of the node with this label, if it may get a certificate.
+    /// Returns the challenge responses of the node or service with this label, if it may get a certificate.
     fn challenges(&self, label: &[u8]) -> Vec<RData> {
         let label = std::str::from_utf8(label).map(str::to_ascii_lowercase).unwrap_or_default();
-        let now = Time::now().max(self.state.clock());
-        let node =
-            self.state.node_by_name(&label).filter(|node| self.state.check_certificate_access(node, now).is_ok());
-        let Some(node) = node else { return Vec::new() };
+        let (state, now) = (self.state, Time::now().max(self.state.clock()));
+        let challenges = match (state.node_by_name(&label), state.service_by_label(&label)) {
+            (Some(node), _) if state.check_certificate_access(node, now).is_ok() => {
+                state.acme_challenges(node.id).iter().collect()
+            }
+            (None, Some(service)) => state.service_acme_challenges(&service.name, now),
+            _ => Vec::new(),
+        };
         let text =
             |known: &AcmeChallenge| TXT::try_new([known.digest.as_str().as_bytes()].into_iter()).ok().map(RData::TXT);
-        self.state.acme_challenges(node.id).iter().filter_map(text).collect()
+        challenges.into_iter().filter_map(text).collect()
     }
 
     fn of_domain(&self, query_name: &Name, kind: RecordType) -> Found {
