@@ -8,6 +8,7 @@ mod invitations;
 mod recover;
 mod show;
 mod snapshot;
+mod stateful_set;
 
 use super::client::Client;
 use super::context::Context;
@@ -101,8 +102,18 @@ enum Command {
     /// Rebuild the cluster from a surviving replica after permanently losing the majority
     ///
     /// Stop the surviving replica, then run this command on its machine with its configuration. The command shows what
-    /// may be lost and asks for confirmation.
+    /// may be lost and asks for confirmation. In a StatefulSet, run the command in the running pod, which then restarts.
     Recover,
+    /// Prepare a StatefulSet for a new number of replicas
+    ///
+    /// Removes the replicas of departing pods before Kubernetes stops them, and fails if that would lose the quorum. The
+    /// Helm chart runs this command before an upgrade. The new number takes precedence over
+    /// cluster.stateful_set.replicas_path for five minutes.
+    Resize(stateful_set::Resize),
+    /// Let a StatefulSet whose pods are all empty create a new cluster
+    ///
+    /// Run this command in pod 0. The new cluster has no users or nodes.
+    Bootstrap,
 }
 
 #[derive(Debug, Args)]
@@ -136,6 +147,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::RotateSecret => rotate_secret(context).await,
         Command::Snapshot(group) => snapshot::run(context, group).await,
         Command::Recover => recover::run(context).await,
+        Command::Resize(args) => stateful_set::resize(context, &args).await,
+        Command::Bootstrap => stateful_set::bootstrap(context),
         Command::TransferLeader(selector) => {
             let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
             let body = json!({ "id": selector.id });

@@ -20,6 +20,8 @@ pub struct Options {
     pub peers: Vec<(ReplicaId, String)>,
     /// How to interpret an empty data directory.
     pub initial_state: crate::InitialState,
+    /// Automatic membership. If this is set, `id`, `peers` and `initial_state` are determined at startup.
+    pub stateful_set: Option<crate::stateful_set::StatefulSet>,
     pub secret_path: PathBuf,
     /// The previous secret, during a rotation.
     pub previous_secret_path: Option<PathBuf>,

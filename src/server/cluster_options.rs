@@ -14,6 +14,7 @@ pub(super) fn of(config: &Config) -> quorumscale_cluster::Options {
         advertise_addr: section.advertise_addr.clone(),
         peers: section.peers.iter().map(|peer| (ReplicaId(peer.id), peer.address.clone())).collect(),
         initial_state: section.initial_state,
+        stateful_set: section.stateful_set.clone(),
         secret_path: section.secret_path.clone(),
         previous_secret_path: section.previous_secret_path.clone(),
         settings: core_settings(config),

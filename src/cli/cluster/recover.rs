@@ -1,11 +1,12 @@
 //! The `cluster recover` command, which creates a new cluster from a surviving replica after the majority is
 //! permanently lost.
 
-use super::{check_data_dir_owner, get_status, show};
+use super::{check_data_dir_owner, get_status, show, stateful_set};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::table::{Cell, Table};
 use quorumscale_cluster::recover::{Recovery, RecoveryPlan, Survivors};
+use quorumscale_cluster::stateful_set::stored_id;
 use quorumscale_state::ReplicaId;
 use serde_json::json;
 
@@ -13,9 +14,16 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let config = quorumscale_config::load(context.globals.config.as_deref(), &context.environment)
         .map_err(|error| Error::message(format!("loading configuration: {error}")))?
         .config;
-    check_server_stopped(context, &config).await?;
+    let running = running_pod(context, &config).await?;
     check_data_dir_owner(&config.data_dir)?;
-    let id = config.cluster.id;
+    if let Some(id) = running {
+        return stateful_set::request_recovery(context, &config, id);
+    }
+    let stored = match config.cluster.stateful_set {
+        Some(_) => stored_id(&config.data_dir).map_err(|error| Error::message(error.to_string()))?,
+        None => None,
+    };
+    let id = stored.map_or(config.cluster.id, |id| id.0);
     let survivor = Survivors {
         id: ReplicaId(id),
         data_dir: config.data_dir.clone(),
@@ -35,25 +43,33 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         return context.show("Cluster not recovered", &json!({ "Result": "Cluster not recovered", "plan": plan }));
     }
     let (cluster, copy) = recovery.run().await.map_err(|error| Error::message(error.to_string()))?;
-    let line = format!(
-        "Recovered as cluster {cluster}; the previous data was saved in {}. Next: start replica {id}, then add new \
-         replicas with unused IDs: \"{1} cluster add ID ADDRESS\", \"{1} cluster promote ID\"",
-        copy.display(),
-        context.invocation()
-    );
+    let next = match config.cluster.stateful_set {
+        Some(_) => "start this pod, and the others join it".into(),
+        None => format!(
+            "start replica {id}, then add new replicas with unused IDs: \"{0} cluster add ID ADDRESS\", \"{0} cluster \
+             promote ID\"",
+            context.invocation()
+        ),
+    };
+    let line =
+        format!("Recovered as cluster {cluster}; the previous data was saved in {}. Next: {next}", copy.display());
     context.show(line, &json!({ "cluster_id": cluster, "copy": copy, "plan": plan }))
 }
 
-/// Returns an error if the server is running, because its status is more up to date than its data
-/// directory.
-async fn check_server_stopped(context: &Context<'_>, config: &quorumscale_config::Config) -> Result<(), Error> {
+/// Returns the replica's ID if it is a pod that runs without a quorum, or `None` if the server is stopped. Any other
+/// running server is an error, because its status is more up to date than its data directory.
+async fn running_pod(context: &Context<'_>, config: &quorumscale_config::Config) -> Result<Option<u64>, Error> {
     if std::os::unix::net::UnixStream::connect(&config.unix_socket).is_err() {
-        return Ok(());
+        return Ok(None);
     }
-    let Ok(status) = get_status(&context.client()?).await else { return Ok(()) };
+    let Ok(status) = get_status(&context.client()?).await else { return Ok(None) };
+    if config.cluster.stateful_set.is_some() && !show::can_write(&status) {
+        return Ok(Some(status.answered_by));
+    }
     let id = config.cluster.id;
     let healthy_ids: Vec<String> = status.members.iter().filter(|m| m.healthy).map(|m| m.id.to_string()).collect();
     Err(Error::message(match show::can_write(&status) {
+        true if config.cluster.stateful_set.is_some() => "the cluster has a quorum: there is nothing to recover".into(),
         true => format!(
             "the cluster has a quorum (replicas {}): there is nothing to recover. To replace a failed replica, use \
              \"{1} cluster remove\" and \"{1} cluster add\"",

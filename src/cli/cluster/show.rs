@@ -1,8 +1,9 @@
 //! Formats the status of the cluster.
 
 use crate::cli::error::Error;
+use crate::cli::go_format::table_time;
 use crate::cli::table::{Cell, Color, Table, paint};
-use quorumscale_cluster::{ClusterStatus, MemberStatus, Verification, VerifiedReplica};
+use quorumscale_cluster::{ClusterStatus, MemberStatus, PodStatus, Rejoin, Verification, VerifiedReplica};
 use std::collections::BTreeMap;
 
 /// Returns the status: a headline, the next steps if there is a problem, the replicas, and the
@@ -18,6 +19,7 @@ pub(super) fn status(status: &ClusterStatus, color: bool, program: &str) -> Stri
         text += &members(status).render(color);
     }
     text += &round_trips(status);
+    text += &rejoined_pods(status);
     if let Some(id) = status.preferred_leader {
         text += &format!("\nPreferred leader: replica {id}\n");
     }
@@ -32,6 +34,17 @@ pub(super) fn status(status: &ClusterStatus, color: bool, program: &str) -> Stri
         text += &format!("{} {warning}\n", paint("Warning:", Some(Color::Yellow).filter(|_| color)));
     }
     text
+}
+
+/// Lists the pods that have had another replica before, each on its own line.
+fn rejoined_pods(status: &ClusterStatus) -> String {
+    let line = |pod: &PodStatus| {
+        let Rejoin { replaces, time } = pod.rejoined.as_ref()?;
+        let (ordinal, replica, time) = (pod.ordinal, pod.replica, table_time(time));
+        Some(format!("Pod {ordinal} rejoined as replica {replica} at {time} UTC, replacing replica {replaces}\n"))
+    };
+    let lines: String = status.pods.iter().filter_map(line).collect();
+    if lines.is_empty() { lines } else { format!("\n{lines}") }
 }
 
 fn headline(status: &ClusterStatus) -> (String, Color) {
@@ -97,7 +110,8 @@ fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {
     if !(can_write(status) && status.leader.is_some()) {
         return vec!["Next: wait a few seconds for an election, then check again.".into()];
     }
-    let learners = status.members.iter().filter(|member| !votes(member));
+    // Pods are promoted automatically.
+    let learners = status.members.iter().filter(|member| !votes(member) && status.pods.is_empty());
     learners
         .map(|m| format!("Next: run \"{program} cluster promote {}\" to make replica {} a voter.", m.id, m.id))
         .collect()

@@ -4,9 +4,10 @@
 use super::encryption::EncryptionArgs;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
+use crate::cli::setup::source::from_s3;
 use crate::cli::table::Table;
 use clap::{Args, Subcommand};
-use quorumscale_cluster::backup::{BackupWriter, Contents, Restore, RestoreTarget, inspect};
+use quorumscale_cluster::backup::{Backup, BackupWriter, Contents, Restore, RestoreTarget, inspect};
 use quorumscale_state::ReplicaId;
 use serde_json::json;
 use std::io::Write;
@@ -48,6 +49,11 @@ enum Command {
     /// Stop the server first. The command reads data_dir, cluster.id, cluster.advertise_addr and cluster.secret_path
     /// from the configuration. Afterward, add the other replicas with empty data directories and the same secret. On a
     /// new machine, use "setup --restore" instead, which also writes the configuration and starts the server.
+    ///
+    /// In a StatefulSet, run the command in one of the waiting pods, and the others join it.
+    ///
+    /// FILE may also be - for standard input, which requires --force, or an s3:// URL as in "setup --restore". The
+    /// endpoint, region and access key for S3 are read from the AWS_* environment variables.
     Restore {
         #[command(flatten)]
         file: File,
@@ -124,13 +130,26 @@ async fn restore(context: &mut Context<'_>, file: &File) -> Result<(), Error> {
         address: config.cluster.advertise_addr.clone(),
         secret_path: config.cluster.secret_path.clone(),
     };
-    let prepared = Restore::read(path, &file.encryption.key(context)?, target).map_err(backup_error)?;
+    let is_stdin = path.as_os_str() == "-";
+    if is_stdin && !context.globals.force {
+        return Err(Error::message("standard input cannot carry both the backup and your confirmation: add --force"));
+    }
+    let key = file.encryption.key(context)?;
+    let prepared = match path.to_str().filter(|text| text.starts_with("s3:")) {
+        Some(url) => Restore::new(from_s3(context, url, &key).await?, target),
+        None if is_stdin => {
+            let backup = Backup::read_from(&mut context.terminal.input, "standard input", &key);
+            backup.and_then(|backup| Restore::new(backup, target))
+        }
+        None => Restore::read(path, &key, target),
+    };
+    let prepared = prepared.map_err(backup_error)?;
     let contents = prepared.contents().clone();
     context.eprintln(&format!(
         "{} contains {} users and {} nodes, saved from replica {} at {} (log entry {}).\nReplica {} will become a \
          new single-replica cluster in {}, which tolerates no failure until you add replicas. Changes made \
          after the backup are not restored, and replicas of the old cluster cannot join with their existing data.",
-        path.display(),
+        if is_stdin { "The backup".into() } else { path.display().to_string() },
         contents.count("users"),
         contents.count("nodes"),
         contents.replica,
@@ -143,11 +162,15 @@ async fn restore(context: &mut Context<'_>, file: &File) -> Result<(), Error> {
         return context.show("Snapshot not restored", &json!({ "Result": "Snapshot not restored" }));
     }
     let cluster = prepared.run().await.map_err(backup_error)?;
-    let line = format!(
-        "Restored as cluster {cluster}. Next: start this replica. Then start the others with empty data directories \
-         and the same secret, and for each one run \"{0} cluster add ID ADDRESS\" and \"{0} cluster promote ID\"",
-        context.invocation()
-    );
+    let line = match config.cluster.stateful_set {
+        Some(_) => format!("Restored as cluster {cluster}. This pod now starts with that data, and the others join it"),
+        None => format!(
+            "Restored as cluster {cluster}. Next: start this replica. Then start the others with empty data \
+             directories and the same secret, and for each one run \"{0} cluster add ID ADDRESS\" and \"{0} cluster \
+             promote ID\"",
+            context.invocation()
+        ),
+    };
     context.show(line, &json!({ "cluster_id": cluster, "snapshot": contents }))
 }
 

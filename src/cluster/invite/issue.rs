@@ -73,6 +73,9 @@ impl Issuer {
         ctx: RequestContext,
         request: InvitationRequest,
     ) -> Result<IssuedInvitation, MembershipError> {
+        if self.node.options().stateful_set.is_some() {
+            return Err(MembershipError::refused(crate::membership::refusal::Refusal::Automatic));
+        }
         let this = self.clone();
         let issued = self.node.runtime().spawn(async move { this.issue_invitation(ctx, request).await }).await;
         issued.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))

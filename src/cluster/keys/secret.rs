@@ -5,7 +5,7 @@ use quorumscale_util::sensitive::Sensitive;
 use std::fmt;
 use std::fs;
 use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// 32 random bytes shared only by a cluster's replicas, stored in a file as 64 hex digits.
@@ -76,6 +76,12 @@ impl Secrets {
             true => Err(SecretError::Same(current.to_owned(), previous.to_owned())),
             false => Ok(secrets),
         }
+    }
+
+    /// Reads the files like [`Self::load`], but never creates a secret, which no other replica would have.
+    pub fn load_existing(current: &Path, previous: Option<&Path>) -> Result<Self, SecretError> {
+        fs::metadata(current).map_err(|source| SecretError::Io { path: current.to_owned(), source })?;
+        Self::load(current, previous)
     }
 
     /// Returns the secret in `cluster.secret_path`.
@@ -217,15 +223,31 @@ impl fmt::Debug for Secret {
 
 fn warn_if_open(path: &Path) {
     if let Ok(metadata) = fs::metadata(path)
-        && metadata.permissions().mode() & 0o077 != 0
+        && is_too_open(metadata.mode(), metadata.uid(), rustix::process::geteuid().as_raw())
     {
         tracing::warn!("{0} is readable by other users: run \"chmod 600 {0}\"", path.display());
     }
 }
 
+/// Returns true if a file grants more access than `user` needs. An unprivileged server can only read a file that root
+/// owns, such as a mounted Kubernetes Secret, through its group.
+fn is_too_open(mode: u32, owner: u32, user: u32) -> bool {
+    let needed = if owner == 0 && user != 0 { 0o040 } else { 0 };
+    mode & 0o077 & !needed != 0
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::unix::fs::PermissionsExt;
+
+    #[test]
+    fn root_may_share_secret_with_server_group() {
+        assert!(!is_too_open(0o440, 0, 65532) && !is_too_open(0o600, 65532, 65532));
+        for (mode, owner, user) in [(0o444, 0, 65532), (0o460, 0, 65532), (0o640, 65532, 65532), (0o640, 0, 0)] {
+            assert!(is_too_open(mode, owner, user), "{mode:o}");
+        }
+    }
 
     #[test]
     fn creates_private_file_then_reloads_it() {

@@ -91,6 +91,9 @@ impl MembershipChanges {
         if self.node.stopping().is_cancelled() {
             return Err(Unavailable::Stopping.into());
         }
+        if self.node.options().stateful_set.is_some() && matches!(change, MembershipChange::Add(..)) {
+            return Err(MembershipError::refused(Refusal::Automatic));
+        }
         // A spawned task does not inherit the trace ID.
         let (this, trace) = (self.clone(), TraceId::current());
         let task = async move {
@@ -181,6 +184,13 @@ impl MembershipChanges {
             MembershipChange::Transfer(to) => self.handover.transfer(to).await?,
             MembershipChange::Readdress(id, address, run) => self.readdress_here(&metrics, id, address, run).await?,
         })
+    }
+
+    /// Completes a change of the voters that was interrupted after its first step. Until then, every write needs a
+    /// majority of both the old and the new voters.
+    pub async fn finish_change_here(&self) -> Result<Result<(), Option<ReplicaId>>, Refusal> {
+        let change = self.node.raft().change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
+        Ok(committed(change).await?.map(drop))
     }
 
     /// Changes a member's address. Reusing another replica's address is safe, because every call names its target. A

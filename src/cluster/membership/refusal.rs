@@ -21,6 +21,11 @@ pub enum Refusal {
          cluster.listen_addr on replica {leader} and restart it first"
     )]
     NotListening { leader: ReplicaId, id: ReplicaId },
+    #[error(
+        "the replicas are pods of a StatefulSet, which join automatically: to add one, raise the number of replicas; \
+         to replace one, delete its pod and its volume"
+    )]
+    Automatic,
     #[error("ID {id} belonged to a replica that was removed: choose an ID that has never been used")]
     Reused { id: ReplicaId },
     #[error("replica {id} is already a voter")]

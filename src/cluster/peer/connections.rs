@@ -30,6 +30,8 @@ const CONNECTION_WINDOW: u32 = 8 << 20;
 /// The maximum number of cached connections, far more than a cluster needs. Beyond it, all are dropped and reopened on
 /// demand.
 const LINKS: usize = 256;
+/// The URL in all requests. The connectors know the real addresses.
+const URL: &str = "http://replica.quorumscale.internal";
 
 /// A client for one replica.
 pub type MemberClient = PeerClient<InterceptedService<Transport, Sender>>;
@@ -189,8 +191,7 @@ impl PeerConnections {
                 result.map(TokioIo::new)
             }
         });
-        // The connector knows the address. This URL is only used in the requests.
-        Endpoint::from_static("http://replica.quorumscale.internal")
+        Endpoint::from_static(URL)
             .http2_keep_alive_interval(PING_INTERVAL)
             .keep_alive_timeout(PING_TIMEOUT)
             .keep_alive_while_idle(true)
@@ -210,6 +211,15 @@ pub fn never_sent(status: &tonic::Status) -> bool {
         source = error.source();
     }
     false
+}
+
+/// Connects to whichever replica or pod listens at an address. The channel does not reconnect.
+pub async fn connect_once(tls: &PeerTls, address: &str) -> io::Result<Channel> {
+    let mut stream = Some(dial(tls, &(tls::ANY_REPLICA, address.to_owned())).await?);
+    let connector = tower::service_fn(move |_: http::Uri| {
+        std::future::ready(stream.take().map(TokioIo::new).ok_or_else(|| io::Error::other("the connection closed")))
+    });
+    Endpoint::from_static(URL).connect_with_connector(connector).await.map_err(io::Error::other)
 }
 
 async fn dial(tls: &PeerTls, (target, address): &Peer) -> io::Result<TlsStream<TcpStream>> {

@@ -5,13 +5,15 @@ use super::identity::Checker;
 use super::server::PeerService;
 use super::tls::{self, PeerTls};
 use crate::invite::{self, InvitationService};
+use crate::stateful_set::PodService;
 use crate::wire::peer_server::PeerServer;
+use crate::wire::pods_server::PodsServer;
 use quorumscale_limits::{ConnectionLimiter, SourceNetwork};
 use rustls::pki_types::CertificateDer;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -51,16 +53,31 @@ impl Listener {
     }
 
     /// Serves connections until the future is dropped.
-    pub async fn serve(self, server: PeerService, checker: Checker) {
+    pub async fn serve(self, server: PeerService, checker: Checker, pods: Option<PodService>) {
+        self.serve_services(server.reception(), Some(service(server, checker)), pods).await;
+    }
+
+    /// Serves a pod that has no replica yet, until the future is dropped.
+    pub async fn serve_empty_pod(self, pods: PodService) {
+        self.serve_services(InvitationService::new(Weak::new()), None, Some(pods)).await;
+    }
+
+    async fn serve_services(
+        self,
+        reception: InvitationService,
+        peers: Option<InterceptedService<PeerServer<PeerService>, Checker>>,
+        pods: Option<PodService>,
+    ) {
         let (sender, accepted) = mpsc::channel(ACCEPT_QUEUE);
-        let accept = accept(self.socket, (self.tls, server.reception()), self.handshakes, sender);
+        let accept = accept(self.socket, (self.tls, reception), self.handshakes, sender);
         let serve = tonic::transport::Server::builder()
             .http2_keepalive_interval(Some(PING_INTERVAL))
             .http2_keepalive_timeout(Some(PING_TIMEOUT))
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
             .http2_max_pending_accept_reset_streams(Some(MAX_PENDING_RESETS))
-            .add_service(service(server, checker))
+            .add_optional_service(peers)
+            .add_optional_service(pods.map(PodsServer::new))
             .serve_with_incoming(tokio_stream::wrappers::ReceiverStream::new(accepted));
         // Neither task is useful without the other.
         tokio::select! {

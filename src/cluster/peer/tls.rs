@@ -29,6 +29,10 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 const ED25519_PKCS8: [u8; 16] =
     [0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20];
 
+/// An ID that no replica has. Every certificate is also valid for it, so that a pod of a StatefulSet can call and serve
+/// other pods before it has an ID or knows theirs.
+pub const ANY_REPLICA: ReplicaId = ReplicaId(0);
+
 /// HTTP/2, the only protocol between replicas.
 const ALPN: &[u8] = b"h2";
 
@@ -204,7 +208,7 @@ fn issue(
     id: ReplicaId,
 ) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), TlsError> {
     let key = KeyPair::generate_for(&PKCS_ED25519)?;
-    let mut params = CertificateParams::new(vec![name(id)])?;
+    let mut params = CertificateParams::new(vec![name(id), name(ANY_REPLICA)])?;
     params.distinguished_name = common_name(&name(id));
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
@@ -279,6 +283,14 @@ mod tests {
         let (accepted, connected) = handshake(&two, &one, ReplicaId(3)).await;
         assert!(is_other_replica(&connected.unwrap_err()));
         assert!(!is_other_secret(&accepted.unwrap_err()), "the secrets match");
+    }
+
+    #[tokio::test]
+    async fn pod_without_id_cannot_pose_as_replica() {
+        let secret = Secrets::from(Secret::random_for_tests());
+        let (pod, two) = (PeerTls::new(&secret, ANY_REPLICA).unwrap(), PeerTls::new(&secret, ReplicaId(2)).unwrap());
+        assert!(handshake(&two, &pod, ANY_REPLICA).await.1.is_ok());
+        assert!(is_other_replica(&handshake(&pod, &two, ReplicaId(1)).await.1.unwrap_err()));
     }
 
     #[tokio::test]

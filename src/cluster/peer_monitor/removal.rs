@@ -6,17 +6,23 @@ use std::path::{Path, PathBuf};
 
 /// Returns the path of the file that marks a removed replica's data. Replica IDs are never reused, so the marker stays
 /// valid.
-fn marker(data_dir: &Path) -> PathBuf {
+pub fn removal_marker(data_dir: &Path) -> PathBuf {
     data_dir.join("removed")
 }
 
 /// Returns true if this data directory is marked as belonging to a removed replica.
 pub fn was_removed(data_dir: &Path) -> bool {
-    marker(data_dir).exists()
+    removal_marker(data_dir).exists()
 }
 
 /// Returns the message for administrators about a removed replica.
 pub fn removal_notice(node: &RaftNode) -> String {
+    if node.options().stateful_set.is_some() {
+        return format!(
+            "replica {} was removed from the cluster: its pod restarts, and rejoins unless the StatefulSet has shrunk",
+            node.id()
+        );
+    }
     format!(
         "replica {} was removed from the cluster and no longer serves clients: stop it and delete {}; the server can \
          rejoin as a new replica with a different cluster.id",
@@ -29,8 +35,11 @@ pub fn removal_notice(node: &RaftNode) -> String {
 pub fn set_removed(node: &RaftNode, quorum: &Quorum) {
     if quorum.remove() {
         node.raft().runtime_config().elect(false);
-        tracing::error!("{}", removal_notice(node));
-        let path = marker(&node.options().data_dir);
+        match node.options().stateful_set {
+            Some(_) => tracing::info!("{}", removal_notice(node)),
+            None => tracing::error!("{}", removal_notice(node)),
+        }
+        let path = removal_marker(&node.options().data_dir);
         if let Err(error) = std::fs::write(&path, removal_notice(node) + "\n") {
             tracing::warn!(
                 "cannot write {}: {error}; the removal will have to be detected again after a restart",

@@ -8,7 +8,7 @@ use crate::raft::node::RaftNode;
 use crate::replica::initial_state::remove_bootstrap_marker;
 use crate::wire::{self, ErrorCode};
 use crate::write::Writer;
-use crate::{RequestContext, StartError, WriteError};
+use crate::{InitialState, RequestContext, StartError, WriteError};
 use futures::future::join_all;
 use openraft::BasicNode;
 use openraft::errors::{InitializeError, RaftError};
@@ -80,7 +80,12 @@ impl Bootstrap {
             remove_bootstrap_marker(&self.node.options().data_dir);
             return Ok(StartRole::Member);
         }
-        let peers = &self.node.options().peers;
+        let options = self.node.options();
+        if options.stateful_set.is_some() && options.initial_state == InitialState::Existing {
+            // The pod has claimed its ID, so the leader adds it.
+            return Ok(StartRole::Waiting);
+        }
+        let peers = &options.peers;
         if peers.iter().all(|(id, _)| *id == self.node.id()) {
             self.check_may_bootstrap()?;
             self.initialize(&[(self.node.id(), self.node.options().advertise_addr.clone())]).await?;

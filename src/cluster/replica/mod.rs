@@ -7,6 +7,7 @@ pub mod start;
 
 use crate::RequestContext;
 use crate::backup::{BackupScheduler, BackupSource, ScheduledBackups};
+use crate::c2n::LocalNodes;
 use crate::fatal::FatalExit;
 use crate::health::LocalHealth;
 use crate::health::clock_skew::PeerClocks;
@@ -80,6 +81,10 @@ pub struct Replica {
     pub backup_source: Arc<BackupSource>,
     pub backups: Arc<ScheduledBackups>,
 
+    pub local_nodes: LocalNodes,
+    /// Canceled when a pod of a StatefulSet has to restart.
+    pub restart: CancellationToken,
+
     // Only needed to create the background tasks.
     history: Arc<ElectionHistory>,
     reach: Arc<Reachability>,
@@ -147,6 +152,8 @@ impl Replica {
             verifier: Arc::new(Verifier::new(&node, &writer, &reader, record_checker)),
             scrubber: Arc::new(Scrubber::new(&node, &fatal, record_checker, store.snapshots())),
             shutdown_handles: Mutex::new(None),
+            local_nodes: LocalNodes::default(),
+            restart: CancellationToken::new(),
             node,
             quorum,
             clocks,

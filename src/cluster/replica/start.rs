@@ -3,7 +3,7 @@
 use crate::fatal::die;
 use crate::feed::Feed;
 use crate::health::disk_latency::SyncLatency;
-use crate::keys::secret::Secrets;
+use crate::keys::secret::{SecretSlot, Secrets};
 use crate::keys::store::KeyStore;
 use crate::keys::{self, Keyring};
 use crate::peer::{Checker, Listener, PeerConnections, PeerService, PeerTls, RaftNetwork};
@@ -14,12 +14,14 @@ use crate::raft::types::Raft;
 use crate::replica::bootstrap::StartRole;
 use crate::replica::runtime::OwnRuntime;
 use crate::replica::{Replica, ShutdownHandles};
+use crate::stateful_set::{self, Member, PodService};
 use crate::store::{StateMachine, Store};
 use crate::{Options, StartError};
 use openraft::{Config, SnapshotPolicy};
 use quorumscale_util::supervisor::supervised_until;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// The number of threads for Raft, its store and its peers. Work in other parts of the server
 /// cannot delay these threads.
@@ -30,6 +32,20 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Starts a replica.
 pub async fn start(options: Options) -> Result<Arc<Replica>, StartError> {
+    start_reporting(options, &watch::Sender::new(None)).await
+}
+
+/// Starts a replica. A pod of a StatefulSet first determines its ID, and reports in `waiting` why that takes time.
+pub async fn start_reporting(
+    mut options: Options,
+    waiting: &watch::Sender<Option<String>>,
+) -> Result<Arc<Replica>, StartError> {
+    let mut secret = SecretSlot::Current;
+    if let Some(set) = &options.stateful_set {
+        let identity = Box::pin(stateful_set::join(&options, set, waiting)).await?;
+        (options.id, options.initial_state, secret) = (identity.id, identity.initial_state, identity.secret);
+        options.peers.clear();
+    }
     let system = |what: &str| {
         let what = what.to_owned();
         move |source| StartError::System { what, source }
@@ -42,7 +58,7 @@ pub async fn start(options: Options) -> Result<Arc<Replica>, StartError> {
         .map_err(system("creating the Raft runtime"))?;
     let runtime = OwnRuntime::new(runtime);
     let handle = runtime.handle();
-    let started = handle.spawn(assemble(options, runtime)).await;
+    let started = handle.spawn(assemble(options, secret, runtime)).await;
     match started {
         Ok(replica) => replica,
         Err(panic) => {
@@ -51,10 +67,11 @@ pub async fn start(options: Options) -> Result<Arc<Replica>, StartError> {
     }
 }
 
-/// Builds and starts a replica on the runtime that it uses.
-async fn assemble(options: Options, runtime: OwnRuntime) -> Result<Arc<Replica>, StartError> {
+/// Builds and starts a replica on the runtime that it uses. The replica presents `secret` until it has the cluster's keys.
+async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> Result<Arc<Replica>, StartError> {
     let secrets = Secrets::load(&options.secret_path, options.previous_secret_path.as_deref())?;
     let tls = PeerTls::new(&secrets, options.id).map_err(|e| StartError::Config(e.to_string()))?;
+    tls.present(secret);
     let listener = match options.listen_addr {
         Some(address) => {
             let listener = Listener::bind(address, tls.clone(), options.peer_handshakes).await;
@@ -77,11 +94,17 @@ async fn assemble(options: Options, runtime: OwnRuntime) -> Result<Arc<Replica>,
     let links = Arc::new(PeerConnections::new(id, tls.clone(), options.secret_path.clone(), feed.clone()));
     let replica = build(options, (secrets, tls), links, (&store, machine, feed)).await?;
     replica.own(ShutdownHandles { runtime, store });
+    let set = replica.node.options().stateful_set.as_ref();
+    let pod = set.map(|set| Member::new(&replica, set)).transpose().inspect_err(|_| replica.abandon())?.map(Arc::new);
     if let Some(listener) = listener {
+        let pods = pod.as_ref().map(|pod| PodService::Member(Arc::downgrade(pod)));
         let checker = Checker { own: id, feed: replica.node.feed().clone() };
         // Peers can't reach this replica if the task fails, so the process exits.
-        let serving = listener.serve(PeerService::new(&replica), checker);
+        let serving = listener.serve(PeerService::new(&replica), checker, pods);
         replica.spawn(supervised_until(replica.node.stopping().clone(), serving));
+    }
+    if let Some(pod) = pod {
+        replica.spawn(pod.run());
     }
     run(&replica).await?;
     Ok(replica)

@@ -44,6 +44,27 @@ pub struct ClusterStatus {
     /// Set while elections are frequent: how many there were, and the remedy.
     #[serde(default)]
     pub unstable: Option<String>,
+    /// The pod of each member, if the replicas are pods of a StatefulSet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pods: Vec<PodStatus>,
+}
+
+/// A pod of a StatefulSet, and its current replica.
+#[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
+pub struct PodStatus {
+    pub ordinal: u64,
+    pub replica: u64,
+    /// Set if the pod had another replica before, for example until it lost its volume.
+    pub rejoined: Option<Rejoin>,
+}
+
+/// The last time that a pod joined the cluster as a new replica.
+#[derive(Clone, Debug, PartialEq, Eq, schemars::JsonSchema, serde::Serialize, serde::Deserialize)]
+pub struct Rejoin {
+    /// The pod's previous replica.
+    pub replaces: u64,
+    /// When the pod got its current ID, in RFC 3339 format.
+    pub time: String,
 }
 
 /// The status of one replica, as seen by the responding replica.

@@ -18,6 +18,10 @@ impl Notes {
         before != note
     }
 
+    pub fn get(&self, topic: &str) -> Option<String> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(topic).cloned()
+    }
+
     pub fn all(&self) -> Vec<String> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }

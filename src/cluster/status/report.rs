@@ -5,7 +5,7 @@ use crate::integrity::Integrity;
 use crate::peer_monitor::{ProbeResult, ProbeResults, Prober, Quorum, Reachability};
 use crate::raft::node::RaftNode;
 use crate::status::local::LocalStatus;
-use crate::{ClientAccess, ClusterStatus, MemberStatus, Problem, ProblemKind, RoundTrip, wire};
+use crate::{ClientAccess, ClusterStatus, MemberStatus, PodStatus, Problem, ProblemKind, Rejoin, RoundTrip, wire};
 use quorumscale_state::ReplicaId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -111,7 +111,20 @@ impl StatusReporter {
             client_access: self.client_access.lock().unwrap_or_else(PoisonError::into_inner).clone(),
             preferred_leader: self.local.preferred_leader(),
             unstable: crate::raft::election_history::instability(responses),
+            pods: self.pods(members.keys().copied()),
         }
+    }
+
+    fn pods(&self, members: impl Iterator<Item = ReplicaId>) -> Vec<PodStatus> {
+        if self.node.options().stateful_set.is_none() {
+            return Vec::new();
+        }
+        let view = self.node.feed().view();
+        let rejoined = |id: ReplicaId| {
+            let pod = view.pod_replica(id.pod_ordinal()).filter(|pod| pod.replica == id)?;
+            Some(Rejoin { replaces: pod.replaces?.0, time: pod.assigned.to_jiff().to_string() })
+        };
+        members.map(|id| PodStatus { ordinal: id.pod_ordinal(), replica: id.0, rejoined: rejoined(id) }).collect()
     }
 
     /// Returns the problems that this replica has observed with another one, which can't report them itself.
@@ -136,8 +149,9 @@ impl StatusReporter {
     }
 
     fn warnings(&self, members: &[MemberStatus], responses: &ProbeResults) -> Vec<String> {
+        let failures = responses.iter().filter_map(|(id, response)| Some((*id, response.as_ref().err()?)));
         let mut warnings: Vec<String> =
-            responses.values().filter_map(|response| response.as_ref().err()).map(|error| error.text.clone()).collect();
+            failures.map(|(id, error)| self.lost_volume(id).unwrap_or_else(|| error.text.clone())).collect();
         warnings.extend(two_secrets(responses));
         warnings.extend(mixed_releases(members));
         warnings.extend(self.local.preferred_leader().and_then(|id| preferred_leader_warning(id, members)));
@@ -150,6 +164,14 @@ impl StatusReporter {
         warnings.extend(crate::backup::status(responses, self.clocks.now()).and_then(|backup| backup.warning()));
         warnings.extend(self.node.feed().view().settings_warnings());
         warnings
+    }
+
+    /// Returns a warning if a member's pod responds, but not as that member.
+    fn lost_volume(&self, id: ReplicaId) -> Option<String> {
+        self.node.options().stateful_set.as_ref()?;
+        let problem = self.node.links().problem(id, &self.node.address(id)?)?;
+        (problem == crate::peer::ConnectProblem::OtherReplica)
+            .then(|| format!("pod {} no longer has the data of replica {id}", id.pod_ordinal()))
     }
 
     pub fn set_client_access(&self, access: ClientAccess) {

@@ -174,13 +174,7 @@ impl Disk {
     /// is new.
     pub fn check_identity(&self, data_dir: &Path, id: ReplicaId, format: u32) -> Result<(), StoreError> {
         let path = data_dir.to_owned();
-        let damaged = |reason: String| StoreError::Damaged { path: path.clone(), reason };
-        let read = |key: &str| -> Result<Option<u64>, StoreError> {
-            let value = self.get(ColumnFamily::LogMeta, key.as_bytes()).map_err(|e| damaged(e.to_string()))?;
-            let number = value.map(|v| <[u8; 8]>::try_from(v.as_slice()).map(u64::from_be_bytes));
-            number.transpose().map_err(|_| damaged(format!("{key} is not a number")))
-        };
-        match (read("format")?, read("replica")?) {
+        match (self.number(data_dir, "format")?, self.number(data_dir, "replica")?) {
             (Some(found), _) if found > u64::from(format) => {
                 Err(StoreError::TooNew { path, found: u32::try_from(found).unwrap_or(u32::MAX), known: format })
             }
@@ -195,6 +189,18 @@ impl Disk {
                 Ok(())
             }
         }
+    }
+
+    /// Returns the replica that the data belongs to, or `None` if the store is new.
+    pub fn owner(&self, data_dir: &Path) -> Result<Option<ReplicaId>, StoreError> {
+        Ok(self.number(data_dir, "replica")?.map(ReplicaId))
+    }
+
+    fn number(&self, data_dir: &Path, key: &str) -> Result<Option<u64>, StoreError> {
+        let damaged = |reason: String| StoreError::Damaged { path: data_dir.to_owned(), reason };
+        let value = self.get(ColumnFamily::LogMeta, key.as_bytes()).map_err(|e| damaged(e.to_string()))?;
+        let number = value.map(|v| <[u8; 8]>::try_from(v.as_slice()).map(u64::from_be_bytes));
+        number.transpose().map_err(|_| damaged(format!("{key} is not a number")))
     }
 
     pub fn get(&self, family: ColumnFamily, key: &[u8]) -> io::Result<Option<Vec<u8>>> {

@@ -134,6 +134,12 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
     }
 }
 
+/// Returns true if the disk has never stored a vote or a log entry.
+pub fn is_unused(disk: &Disk) -> io::Result<bool> {
+    let lacks = |key| disk.get(ColumnFamily::LogMeta, key).map(|value| value.is_none());
+    Ok(lacks(VOTE)? && lacks(PURGED)? && disk.last(ColumnFamily::Log)?.is_none())
+}
+
 impl LogReader {
     fn log_id(&self, key: &[u8]) -> io::Result<Option<LogId>> {
         let Some(bytes) = self.disk.get(ColumnFamily::LogMeta, key)? else { return Ok(None) };

@@ -11,6 +11,7 @@ mod checksum;
 mod corruption_record;
 mod disk;
 mod flusher;
+mod identity;
 pub mod install;
 mod log;
 mod log_cache;
@@ -31,6 +32,7 @@ mod wal_gap;
 pub use disk::Disk;
 #[cfg(any(test, feature = "testing"))]
 pub use disk::{ColumnFamily, Pair};
+pub use identity::StoredReplica;
 pub use install::SnapshotReceiver;
 pub use offline::{InitialContents, OfflineStore, StoreContents};
 pub use record_check::{RecordCheck, RecordChecker};

@@ -3,7 +3,9 @@
 use crate::reader::Reader;
 use crate::tree::Value;
 use crate::{ClusterConfig, Peer, ServerUrl, duration};
+use quorumscale_cluster::stateful_set::is_host_port;
 use quorumscale_cluster::{Autopilot, InitialState};
+use quorumscale_state::ReplicaId;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -25,12 +27,17 @@ pub(super) fn cluster(
     server_url: &ServerUrl,
     tls: bool,
 ) -> ClusterConfig {
-    let id = reader.parsed("cluster.id", "must be a positive integer").unwrap_or(1);
+    let stateful_set = super::stateful_set::stateful_set(reader);
+    let default_id = stateful_set.as_ref().map_or(1, |set| ReplicaId::next_of_pod(set.ordinal, None).0);
+    let id = reader.parsed("cluster.id", "must be a positive integer").unwrap_or(default_id);
     if id == 0 {
         reader.problem("cluster.id", "0", "must be a positive integer");
     }
     let peers = peers(reader);
-    let own = peers.iter().find(|peer| peer.id == id).map(|peer| peer.address.clone());
+    let own = match &stateful_set {
+        Some(set) => Some(set.peer_address.of(set.ordinal)),
+        None => peers.iter().find(|peer| peer.id == id).map(|peer| peer.address.clone()),
+    };
     let listen_addr = listen_addr(reader, &peers, own.as_deref());
     let advertise_addr = advertise_addr(reader, listen_addr, own);
     let timing = super::timing::configured(reader);
@@ -48,10 +55,11 @@ pub(super) fn cluster(
         listen_addr,
         secret_path: reader.path("cluster.secret_path").unwrap_or_else(|| data_dir.join("secret")),
         previous_secret_path: reader.path("cluster.previous_secret_path"),
-        client_addresses: client_addresses(reader, own_address, peers.len() > 1),
+        client_addresses: client_addresses(reader, own_address, peers.len() > 1 || stateful_set.is_some()),
         advertise_addr,
         peers,
         initial_state: initial_state(reader),
+        stateful_set,
         heartbeat_interval,
         election_timeout,
         timing,
@@ -197,17 +205,16 @@ fn pair(value: &Value) -> Option<(String, String)> {
 /// Returns the peer listen address. Defaults to this replica's address in `peers` if that is an IP address, and
 /// otherwise to the wildcard address on the same port.
 fn listen_addr(reader: &mut Reader, peers: &[Peer], own: Option<&str>) -> Option<SocketAddr> {
+    let is_alone = peers.is_empty() && own.is_none();
     if let Some(given) = reader.listen_addr("cluster.listen_addr") {
-        if given.is_none() && !peers.is_empty() {
-            reader.problem(
-                "cluster.listen_addr",
-                "",
-                "must be an address such as 0.0.0.0:7946 when cluster.peers is set",
-            );
+        if given.is_none() && !is_alone {
+            let key = if peers.is_empty() { "cluster.stateful_set" } else { "cluster.peers" };
+            let reason = format!("must be an address such as 0.0.0.0:7946 when {key} is set");
+            reader.problem("cluster.listen_addr", "", reason);
         }
         return given;
     }
-    if peers.is_empty() {
+    if is_alone {
         return None;
     }
     let from_own = own.and_then(|own| {
@@ -265,13 +272,4 @@ fn client_addresses(reader: &mut Reader, default: Option<IpAddr>, has_peers: boo
         }
     }
     addresses
-}
-
-fn is_host_port(text: &str) -> bool {
-    text.parse::<SocketAddr>().is_ok()
-        || text.split_once(':').is_some_and(|(host, port)| {
-            let host_is_plain =
-                !host.is_empty() && host.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._".contains(&b));
-            host_is_plain && port.parse::<u16>().is_ok_and(|port| port != 0)
-        })
 }

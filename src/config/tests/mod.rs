@@ -10,6 +10,7 @@ mod new_replica;
 mod oidc;
 mod reference;
 mod sections;
+mod stateful_set;
 
 use super::{Config, Environment, Notice, load};
 use std::path::{Path, PathBuf};

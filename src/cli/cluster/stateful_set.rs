@@ -1,0 +1,84 @@
+//! The commands for replicas that are pods of a StatefulSet.
+
+use super::check_data_dir_owner;
+use crate::cli::context::Context;
+use crate::cli::error::Error;
+use clap::Args;
+use quorumscale_cluster::has_data;
+use quorumscale_cluster::stateful_set::{self, PeerAddress};
+use quorumscale_config::{Config, duration};
+use serde_json::json;
+use std::path::PathBuf;
+
+#[derive(Debug, Args)]
+pub(super) struct Resize {
+    #[arg(value_name = "REPLICAS")]
+    replicas: Option<String>,
+    /// Peer address of the pods, with {ordinal} as a placeholder
+    #[arg(long, value_name = "string")]
+    peer_address: Option<String>,
+    /// File with the cluster secret
+    #[arg(long, value_name = "file")]
+    secret_path: Option<PathBuf>,
+    /// How long to wait for the departing replicas to be removed
+    #[arg(long, value_name = "string", default_value = "2m")]
+    timeout: String,
+}
+
+pub(super) async fn resize(context: &mut Context<'_>, args: &Resize) -> Result<(), Error> {
+    let (Some(size), Some(addresses), Some(secret_path)) = (&args.replicas, &args.peer_address, &args.secret_path)
+    else {
+        return Err(Error::message("missing arguments: specify REPLICAS, --peer-address and --secret-path"));
+    };
+    let size = stateful_set::parse_size(size).map_err(|error| invalid("REPLICAS", size, error))?;
+    let addresses: PeerAddress = addresses.parse().map_err(|error| invalid("--peer-address", addresses, error))?;
+    let time_limit = duration::prometheus(&args.timeout).map_err(|error| invalid("--timeout", &args.timeout, error))?;
+    let resized = stateful_set::resize(&addresses, secret_path, size, time_limit).await;
+    resized.map_err(|error| Error::message(format!("cannot change the number of replicas to {size}: {error}")))?;
+    context.show(format!("The StatefulSet can now be scaled to {size}"), &json!({ "replicas": size }))
+}
+
+fn invalid(name: &str, value: &str, error: impl std::fmt::Display) -> Error {
+    Error::message(format!("invalid value {value:?} for {name}: {error}"))
+}
+
+pub(super) fn bootstrap(context: &mut Context<'_>) -> Result<(), Error> {
+    let config = quorumscale_config::load(context.globals.config.as_deref(), &context.environment)
+        .map_err(|error| Error::message(format!("loading configuration: {error}")))?
+        .config;
+    match config.cluster.stateful_set.as_ref().map(|set| set.ordinal) {
+        None => return Err(Error::message("cluster.stateful_set is not set: use \"setup\" to create a cluster")),
+        Some(0) => {}
+        Some(ordinal) => return Err(Error::message(format!("this is pod {ordinal}: run the command in pod 0"))),
+    }
+    if has_data(&config.data_dir) {
+        return Err(Error::message(format!("{} already has a cluster's data", config.data_dir.display())));
+    }
+    check_data_dir_owner(&config.data_dir)?;
+    if !context.confirm("Do you want to create a cluster with no users or nodes?") {
+        return context.show("Cluster not created", &json!({ "Result": "Cluster not created" }));
+    }
+    stateful_set::allow_bootstrap(&config.data_dir).map_err(|error| unwritable(&config, &error))?;
+    let line = "Pod 0 creates the cluster as soon as all pods respond that they are empty";
+    context.show(line, &json!({ "Result": line }))
+}
+
+/// Makes a running pod without a quorum restart and recover the cluster.
+pub(super) fn request_recovery(context: &mut Context<'_>, config: &Config, id: u64) -> Result<(), Error> {
+    context.eprintln(&format!(
+        "Plan: this pod restarts, and replica {id} becomes a new cluster that the other pods join.\nLost: any changes \
+         that only the other replicas had. The pod does not recover if it finds a quorum or a pod with newer data."
+    ));
+    if !context.confirm(&format!(
+        "Only continue if the other volumes are permanently lost. Create a new cluster from replica {id}?"
+    )) {
+        return context.show("Cluster not recovered", &json!({ "Result": "Cluster not recovered" }));
+    }
+    stateful_set::request_recovery(&config.data_dir).map_err(|error| unwritable(config, &error))?;
+    let line = "Recovery requested. The pod restarts now, and logs the result";
+    context.show(line, &json!({ "Result": line }))
+}
+
+fn unwritable(config: &Config, error: &std::io::Error) -> Error {
+    Error::message(format!("writing to {}: {error}", config.data_dir.display()))
+}

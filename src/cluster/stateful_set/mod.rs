@@ -1,0 +1,122 @@
+//! Automatic membership for the pods of a StatefulSet, which share one configuration and may lose their volumes.
+//!
+//! A pod has a fixed *ordinal* and address. Its replica ID belongs to its volume: the ID is stored only in the same
+//! database as the vote and the log, and a pod with an empty volume has no ID and runs no Raft instance. The pod
+//! *claims* a new ID from the leader (`join`). The leader then removes the pod's previous replica, adds the new one as
+//! a learner, and promotes it when it has caught up (`reconcile`).
+//!
+//! # Why this is safe
+//!
+//! 1. **No replica forgets a vote or an entry.** A claim is a replicated command that succeeds at most once for each
+//!    ID, and a pod uses an ID only if its own claim succeeded. Each ID therefore has at most one volume. To Raft, a
+//!    lost volume is a replica that stays down. Certificates name the ID, so the pod's new replica never receives
+//!    calls that are meant for the old one. A pod that crashes before it has stored anything claims another ID.
+//! 2. **Only a quorum changes the membership.** Every step is an ordinary Raft membership change, derived from the
+//!    replicated state, so a new leader continues where the previous one stopped. If a majority of the volumes is
+//!    lost, no claim succeeds, and the empty pods wait for an administrator.
+//! 3. **No empty cluster replaces one that has data.** Only pod 0 creates a cluster, and only if every other pod
+//!    responds that it is empty. A pod that doesn't respond may have data. If all volumes are empty, the pods cannot
+//!    distinguish a first start from a total loss, so pod 0 also needs permission: a deadline that has not passed, or
+//!    [`allow_bootstrap`].
+//! 4. **A restart removes no member.** The leader removes a member only if its pod has claimed a newer ID, or if its
+//!    ordinal is beyond the number of replicas. It never removes a member for not responding, and removes a voter only
+//!    if a majority of the remaining voters respond.
+//! 5. **A pod gives up only data that the cluster no longer counts on**: its replica was removed or replaced, its
+//!    cluster was replaced by a recovered one, or the store has neither a vote nor a log entry.
+
+mod client;
+mod join;
+mod member;
+mod reconcile;
+mod resize;
+mod service;
+mod size;
+mod survey;
+#[cfg(test)]
+mod tests;
+mod volume;
+
+pub(crate) use join::join;
+pub(crate) use member::Member;
+pub use resize::{ResizeError, resize};
+pub(crate) use service::PodService;
+pub use size::{InvalidSize, MAX_REPLICAS, parse_size};
+pub use volume::{allow_bootstrap, request_recovery, stored_id};
+
+use crate::{Cluster, Options, RunningReplica, StartError};
+use quorumscale_state::Time;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+const PLACEHOLDER: &str = "{ordinal}";
+
+/// The configuration section `cluster.stateful_set`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StatefulSet {
+    /// This pod's ordinal, below [`MAX_REPLICAS`].
+    pub ordinal: u64,
+    pub peer_address: PeerAddress,
+    /// The file with the number of replicas, which may change at any time.
+    pub replicas_path: PathBuf,
+    /// The time until which empty pods may create a new cluster.
+    pub bootstrap_until: Option<Time>,
+}
+
+/// The peer address of every pod, as `HOST:PORT` with a placeholder for the ordinal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerAddress(String);
+
+/// An error from parsing a [`PeerAddress`].
+#[derive(Debug, thiserror::Error)]
+#[error("must be HOST:PORT and contain {PLACEHOLDER}, such as quorumscale-{PLACEHOLDER}.quorumscale-peers:7946")]
+pub struct InvalidPeerAddress;
+
+impl PeerAddress {
+    /// Returns the address of one pod.
+    pub fn of(&self, ordinal: u64) -> String {
+        self.0.replace(PLACEHOLDER, &ordinal.to_string())
+    }
+}
+
+impl std::str::FromStr for PeerAddress {
+    type Err = InvalidPeerAddress;
+
+    fn from_str(text: &str) -> Result<Self, InvalidPeerAddress> {
+        let template = Self(text.to_owned());
+        let is_valid = text.contains(PLACEHOLDER) && (0..MAX_REPLICAS).all(|n| is_host_port(&template.of(n)));
+        if is_valid { Ok(template) } else { Err(InvalidPeerAddress) }
+    }
+}
+
+/// Returns true if the text is an IP address or a host name, followed by a port.
+pub fn is_host_port(text: &str) -> bool {
+    text.parse::<SocketAddr>().is_ok()
+        || text.split_once(':').is_some_and(|(host, port)| {
+            let host_is_plain =
+                !host.is_empty() && host.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._".contains(&b));
+            host_is_plain && port.parse::<u16>().is_ok_and(|port| port != 0)
+        })
+}
+
+impl Cluster {
+    /// Starts a replica like [`Cluster::start`]. While a pod waits to join its cluster, `waiting` holds the reason, and
+    /// the future can be dropped because no store is open.
+    pub async fn start_pod(options: Options, waiting: &watch::Sender<Option<String>>) -> Result<Self, StartError> {
+        let replica = crate::replica::start::start_reporting(options, waiting).await?;
+        Ok(Self { replica: Arc::new(RunningReplica::new(replica)) })
+    }
+
+    /// Returns true if this replica is a pod that is not a voter yet. It becomes one after it has caught up.
+    pub fn is_joining(&self) -> bool {
+        let node = &self.replica.node;
+        node.options().stateful_set.is_some() && !node.members().get(&node.id()).is_some_and(|(_, voter)| *voter)
+    }
+
+    /// Returns a token that is canceled when this pod has to restart, for example to rejoin after it was removed.
+    pub fn restart_requested(&self) -> CancellationToken {
+        self.replica.restart.clone()
+    }
+}

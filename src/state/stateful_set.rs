@@ -1,0 +1,41 @@
+//! The replica IDs that the pods of a StatefulSet have been assigned.
+
+use super::{ReplicaId, State, Time};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The difference between two consecutive IDs of one pod, so that the last digit of an ID identifies the pod.
+const ID_STEP: u64 = 10;
+
+/// The newest replica ID of a pod. The record is never deleted, so that no ID is assigned twice.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PodReplica {
+    pub replica: ReplicaId,
+    pub assigned: Time,
+    /// The pod's previous ID.
+    pub replaces: Option<ReplicaId>,
+}
+
+impl ReplicaId {
+    /// Returns the ID that follows `last` on a pod, or the pod's first ID.
+    pub fn next_of_pod(ordinal: u64, last: Option<Self>) -> Self {
+        Self(last.map_or(ordinal + 1, |last| last.0.saturating_add(ID_STEP)))
+    }
+
+    /// Returns the ordinal of the pod that has this ID in a StatefulSet.
+    pub fn pod_ordinal(self) -> u64 {
+        self.0.saturating_sub(1) % ID_STEP
+    }
+}
+
+impl State {
+    /// Returns the newest ID of the pod with this ordinal.
+    pub fn pod_replica(&self, ordinal: u64) -> Option<&Arc<PodReplica>> {
+        self.tables.pod_replicas.get(&ordinal)
+    }
+
+    /// Returns the newest ID of each pod, ordered by ordinal.
+    pub fn pod_replicas(&self) -> impl Iterator<Item = &Arc<PodReplica>> {
+        self.tables.pod_replicas.values()
+    }
+}
