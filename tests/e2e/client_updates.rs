@@ -3,9 +3,10 @@
 //! No test starts a real update. A stock client can't find its updater outside of the system's directories, and the
 //! rollouts use simulated clients.
 
+use crate::console::PAGE_TIMEOUT;
 use crate::support::{
-    Cluster, Fleet, Machine, RustClient, Session, Settings, Tailscaled, Up, eventually, eventually_some, program,
-    request, server_key,
+    Chromium, Cluster, Fleet, Machine, RustClient, Session, Settings, Tailscaled, Up, eventually, eventually_some,
+    program, request, server_key,
 };
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
@@ -173,7 +174,10 @@ async fn simulate(cluster: &Cluster, key: &str, name: &str, behavior: Behavior) 
             let is_declined = behavior == Behavior::HasSshSession && request.starts_with("POST /update ");
             let is_started = request.starts_with("POST /update") && !is_declined;
             let error = if is_declined { "not updating due to active SSH connections" } else { "" };
-            let body = json!({"Enabled": true, "Supported": true, "Started": is_started, "Err": error});
+            let body = match request.starts_with("GET /debug/health ") {
+                true => json!({"Warnings": {"dns": {"Title": "<b>DNS</b>", "Text": "no\u{1b}[2J\nresolver"}}}),
+                false => json!({"Enabled": true, "Supported": true, "Started": is_started, "Err": error}),
+            };
             let path = ping["URL"].as_str().and_then(|url| url.strip_prefix("https://control")).expect("a URL");
             session.post(path, format!("HTTP/1.1 200 OK\r\n\r\n{body}").as_bytes()).await.expect("a response");
             match behavior {
@@ -260,6 +264,36 @@ async fn unchanged_version_fails_only_if_it_is_outdated() {
     let status =
         api.read(survivor, "/v2/device/2/update-status", |body| body["status"].as_str().map(String::from)).await;
     assert_eq!(status, "updating");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn console_shows_health_as_text_and_starts_updates() {
+    let cluster = Cluster::start(3).await;
+    let _laptop = simulate(&cluster, &auth_key(&cluster), "laptop", Behavior::HasSshSession).await;
+    let is_shown = || cluster.cli(1, "nodes get -i 1").contains(r"Health warning: <b>DNS</b>: no\u{1b}[2J resolver");
+    eventually("the CLI shows the warning", TIMEOUT, is_shown).await;
+
+    let browser = Chromium::start().await;
+    let open_machine = async |role: &str| {
+        browser.visit("about:blank").await;
+        browser.visit(cluster.cli(1, &format!("console --role {role}")).lines().next().expect("a link")).await;
+        browser.shows("Replicas", PAGE_TIMEOUT).await;
+        browser.run("location.hash = '#/machines/1'").await;
+        browser.shows("Check again", PAGE_TIMEOUT).await;
+        browser.press("Check again").await;
+        browser.shows("<b>DNS</b>", PAGE_TIMEOUT).await;
+    };
+    open_machine("auditor").await;
+    assert_eq!(browser.run("return document.body.textContent.includes('Update client')").await, false);
+
+    open_machine("admin").await;
+    browser.press("Update client").await;
+    browser.press("Start update").await;
+    browser.shows("Tailscale SSH sessions are open", PAGE_TIMEOUT).await;
+    browser.run("document.querySelector('dialog select').value = 'close them'").await;
+    browser.press("Start update").await;
+    browser.shows("laptop is updating its client", PAGE_TIMEOUT).await;
+    browser.shows(NEW_VERSION, PAGE_TIMEOUT).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
