@@ -145,35 +145,35 @@ impl Renderer {
         let missing: Vec<_> = service.spec.ports.missing_from(served).collect();
         let serve = || {
             let commands = setup::serve_commands(name, &missing, self.has_certificates(view));
-            format!("On the node, run: {}", commands.join(" && "))
+            format!("On the host, run: {}", commands.join(" && "))
         };
         let approve = format!("quorumscale services approve {name} -i {node}");
         let (reason, next_step): (&str, String) = match state {
             HostState::Serving => return None,
             HostState::NeedsApproval => (
-                "The node is waiting for approval as a host.",
+                "The host is waiting for approval.",
                 format!("Add one of its tags to autoApprovers.services in the policy, or run: {approve}"),
             ),
-            HostState::Rejected => ("An admin rejected the node as a host.", format!("To approve it, run: {approve}")),
+            HostState::Rejected => ("An admin rejected the host.", format!("To approve it, run: {approve}")),
             HostState::NoAccess if view.node(node).is_some_and(|node| node.awaits_approval) => {
-                ("The node is waiting for device approval.", format!("Run: quorumscale nodes approve -i {node}"))
+                ("The host is waiting for device approval.", format!("Run: quorumscale nodes approve -i {node}"))
             }
-            HostState::NoAccess => ("The node's key has expired.", "Log in again on the node.".into()),
-            HostState::NotAdvertised => ("The node does not advertise the service.", serve()),
+            HostState::NoAccess => ("The host's key has expired.", "Log in again on the host.".into()),
+            HostState::NotAdvertised => ("The host does not advertise the service.", serve()),
             HostState::Draining => (
-                "The node is drained, or has not started to advertise the service.",
-                format!("On the node, run: tailscale serve advertise {name}"),
+                "The host is drained, or has not started to advertise the service.",
+                format!("On the host, run: tailscale serve advertise {name}"),
             ),
             HostState::MissingPorts => {
                 let ports: Vec<_> = missing.iter().map(ToString::to_string).collect();
-                return Some((format!("The node does not serve {}.", ports.join(", ")), serve()));
+                return Some((format!("The host does not serve {}.", ports.join(", ")), serve()));
             }
             HostState::Offline => {
-                ("The node is offline.", "Check that Tailscale is running on it and can reach the cluster.".into())
+                ("The host is offline.", "Check that Tailscale is running on it and can reach the cluster.".into())
             }
             HostState::Unresponsive => (
-                "The node does not respond to health checks, or its replica is unreachable.",
-                "Check the node, and run: quorumscale cluster status".into(),
+                "The host does not respond to health checks, or its replica is unreachable.",
+                "Check the host, and run: quorumscale cluster status".into(),
             ),
         };
         Some((reason.into(), next_step))
@@ -184,7 +184,7 @@ impl Renderer {
 fn explain_idle(name: &ServiceName, host: NodeId, counts: &ClientCounts) -> Option<(String, String)> {
     if counts.is_empty() {
         let next_step = format!("Check that the policy has a grant with {name} in \"dst\".");
-        return Some(("No other online node has access to the service.".into(), next_step));
+        return Some(("No online client has access to the service.".into(), next_step));
     }
     (!counts.contains_key(&host)).then(|| {
         let reason = "The host is on standby, because clients keep their current host while it is healthy.";

@@ -44,7 +44,7 @@ const STATES = /** @type {const} */ ({
   unresponsive: ["unresponsive", "bad"],
 });
 
-const APPROVERS = { none: "", rejected: "", auto: "the policy", manual: "an admin" };
+const APPROVERS = { none: "", rejected: "", auto: "policy", manual: "admin" };
 
 /** The annotation in which the Kubernetes operator records that it owns a service. */
 const OPERATOR_ANNOTATION = "tailscale.com/owner-references";
@@ -189,9 +189,9 @@ function details(app, name, service, reload) {
     app.canChangeNetwork && actions(service, reload),
     h("h2", {}, "Hosts"),
     table(
-      ["Host", "State", "Approved by", "Ports", "Clients", ""],
+      ["Host", "State", "Approval", "Ports", "Clients", ""],
       service.hosts.map((host) => [
-        h("a", { href: `#/machines/${host.nodeId}` }, host.name),
+        h("a", { class: "wrap", href: `#/machines/${host.nodeId}` }, host.name),
         [badge(...stateOf(host)), explanation(host)],
         APPROVERS[host.approval] || null,
         host.ports.join(", ") || null,
@@ -313,7 +313,7 @@ export async function waitingHosts(reload) {
           "article",
           { class: "card" },
           h("h2", {}, h("a", { href: `#/machines/${host.nodeId}` }, host.name)),
-          h("p", {}, "Requests to host ", link(service), host.ports.length > 0 && ` on ${host.ports.join(", ")}`, "."),
+          h("p", {}, "Wants to host ", link(service), host.ports.length > 0 && ` on ${host.ports.join(", ")}`, "."),
           h("p", { class: "soft" }, "An approved host receives traffic that is sent to the service."),
           hostActions(service, host, reload),
         ),

@@ -38,7 +38,7 @@ async fn network_admin_manages_a_service() {
 
     let first = start_host(&cluster, "web-1", &["svc:web", "svc:docs"]).await;
     open_page(&browser, "#/approve").await;
-    shows("Requests to host svc:web on tcp:80").await;
+    shows("Wants to host svc:web on tcp:80").await;
     browser.until("document.querySelector('#menu .count')?.innerText === '1'", PAGE_TIMEOUT).await;
     capture(&browser, "service-approve").await;
     browser.press("Approve host").await;
@@ -62,7 +62,7 @@ async fn network_admin_manages_a_service() {
     browser.press("Revoke").await;
     shows("Revoke the approval of web-1?").await;
     browser.press("Revoke").await;
-    shows("An admin rejected the node").await;
+    shows("An admin rejected the host").await;
     browser.press("Reset").await;
     shows("needs approval").await;
 
@@ -71,7 +71,7 @@ async fn network_admin_manages_a_service() {
     cluster.cli(1, "services update web --display-name Handbook");
     browser.fill("#field-ports", "80, 8443").await;
     browser.press("Save").await;
-    shows("The node does not serve tcp:8443").await;
+    shows("The host does not serve tcp:8443").await;
     shows("Handbook").await;
 
     open_page(&browser, "#/services").await;
