@@ -125,9 +125,11 @@ class Availability(threading.Thread):
         self.start()
 
     def __exit__(self, error, *_):
+        was_watching = self.is_alive()
         self.done.set()
         self.join()
         if not error:
+            assert was_watching, "a client stopped responding"
             print(f"    longest outage of relayed traffic: {self.longest_outage:.0f} s", file=sys.stderr)
             assert self.fewest_ready >= 2, f"only {self.fewest_ready} pods were ready"
             assert self.states == {"Running"}, self.states
