@@ -252,7 +252,7 @@ impl Program {
         (*id, traits.clone())
     }
 
-    /// Returns the rules with a destination that uses one of these selectors or includes everything, in ascending order.
+    /// Returns the rules with a destination that is `*` or uses one of these selectors, in ascending order.
     pub fn rules_for(&self, bits: &BitSet) -> Vec<usize> {
         let mut rules: Vec<usize> =
             self.index.rules_for_all_nodes.iter().copied().chain(of(&self.index.rules_by_selector, bits)).collect();

@@ -90,7 +90,7 @@ impl Explainer<'_> {
             Ok(alias @ (Alias::Member | Alias::Tagged)) => return Ok(self.named(alias, notes)),
             Err(AliasError::Invalid(InvalidAlias::Service(_))) => {
                 return Err(ExplainError::Question(format!(
-                    "{text:?} is a service, which can only be the destination of network traffic; specify a node instead"
+                    "{text:?} is a service, which can only be the destination of network traffic; specify a node"
                 )));
             }
             _ => {}
