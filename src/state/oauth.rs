@@ -49,7 +49,7 @@ impl State {
 }
 
 /// Descriptive metadata for a key. It affects behavior only for auth keys, where the creator determines whose personal
-/// node a tagged key can convert and whether the key is self-service.
+/// node a tagged key can convert and whether the key is self-service, and a disposable key is deleted automatically.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KeyNote {
@@ -59,13 +59,17 @@ pub struct KeyNote {
     /// Free text, which may be empty. Limited to one line because it appears in tables and the audit log.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub description: String,
+    /// Whether this is a single-use auth key that an OAuth client or federated identity created. Automation creates
+    /// one for each node and never deletes it, so the cluster does.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub disposable: bool,
 }
 
 impl KeyNote {
     /// The maximum length of a description in characters. Matches Headscale's limit.
     pub const MAX_DESCRIPTION: usize = 50;
 
-    /// Returns true if there is no creator or description.
+    /// Returns true if no field is set.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }

@@ -131,7 +131,7 @@ async fn create(
             reusable: body.reusable,
             ephemeral: body.ephemeral,
             expiration: Some(key.expiration(body.expiration, DEFAULT_LIFETIME)),
-            note: KeyNote { creator, description: String::new() },
+            note: KeyNote { creator, ..KeyNote::default() },
             preapproved: body.preapproved,
         };
         match NewKey::create(&options.cluster, KEY_START, ctx.clone(), command).await {

@@ -39,6 +39,9 @@ const CLIENT_ID_LEN: usize = 12;
 /// The first command format with pre-approved keys.
 const PREAPPROVED_FORMAT: u32 = 9;
 
+/// The first command format with disposable keys.
+const DISPOSABLE_FORMAT: u32 = 10;
+
 /// Returns the operations on keys. The required scope depends on the key type.
 pub fn operations() -> Vec<Operation> {
     const KEYS_PATH: &str = "/tailnet/{tailnet}/keys";
@@ -109,6 +112,9 @@ async fn create_auth_key(
             return Err(ApiError::forbidden("an OAuth client must create tagged auth keys"));
         }
     };
+    let all_replicas_support = |format| view.replicas().all(|replica| replica.command_format >= format);
+    let disposable =
+        !reusable && matches!(principal, Principal::OauthClient(_)) && all_replicas_support(DISPOSABLE_FORMAT);
     let wanted = (params.expiry_seconds > 0).then(|| Duration::from_secs(params.expiry_seconds));
     // A retry gets the original key, unless it requests a different lifetime.
     let is_same_lifetime = |first: &Lifetime| {
@@ -126,9 +132,9 @@ async fn create_auth_key(
         reusable,
         ephemeral,
         expiration: Some(expiration(key)),
-        note: KeyNote { creator: None, description: params.description.clone() },
+        note: KeyNote { creator: None, description: params.description.clone(), disposable },
         // Many clients always set this flag, and must keep working during a rolling upgrade.
-        preapproved: preauthorized && view.replicas().all(|replica| replica.command_format >= PREAPPROVED_FORMAT),
+        preapproved: preauthorized && all_replicas_support(PREAPPROVED_FORMAT),
     };
     match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
         Ok((key, Done::PreAuthKey(created))) => {
@@ -155,7 +161,7 @@ async fn create_client(
     params.check_fields(CLIENT)?;
     let view = options.cluster.linearizable().await?;
     let OauthSettings { scopes, tags, description } = oauth_settings::settings(options, &view, principal, &params)?;
-    let note = KeyNote { creator: principal.user(&view), description };
+    let note = KeyNote { creator: principal.user(&view), description, disposable: false };
     let command = |key: &NewKey| Command::CreateOauthClient {
         id: key.prefix.clone(),
         hash: key.hash(),
@@ -203,7 +209,7 @@ async fn show(
     let now = Time::now().max(view.clock());
     if federated::is_id(&id) {
         principal.require(&[ReadFederation])?;
-        return Ok(Json(Key::federated(view.federated_identity(&id).ok_or_else(federated::not_found)?)));
+        return Ok(Json(Key::federated(view.federated_identity(&id).ok_or_else(|| federated::not_found(&id))?)));
     }
     if let Some(known) = view.oauth_client(&id).filter(|_| principal.has(ReadOauthClients)) {
         return Ok(Json(Key::client(&view, known)));

@@ -57,6 +57,9 @@ pub(super) fn create_pre_auth_key(
     if txn.has_strict_access() && key.is_self_service() {
         super::self_service::make_room_for_key(txn, &key)?;
     }
+    if key.note.disposable {
+        super::disposable_keys::check_room(txn)?;
+    }
     txn.put::<PreAuthKeys>(key.id, key.clone());
     Ok(Done::PreAuthKey(key))
 }

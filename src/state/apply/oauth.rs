@@ -23,7 +23,7 @@ pub(super) fn create(txn: &mut Transaction, client: OauthClient) -> Outcome {
 pub(super) fn update(txn: &mut Transaction, id: &str, settings: &OauthSettings) -> Outcome {
     let old = txn.oauth_client(id).cloned().ok_or(Refused::OauthClientNotFound)?;
     let OauthSettings { scopes, tags, description } = settings.clone();
-    let note = KeyNote { description, creator: old.note.creator };
+    let note = KeyNote { description, ..old.note };
     let client = OauthClient { scopes, tags, note, ..OauthClient::clone(&old) };
     if client != *old {
         let now = txn.now();

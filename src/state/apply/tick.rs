@@ -7,6 +7,7 @@ use super::super::table::{
 use super::super::*;
 use super::acme_challenge;
 use super::dedupe::{IDEMPOTENCY_AGE, delete_outcomes};
+use super::disposable_keys;
 use super::invitation::INVITATION_KEPT;
 use super::keys::{self, REVOKED_KEPT};
 use super::nodes;
@@ -43,6 +44,9 @@ pub(super) fn tick(txn: &mut Transaction) -> Outcome {
     {
         keys::delete_pre_auth_key(txn, id)?;
     }
+    while let Some((_, id)) = disposable_keys::next_unused(txn).filter(|(time, _)| *time <= now) {
+        keys::delete_pre_auth_key(txn, id)?;
+    }
     super::posture::expire(txn);
     let is_due = |invitation: &&Arc<Invitation>| invitation.expires + INVITATION_KEPT <= now;
     let due: Vec<String> = txn.invitations().filter(is_due).map(|invitation| invitation.id.clone()).collect();
@@ -72,6 +76,7 @@ pub(crate) fn next_due(state: &State) -> Option<Time> {
         ix.acme_challenge_end.get_min().map(|(time, _)| *time),
         ix.posture_expiry.get_min().map(|(time, _)| *time),
         ix.revoked_auth_key.get_min().map(|(at, _)| *at + REVOKED_KEPT),
+        disposable_keys::next_unused(state).map(|(time, _)| time),
         ix.incarnation.get_min().map(|(time, _)| *time),
         ix.remembered_request.get_min().map(|(at, _)| *at + IDEMPOTENCY_AGE),
         super::webhook_events::next_due(state),

@@ -115,7 +115,7 @@ fn key_creation_retry_survives_upgrade() {
         reusable: false,
         ephemeral: false,
         expiration: None,
-        note: KeyNote { creator, description: String::new() },
+        note: KeyNote { creator, ..KeyNote::default() },
         preapproved: false,
     };
     let before = keyed(world.proposal(create(None)), "k");

@@ -53,7 +53,7 @@ fn add_keys(world: &mut World) {
             reusable: false,
             ephemeral: false,
             expiration: None,
-            note: KeyNote { creator, description: String::new() },
+            note: KeyNote { creator, ..KeyNote::default() },
             preapproved: false,
         });
     }

@@ -42,7 +42,7 @@ fn note_needs_format_and_valid_creator() {
         note,
         preapproved: false,
     };
-    let by = |user: u64| KeyNote { creator: Some(UserId(user)), description: String::new() };
+    let by = |user: u64| KeyNote { creator: Some(UserId(user)), ..KeyNote::default() };
     assert_eq!((key(KeyNote::default()).format(), key(by(1)).format()), (1, 7));
     let mut world = World::new();
     assert_eq!(world.refused(key(by(9))), Refused::UserNotFound);
@@ -69,4 +69,41 @@ fn oauth_client_create_and_delete() {
     assert_eq!(world.refused(create()), Refused::KeyPrefixTaken);
     world.ok(delete());
     assert_eq!(world.state.oauth_clients().count(), 0);
+}
+
+#[test]
+fn disposable_keys_are_deleted() {
+    let hour = 60 * 60;
+    let mut world = World::new();
+    for (prefix, disposable) in [("used", true), ("unused", true), ("kept", false)] {
+        let command = Command::CreatePreAuthKey {
+            prefix: prefix.into(),
+            hash: SecretHash::of(prefix),
+            owner: Owner::Tags(tags(&["tag:ci"])),
+            reusable: false,
+            ephemeral: false,
+            expiration: Some(world.now + Duration::from_secs(hour)),
+            note: KeyNote { disposable, ..KeyNote::default() },
+            preapproved: false,
+        };
+        assert_eq!(command.format() == 10, disposable);
+        world.ok(command);
+    }
+    let exists =
+        |world: &World| ["used", "unused", "kept"].map(|key| world.state.pre_auth_key_by_prefix(key).is_some());
+    let nodes = [world.register("used", registration(1)), world.register("kept", registration(2))];
+
+    world.wait(hour + REVOKED_KEPT.as_secs() - 1);
+    world.tick();
+    assert_eq!(exists(&world), [true, true, true]);
+    assert_eq!(world.state.next_due(), Some(world.now + Duration::from_secs(1)));
+    world.wait(1);
+    world.tick();
+    assert_eq!(exists(&world), [true, false, true]);
+    assert_eq!(world.register("used", registration(1)), nodes[0], "a restarted node should stay logged in");
+
+    for id in nodes {
+        world.ok(Command::DeleteNode { id });
+    }
+    assert_eq!(exists(&world), [false, false, true]);
 }

@@ -99,7 +99,7 @@ fn command(world: &World, draw: &Draw) -> Command {
             id: secret,
             scopes: BTreeSet::from(["all".parse().expect("a scope")]),
             tags: BTreeSet::new(),
-            note: KeyNote { creator: Some(UserId(u64::from(a))), description: String::new() },
+            note: KeyNote { creator: Some(UserId(u64::from(a))), ..KeyNote::default() },
         },
         9 if b == 1 => Command::DeleteOauthClient { id: secret },
         9 => Command::DeleteApiKey { id: ApiKeyId(u64::from(a)) },

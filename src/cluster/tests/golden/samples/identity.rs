@@ -1,6 +1,8 @@
 //! Commands for OAuth client updates, federated identities and ID tokens.
 
-use quorumscale_state::{Command, FederationEdit, IdTokenKey, OauthSettings, Time, TrustRules, UserId};
+use quorumscale_state::{
+    Command, FederationEdit, IdTokenKey, KeyNote, OauthSettings, Owner, SecretHash, Time, TrustRules, UserId,
+};
 
 pub(super) fn commands() -> Vec<Command> {
     let settings = || OauthSettings {
@@ -30,5 +32,15 @@ pub(super) fn commands() -> Vec<Command> {
         edit("fed-445566ccddee", create()),
         edit("fed-445566ccddee", FederationEdit::Delete),
         Command::PutIdTokenKey { key, replace: true },
+        Command::CreatePreAuthKey {
+            prefix: "d15905ab1e00".into(),
+            hash: SecretHash::of("disposable"),
+            owner: Owner::Tags(settings().tags),
+            reusable: false,
+            ephemeral: true,
+            expiration: Some(Time(4_000_000_000_000)),
+            note: KeyNote { disposable: true, ..KeyNote::default() },
+            preapproved: false,
+        },
     ]
 }
