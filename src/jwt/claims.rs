@@ -24,8 +24,8 @@ pub enum ClaimError {
     Form(String),
     #[error("issuer {0:?} does not match the configured issuer")]
     Issuer(String),
-    #[error("audience {0:?} does not match the configured audience")]
-    Audience(String),
+    #[error("audience {claimed:?} does not match the expected audience {expected:?}")]
+    Audience { claimed: String, expected: String },
     #[error("expired at {0}")]
     Expired(Time),
     #[error("not valid before {0}: check the clocks of this server and the identity provider")]
@@ -60,7 +60,7 @@ impl RegisteredClaims {
             OneOrMany::Many(many) => many,
         };
         if !audiences.iter().any(|claimed| claimed == audience) {
-            return Err(ClaimError::Audience(audiences.join(" ")));
+            return Err(ClaimError::Audience { claimed: audiences.join(" "), expected: audience.into() });
         }
         let expiry = time(&payload.exp)?;
         if expiry <= now {

@@ -64,7 +64,7 @@ impl From<jwt::ClaimError> for ClaimError {
     fn from(error: jwt::ClaimError) -> Self {
         match error {
             // This message names the setting to check.
-            jwt::ClaimError::Audience(audience) => Self::Audience(audience),
+            jwt::ClaimError::Audience { claimed, .. } => Self::Audience(claimed),
             other => Self::Registered(other),
         }
     }

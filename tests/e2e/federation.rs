@@ -36,6 +36,11 @@ async fn job_joins_without_a_secret() {
     up("job:1", "tag:ci").expect("the job joins during the issuer's outage");
     assert_eq!(cluster.nodes(survivor)[0]["tags"], json!(["tag:ci"]));
     assert!(cluster.cli(survivor, "audit list").contains(&format!("federated identity {id} as job:1")));
+
+    let keys = || cluster.json(survivor, &["preauthkeys", "list"]).as_array().map_or(0, Vec::len);
+    let before = keys();
+    cluster.cli(survivor, "nodes delete -i 1 --force");
+    assert_eq!(keys(), before - 1, "the job's auth key should be deleted with its node");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -64,7 +69,7 @@ async fn id_token_key_is_shared_and_restored() {
     let (backup, passphrase) = (cluster.dir().join("backup"), cluster.file("passphrase", "correct horse battery"));
     let snapshot = |verb: &str| format!("cluster snapshot {verb} {} --passphrase-file {passphrase}", backup.display());
     cluster.cli(1, &snapshot("save"));
-    cluster.cli(1, "id-tokens rotate-key");
+    cluster.cli(1, "id-tokens rotate-key --force");
     assert_ne!(documents(&cluster, 1).await[1], published[1]);
     for id in 1..=3 {
         cluster.kill(id);
@@ -79,7 +84,8 @@ async fn id_token_key_is_shared_and_restored() {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_manages_identities() {
     let (cluster, browser) = (Cluster::start(1).await, Chromium::start().await);
-    cluster.cli(1, "id-tokens rotate-key");
+    cluster.set_policy(1, r#"{"tagOwners": {"tag:ci": []}}"#);
+    cluster.cli(1, "id-tokens rotate-key --force");
     browser.visit(cluster.cli(1, "console").lines().next().expect("a link")).await;
     browser.shows("Replicas", PAGE_TIMEOUT).await;
     browser.visit(&format!("{}/console/#/keys", cluster.url(1))).await;

@@ -1,7 +1,7 @@
 //! Identifies the caller of a request: its principal, and its name in the audit log.
 
 use super::authenticator::{Authenticator, unauthorized};
-use super::credentials::{PresentedKey, key_in_cookie, presented};
+use super::credentials::{ClientSecret, PresentedKey, key_in_cookie, presented};
 use super::lease::Credential;
 use super::outage::OutageSessions;
 use super::principal::{Operator, Principal};
@@ -38,6 +38,10 @@ impl Caller {
         if text.starts_with(token::PREFIX) {
             let (token, grant, view) = authenticator.token(&text).await?;
             return Self::with_token(&view, token, grant).ok_or_else(unauthorized);
+        }
+        if ClientSecret::parse(&text).is_some() {
+            let fix = "this is an OAuth client secret: exchange it for an access token at /api/v2/oauth/token";
+            return Err(unauthorized().because(fix));
         }
         let (key, authority) = authenticator.api_key(&PresentedKey::parse(&text).ok_or_else(unauthorized)?).await?;
         Ok(Self::with_key(&key, &authority))

@@ -127,6 +127,7 @@ async fn invalid_identities_are_rejected() {
         (json!({"customClaimRules": {"ref": ""}}), "\"ref\""),
         (json!({"customClaimRules": many}), "limit is 32"),
         (json!({"tags": []}), "tags are required"),
+        (json!({"tags": ["tag:typo"]}), "tag:typo is not defined"),
     ] {
         for (method, path) in [("POST", KEYS), ("PUT", &setup.path())] {
             let (status, text) = setup.client.error(method, path, &setup.request(&changes).to_string()).await;

@@ -34,7 +34,8 @@ pub fn settings(
         return Err(ApiError::bad_request("an OAuth client must declare at least one scope"));
     }
     if tags.is_empty() && scopes.iter().any(Scope::needs_tags) {
-        return Err(ApiError::bad_request("tags are required when scopes include devices:core or auth_keys"));
+        let error = ApiError::bad_request("tags are required when scopes include devices:core or auth_keys");
+        return Err(error.because("add the tag that new nodes should get"));
     }
     scopes.iter().try_for_each(|scope| principal.check_scope_grant(scope))?;
     principal.check_tag_assignment(&options.policies.in_force(view), &tags)?;

@@ -207,7 +207,7 @@ export function confirm({ title, text, action }) {
 /**
  * Shows a form in a dialog. If `submit` fails, the form shows the error and keeps the input.
  * @param {string} title
- * @param {{ name: string, label: string, value?: string, hint?: string, type?: string, options?: string[], required?: boolean, checked?: boolean }[]} fields
+ * @param {{ name: string, label: string, value?: string, hint?: string, type?: string, options?: string[], required?: boolean, checked?: boolean, heading?: string }[]} fields
  * @param {string} action
  * @param {(values: Record<string, string>) => Promise<unknown>} submit
  */
@@ -228,7 +228,8 @@ export function form(title, fields, action, submit) {
     const element = h(
       "form",
       {},
-      fields.map((field, n) =>
+      fields.map((field, n) => [
+        field.heading && h("h3", {}, field.heading),
         field.type === "checkbox"
           ? h("label", { class: "check" }, inputs[n], " ", field.label, field.hint && h("small", {}, ` ${field.hint}`))
           : [
@@ -236,7 +237,7 @@ export function form(title, fields, action, submit) {
               inputs[n],
               field.hint && h("small", {}, field.hint),
             ],
-      ),
+      ]),
       problem,
       h(
         "div",
@@ -257,6 +258,7 @@ export function form(title, fields, action, submit) {
         close(await submit(values));
       } catch (error) {
         problem.textContent = error instanceof Error ? error.message : String(error);
+        problem.scrollIntoView({ block: "nearest" });
       }
     });
     return [element];

@@ -344,7 +344,7 @@ const accessFields = (current, defaultScopes) => [
     label: "Scopes, separated by spaces",
     value: current?.scopes?.join(" ") ?? defaultScopes,
     required: true,
-    hint: "auth_keys, oauth_keys, federated_keys, devices:core, devices:routes, devices:posture_attributes, dns, policy_file, feature_settings, users, webhooks, log_streaming, logs:configuration:read or all. Append :read for read-only access.",
+    hint: "auth_keys, oauth_keys, federated_keys, devices:core, devices:routes, devices:posture_attributes, dns, policy_file, feature_settings, services, users, webhooks, log_streaming, logs:configuration:read or all. Append :read for read-only access.",
   },
   {
     name: "tags",
@@ -385,7 +385,11 @@ async function editClient(client, render) {
 /** @param {import("./types").OauthClient} identity */
 function trustRules({ issuer, subject, audience, customClaimRules }) {
   const rules = [["iss", issuer], ["sub", subject], ["aud", audience], ...Object.entries(customClaimRules ?? {})];
-  return rules.map(([claim, value]) => h("div", {}, h("span", { class: "soft" }, `${claim}: `), value));
+  const acceptsAnyone = /^\*+$/.test(subject ?? "") && !Object.keys(customClaimRules ?? {}).length;
+  return [
+    ...rules.map(([claim, value]) => h("div", {}, h("span", { class: "soft" }, `${claim}: `), value)),
+    acceptsAnyone && badge("accepts anyone at the issuer", "warn"),
+  ];
 }
 
 /** @param {string | undefined} text */

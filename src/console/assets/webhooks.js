@@ -213,7 +213,8 @@ async function create(render) {
  * @param {string[]} current
  */
 function subscriptionFields(current) {
-  return [...new Set([...SUBSCRIPTIONS.keys(), ...current])].map((name) => ({
+  return [...new Set([...SUBSCRIPTIONS.keys(), ...current])].map((name, n) => ({
+    heading: n === 0 ? "Events" : undefined,
     name: `on-${name}`,
     label: SUBSCRIPTIONS.has(name) ? `${SUBSCRIPTIONS.get(name)} (${name})` : name,
     type: "checkbox",
