@@ -267,11 +267,16 @@ async fn configuration(State(shared): State<Arc<Shared>>) -> Response {
     .into_response()
 }
 
-async fn keys(State(shared): State<Arc<Shared>>) -> Json<Value> {
+async fn keys(State(shared): State<Arc<Shared>>, headers: HeaderMap) -> Response {
+    // As strict as a Kubernetes API server.
+    if !headers.get("accept").and_then(|value| value.to_str().ok()).is_some_and(|types| types.contains("jwk-set")) {
+        return StatusCode::NOT_ACCEPTABLE.into_response();
+    }
     let inner = shared.inner.lock().unwrap();
     let point = inner.key.public_key().as_ref();
     let (x, y) = (BASE64.encode(&point[1..33]), BASE64.encode(&point[33..]));
     Json(json!({ "keys": [{ "kty": "EC", "crv": "P-256", "kid": inner.key_id, "use": "sig", "x": x, "y": y }] }))
+        .into_response()
 }
 
 async fn token(State(shared): State<Arc<Shared>>, headers: HeaderMap, RawForm(form): RawForm) -> Response {

@@ -301,10 +301,12 @@ fn to_origin<B>(request: Request<B>) -> Result<Request<B>, RequestError> {
 }
 
 fn request(options: &HttpRequest<'_>) -> Result<Request<Bytes>, RequestError> {
-    let mut request = Request::builder()
-        .method(if options.form.is_some() { Method::POST } else { Method::GET })
-        .uri(options.url.clone())
-        .header(header::ACCEPT, "application/json");
+    let (method, accept) = match options.form {
+        Some(_) => (Method::POST, "application/json"),
+        // Kubernetes serves its signing keys only to clients that accept the second type.
+        None => (Method::GET, "application/json, application/jwk-set+json"),
+    };
+    let mut request = Request::builder().method(method).uri(options.url.clone()).header(header::ACCEPT, accept);
     if let Some(authorization) = options.authorization {
         let mut value = HeaderValue::from_str(authorization).map_err(|_| RequestError::InvalidCredential)?;
         value.set_sensitive(true);
