@@ -115,6 +115,7 @@ async fn token_is_limited_to_its_scopes() {
             "attributes" | "device-attributes" => &["devices:posture_attributes"],
             "settings" => &["feature_settings"],
             _ if path.contains("/dns/") => &["dns"],
+            _ if path.contains("services") => &["services"],
             _ if path.contains("/users") => &["users"],
             _ if path.contains("/webhooks") => &["webhooks"],
             _ if path.contains("/stream") => &["log_streaming"],
@@ -135,8 +136,8 @@ async fn token_is_limited_to_its_scopes() {
             let path = operation.path.replace("{tailnet}", "-").replace("{id}", "99").replace(['{', '}'], "");
             let response = token_client.call(operation.method.as_str(), &path, &[], "{}").await;
             let is_allowed = needed(operation).iter().any(|scope| own.gives(scope));
-            // For keys, access also depends on the key type.
-            if is_allowed && path.contains("/keys") {
+            // Access to keys also depends on their type, and a service's hosts need a second scope.
+            if is_allowed && (path.contains("/keys") || path.contains("serviceName/device")) {
                 continue;
             }
             let was_refused = response.status == 403 && response.text.contains("missing the required scope");
@@ -186,11 +187,8 @@ async fn token_is_not_an_api_key() {
     let request = request("GET", "/user").header("authorization", &token_client.authorization);
     let (status, text) = send(&client.api, request.body(Body::empty()).unwrap()).await.problem();
     assert!(status == 403 && text.contains("use an API key"), "{status} {text}");
-    assert_eq!(
-        client.with(&secret).error("GET", KEYS, "").await.0,
-        401,
-        "the client secret should not work as a token"
-    );
+    let (status, text) = client.with(&secret).error("GET", KEYS, "").await;
+    assert!(status == 401 && text.contains("exchange it") && !text.contains(&secret), "{status} {text}");
 }
 
 #[tokio::test]
@@ -247,6 +245,11 @@ async fn token_gets_501_for_unsupported_operations() {
     for (method, path) in [("GET", "/tailnet/-/contacts"), ("POST", "/tailnet/-/user-invites")] {
         assert_eq!(token_client.error(method, path, "{}").await.0, 501, "{method} {path}");
     }
+}
+
+#[tokio::test]
+async fn deleting_a_device_without_an_id_returns_not_found() {
+    assert_eq!(Client::new().await.error("DELETE", "/device", "{}").await.0, 404);
 }
 
 #[tokio::test]

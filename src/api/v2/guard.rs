@@ -65,6 +65,10 @@ fn check_query(parameters: &[Value], query: &str) -> Result<(), ApiError> {
 pub fn not_implemented(method: &Method, uri: &Uri) -> ApiError {
     let root = VERSION.root;
     let path = uri.path().strip_prefix(root).unwrap_or(uri.path());
+    // The Kubernetes operator sends this for a proxy that never registered, and retries until it gets 404.
+    if method == Method::DELETE && path == "/device" {
+        return ApiError::not_found(format!("the device ID is missing: use {root}/device/ID"));
+    }
     let text = format!("{method} {root}{path} is not implemented: see {root}/docs for the supported operations");
     ApiError::new(StatusCode::NOT_IMPLEMENTED, text)
 }
