@@ -56,8 +56,10 @@ async fn propose(cluster: &Cluster, command: Command) {
     let name = command.name();
     match cluster.write(command).await {
         Ok(_) => {}
-        // The command has to wait until all replicas are upgraded, which `cluster status` reports.
-        Err(WriteError::Unavailable(error @ Unavailable::Mixed { .. })) => tracing::debug!(command = name, %error),
+        // The command has to wait for an upgrade or a quorum, both of which are reported elsewhere.
+        Err(WriteError::Unavailable(error @ (Unavailable::Mixed { .. } | Unavailable::NoQuorum))) => {
+            tracing::debug!(command = name, %error);
+        }
         // The task remains due, so the next leader will retry it.
         Err(error) => tracing::warn!(command = name, %error, "leader task failed"),
     }
