@@ -234,10 +234,18 @@ fn unknown_fields_are_ignored() {
             assert_eq!(serde_json::from_value::<Proposal>(json).unwrap(), proposal);
         }
         let mut rows: BTreeMap<String, Value> = read(&version.join("records.json"));
-        // An outcome is an enum without fields of its own.
-        let has_fields = |key: &str| Row::kind(&hex::decode(key).unwrap()) != "requests";
-        for (_, record) in rows.iter_mut().filter(|(key, record)| record.is_object() && has_fields(key)) {
-            record["novelty"] = addition();
+        for (key, record) in rows.iter_mut().filter(|(_, record)| record.is_object()) {
+            match Row::kind(&hex::decode(key).unwrap()) {
+                // An outcome is an enum without fields of its own.
+                "requests" => {}
+                // This record is a map from nodes to enum values.
+                "service_approvals" => {}
+                // This record is a map from names to attributes.
+                "posture_attributes" => {
+                    record.as_object_mut().unwrap().values_mut().for_each(|entry| entry["novelty"] = addition());
+                }
+                _ => record["novelty"] = addition(),
+            }
         }
         let rows = rows.iter().map(|(key, value)| (hex::decode(key).unwrap(), serde_json::to_vec(value).unwrap()));
         check(&State::load(rows).unwrap());

@@ -7,6 +7,7 @@ mod cluster_wide;
 mod identity;
 mod log_stream;
 mod posture;
+mod services;
 mod webhooks;
 
 use crate::wire::*;
@@ -38,10 +39,14 @@ pub fn log() -> Vec<Proposal> {
         webhooks::commands(),
         log_stream::commands(),
         posture::commands(),
+        [3, 13].map(|id| Command::AssignReplicaId(ReplicaId(id))).into(),
+        vec![Command::RecordClientUpdate { id: NodeId(4), from_version: "1.102.5".into() }],
     ]
     .into_iter()
     .flatten();
-    for command in std::iter::successors(Some(first()), after).chain(since_format_10) {
+    let mut commands: Vec<Command> = std::iter::successors(Some(first()), after).chain(since_format_10).collect();
+    commands.extend(services::commands(commands.len() as u64 + 1));
+    for command in commands {
         let sequence = log.len() as u64 + 1;
         let time = BEGIN + Duration::from_secs(sequence);
         let repeatable = matches!(command, Command::CreateUser { .. });
@@ -503,7 +508,7 @@ fn after(command: &Command) -> Option<Command> {
             hash: SecretHash::of("client"),
             scopes: BTreeSet::from(["auth_keys".parse().unwrap(), "devices:core:read".parse().unwrap()]),
             tags: tags(),
-            note: KeyNote { creator: Some(UserId(1)), description: "Terraform".into() },
+            note: KeyNote { creator: Some(UserId(1)), description: "Terraform".into(), disposable: false },
         },
         Command::CreateOauthClient { .. } => Command::DeleteOauthClient { id: "445566ccddee".into() },
         Command::DeleteOauthClient { .. } => Command::RevokePreAuthKey { id: AuthKeyId(1) },
@@ -592,8 +597,11 @@ fn after(command: &Command) -> Option<Command> {
         | Command::UpdateOauthClient { .. }
         | Command::EditFederatedIdentity { .. }
         | Command::PutIdTokenKey { .. }
+        | Command::AssignReplicaId(_)
+        | Command::EditServices { .. }
         | Command::EditSettings { .. }
         | Command::EditPostureAttributes { .. }
+        | Command::RecordClientUpdate { .. }
         | Command::ReportFileSettings { .. }
         | Command::EditClientAccess { .. }
         | Command::EditWebhooks { .. }
@@ -767,6 +775,16 @@ pub fn messages() -> Vec<Sample> {
         sample("membership_request_transfer", change(membership_request::Change::TransferTo(4))),
         sample("membership_response_done", changed(membership_response::Result::Done(4))),
         sample("membership_response_refused", changed(membership_response::Result::Refused("why".into()))),
+        sample(
+            "node_request",
+            NodeRequest { node: 4, kind: node_request::Kind::Health.into(), time_limit_ms: 1500, ..Default::default() },
+        ),
+        sample("node_response_body", NodeResponse { result: Some(node_response::Result::Body(b"{}".to_vec())) }),
+        sample("node_response_status", NodeResponse { result: Some(node_response::Result::HttpStatus(500)) }),
+        sample(
+            "node_response_failure",
+            NodeResponse { result: Some(node_response::Result::Failure(node_response::Failure::TimedOut.into())) },
+        ),
         sample("digest_request", DigestRequest { index: 40, ..Default::default() }),
         sample("digest_response", DigestResponse { result: Some(digest_response::Result::Digest(digest)) }),
     ]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Returns edits of the node that `retried_login` registers.
 pub(super) fn commands() -> Vec<Command> {
-    let (node, node_key, policy_version) = (NodeId(4), NodeKey([92; 32]), 2);
+    let (node, node_key, policy_version) = (NodeId(4), NodeKey([92; 32]), 4);
     let set = |value, expiry| Some(PostureSetting { value, expiry });
     let by_admin = vec![
         ("custom:oncall", set(PostureValue::Bool(true), Some(BEGIN + Duration::from_secs(86_400)))),
