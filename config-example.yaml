@@ -17,7 +17,8 @@ server_url: http://127.0.0.1:8080
 # The address of the main listener, which serves clients, the API and the console.
 listen_addr: 127.0.0.1:8080
 
-# The address for metrics and debug pages. Metrics are served without authentication. Default: none.
+# The address for metrics, /livez, /readyz and debug pages. Metrics are served without
+# authentication. Default: none.
 metrics_listen_addr: 127.0.0.1:9090
 
 # The networks of proxies that are trusted to report a client's address, through X-Forwarded-For or
@@ -135,6 +136,19 @@ unix_socket_permission: "0770"
 #   # "existing", it assumes that its data was lost, and exits with recovery instructions. Set
 #   # "existing" after the first start, as "setup" does.
 #   initial_state: new
+#   stateful_set:
+#     # The name of this pod, which ends in its ordinal. Enables automatic membership for the pods
+#     # of a StatefulSet, in place of id, peers, advertise_addr and initial_state. Default: none.
+#     pod_name: quorumscale-0
+#     # The HOST:PORT at which the pods reach each other, with a placeholder for the ordinal.
+#     # Default: none.
+#     peer_address: "quorumscale-{ordinal}.quorumscale-peers:7946"
+#     # The file with the number of replicas, from 1 to 9. Changes take effect without a restart.
+#     # Default: none.
+#     replicas_path: replicas
+#     # The time until which pod 0 creates a new cluster if all pods are empty. Afterward, it waits
+#     # for a backup or for "cluster bootstrap". Default: none.
+#     bootstrap_until: "2030-01-02T03:04:05Z"
 #   # The file with the shared secret that replicas use to authenticate each other. Create it with
 #   # "quorumscale generate secret". Default: data_dir/secret.
 #   secret_path: secret
@@ -261,6 +275,12 @@ derp:
     # The UDP address for STUN, which clients use to discover their public address. An empty value
     # disables STUN. Default: port 3478 on the relay's address.
     stun_listen_addr: 127.0.0.1:3478
+    # The relay port that clients dial, if port forwarding or a load balancer changes it. Default:
+    # the port of derp.server.listen_addr, otherwise the port of server_url.
+    # advertise_port: 443
+    # The STUN port that clients use, if port forwarding or a load balancer changes it. Default: the
+    # port of derp.server.stun_listen_addr.
+    # advertise_stun_port: 3478
     # The ID of the relay's region, which should be unique for each replica. Default: 900 plus
     # cluster.id.
     region_id: 901

@@ -12,7 +12,8 @@
 //! | [`types`] | the JSON objects that the server and the CLI share |
 //! | `users` | users and their roles |
 //! | `keys` | API keys, auth keys and the signing key of ID tokens |
-//! | `nodes` | nodes, addresses, routes, pending logins and WireGuard peers |
+//! | `nodes` | nodes, addresses, routes, client health and updates, pending logins and WireGuard peers |
+//! | `services` | services and their hosts |
 //! | `policy` | the policy, its history, tests and explanations |
 //! | `tailnet` | settings, DNS, imports and the stream of changes |
 //! | `cluster` | health, membership, invitations and backups |
@@ -45,6 +46,7 @@ mod nodes;
 mod openapi;
 mod policy;
 mod rest;
+mod services;
 mod tailnet;
 pub mod types;
 mod users;
@@ -174,6 +176,7 @@ fn operations() -> Vec<Operation> {
         group(nodes::addresses::operations(), ReadTailnet, ManageNetwork),
         group(nodes::attributes::operations(), ReadAttributes, ManageAttributes),
         admin(nodes::wireguard::operations()),
+        group(services::operations(), ReadServices, ManageServices),
         group(settings::operations(), ReadSettings, Administer),
     ];
     groups.into_iter().flatten().collect()

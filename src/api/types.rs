@@ -13,6 +13,12 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 pub use crate::nodes::attributes::{NodeAttribute, NodeAttributes};
+pub use crate::nodes::client_update::{ClientUpdate, ClientUpdateStatus};
+pub use crate::nodes::health::{HealthWarning, NodeHealth, NodeHealthStatus, WarningSeverity};
+
+pub use crate::services::types::{
+    HostApproval, HostState, Service, ServiceHost, ServiceList, ServiceSetup, UndefinedService,
+};
 
 pub use crate::v2::webhook::{Webhook, WebhookDeliveries, WebhookDelivery, WebhookList, WebhookStatus};
 

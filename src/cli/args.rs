@@ -97,6 +97,9 @@ pub(super) enum Command {
     /// Manage nodes
     #[command(visible_alias = "node")]
     Nodes(nodes::Group),
+    /// Manage services, which have their own name and addresses and fail over between hosts
+    #[command(visible_aliases = ["service", "svc"])]
+    Services(super::services::Group),
     /// Approve or reject pending logins
     Auth(auth::Group),
     /// Manage the access policy
@@ -148,6 +151,7 @@ impl Command {
             Self::Audit(_) => "audit",
             Self::Console(_) => "console",
             Self::Nodes(_) => "nodes",
+            Self::Services(_) => "services",
             Self::Auth(_) => "auth",
             Self::Policy(_) => "policy",
             Self::Dns(_) => "dns",

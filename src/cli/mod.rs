@@ -46,6 +46,7 @@ mod policy;
 mod preauthkeys;
 mod reference;
 mod server;
+mod services;
 mod settings;
 mod setup;
 mod table;
@@ -156,6 +157,7 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::Audit(group) => audit::run(context, group).await,
         Command::Console(args) => console::run(context, &args).await,
         Command::Nodes(group) => nodes::run(context, group).await,
+        Command::Services(group) => services::run(context, group).await,
         Command::Auth(group) => auth::run(context, group).await,
         Command::Policy(group) => policy::run(context, group).await,
         Command::Dns(group) => dns::run(context, group).await,

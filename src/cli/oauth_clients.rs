@@ -17,8 +17,8 @@ pub(super) const KEYS: &str = "/api/v2/tailnet/-/keys";
 const KEY_TYPE: &str = "client";
 
 pub(super) const SCOPE_HELP: &str = "Scope to grant (repeatable): auth_keys, oauth_keys, federated_keys, devices:core, \
-    devices:routes, devices:posture_attributes, dns, policy_file, feature_settings, users, webhooks, log_streaming, \
-    logs:configuration:read or all; append :read for read-only access";
+    devices:routes, devices:posture_attributes, dns, policy_file, feature_settings, services, users, webhooks, \
+    log_streaming, logs:configuration:read or all; append :read for read-only access";
 
 #[derive(Debug, Args)]
 pub(super) struct Group {

@@ -2,7 +2,7 @@
 
 mod entry_point;
 mod inherit;
-mod source;
+pub(super) mod source;
 
 use super::context::Context;
 use super::error::Error;

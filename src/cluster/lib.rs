@@ -9,8 +9,10 @@
 //! | `feed` | The current view, and subscriptions to changes |
 //! | `store` | The log and the state in RocksDB. `store/install.rs` shows how a snapshot is installed |
 //! | `peer`, `wire` | gRPC over mutual TLS between replicas, and its messages |
+//! | `c2n` | Routes a request to a node through the replica that holds its stream |
 //! | `peer_monitor` | Whether this replica reaches the others and has a quorum |
 //! | `membership`, [`invite`] | Adds, promotes and removes replicas |
+//! | [`stateful_set`] | Automatic membership for the pods of a StatefulSet |
 //! | `keys` | The cluster secret, and the server keys that it encrypts |
 //! | `health`, `integrity` | Disk and clock problems, and checks that all replicas have the same records |
 //! | `status` | `cluster status` |
@@ -21,6 +23,7 @@
 
 pub mod backup;
 mod blocking;
+mod c2n;
 mod errors;
 mod fatal;
 mod feed;
@@ -39,6 +42,7 @@ mod raft;
 mod read;
 pub mod recover;
 mod replica;
+pub mod stateful_set;
 mod status;
 mod store;
 #[cfg(any(test, feature = "testing"))]
@@ -49,6 +53,7 @@ mod wire;
 mod write;
 
 pub use backup::{BackupFailure, BackupStatus, LastBackup};
+pub use c2n::{C2nError, C2nRequest, C2nResponse};
 pub use errors::{MembershipError, StartError, Unavailable, WriteError};
 pub use feed::subscription::{FeedEvent, Subscription};
 pub use keys::secret::{SecretError, check_secrets};
@@ -61,6 +66,7 @@ pub use status::client_access::*;
 pub use status::{
     ClusterStatus, MemberStatus, PeerContact, Problem, ProblemKind, Rotation, RoundTrip, Verification, VerifiedReplica,
 };
+pub use status::{PodStatus, Rejoin};
 pub use store::{StoreError, has_data};
 pub use write::request_context::RequestContext;
 

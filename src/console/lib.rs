@@ -27,9 +27,9 @@ macro_rules! files {
 
 const FILES: &[(&str, &str)] = files! {
     "index.html" "style.css" "app.js" "api.js" "dom.js" "dns.js" "wireguard.js" "diff.js" "hujson.js" "diagram.js"
-    "replicas.js" "signin.js" "overview.js" "machines.js" "machine.js" "attributes.js" "approve.js" "add.js" "policy.js" "users.js" "keys.js"
+    "replicas.js" "signin.js" "overview.js" "machines.js" "machine.js" "attributes.js" "client.js" "approve.js" "add.js" "policy.js" "users.js" "keys.js"
     "network.js" "cluster.js" "audit.js" "logstream.js" "connection.js" "status.js" "events.js" "distances.js" "settings.js"
-    "webhooks.js"
+    "webhooks.js" "services.js"
 };
 
 /// Restricts the console to its own files and to requests to this server. [`policy`] extends the last directive.

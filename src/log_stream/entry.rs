@@ -201,6 +201,7 @@ fn target(record: &AuditRecord, kind: EventKind) -> LogTarget {
     let subject = record.subject.as_str();
     let (id, name) = match kind.target {
         "TAILNET" => (TAILNET_ID, subject),
+        "SERVICE" => subject.strip_prefix("service ").map_or(("", subject), |name| (name, name)),
         _ => split_subject(subject).unwrap_or(("", subject)),
     };
     // An API key, an auth key and an OAuth client have the same type, so their names must distinguish them.

@@ -18,6 +18,7 @@ pub mod leader_tasks;
 mod listen;
 mod listener_limiter;
 mod log;
+mod metrics_listener;
 mod name_server;
 mod policy_file;
 mod process;
@@ -28,8 +29,10 @@ mod route_approver;
 mod router_prober;
 mod routers;
 mod served_certificate;
+mod services;
 mod sockets;
 mod startup_files;
+mod stateful_set;
 mod tls_files;
 
 use crate::metrics;
@@ -91,12 +94,18 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let mut signals = Signals::new().map_err(|e| StartError::new("signals", e))?;
     directory_permissions::prepare(&config)?;
     startup_files::check(&config).await.into_result()?;
+    let stop = CancellationToken::new();
     // Bind the sockets first, so that a port conflict is reported before anything is written.
-    let sockets = sockets::Sockets::open(&config)?;
+    let sockets = sockets::Sockets::open(&config, &stop)?;
     let name_server = name_server::NameServerSockets::open(&config)?;
 
-    let cluster =
-        Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?;
+    let cluster = if config.cluster.stateful_set.is_some() {
+        let started = stateful_set::start(&config, &sockets, signals.wait(&[])).await?;
+        let Some(cluster) = started else { return Ok(()) };
+        cluster
+    } else {
+        Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?
+    };
     if config.device_approval {
         // Device approval only takes effect once this replica's record is written, so block registration until then.
         cluster.require_record();
@@ -104,7 +113,6 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     if let PolicySource::File(Some(path)) = &config.policy {
         policy_file::check_first(path, &cluster.view()).await?;
     }
-    let stop = CancellationToken::new();
     let settings = TailnetSettings::new(cluster.clone(), config.clone())
         .with_provider_check(|issuer| Box::pin(quorumscale_oidc::discovery_problem(issuer)));
     let live = start_settings(&settings, &cluster, &stop).await;
@@ -190,6 +198,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_until(&stop, gauges::run(cluster.clone(), stop.clone()));
     spawn_until(&stop, identity::announce(cluster.clone(), identity, settings, live.clone(), stop.clone()));
     spawn_until(&stop, route_approver::run(cluster.clone(), policies.clone(), stop.clone()));
+    services::start(&cluster, &hub, &policies, &stop);
     spawn_until(&stop, leader_tasks::run(cluster.clone(), config.offline_grace, stop.clone()));
     spawn_cancellable(&stop, cluster_options::follow(cluster.clone(), live.clone()));
     spawn_cancellable(&stop, backup_settings::follow(cluster.clone(), live.clone()));
@@ -208,7 +217,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         "serving"
     );
 
-    signals.wait(&[&reload, &reload_certificate]).await;
+    cluster.restart_requested().run_until_cancelled(signals.wait(&[&reload, &reload_certificate])).await;
     tracing::info!("stopping");
     quorumscale_cluster::end_process_after(STOP_TIMEOUT);
     // Hand over the virtual IP first, because that requires a write.

@@ -1,6 +1,7 @@
 //! The sockets on which a replica listens, except for the peer listener.
 
 use super::listener_limiter::ListenerLimiter;
+use super::metrics_listener::MetricsListener;
 use super::tls_files::TlsReload;
 use super::{Routers, StartError, directory_permissions, listen, relay};
 use quorumscale_config::{AcmeChallenge, Config, RelayListener, Tls};
@@ -9,6 +10,7 @@ use quorumscale_web::TrustedProxies;
 use socket2::{Domain, Socket, Type};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::os::fd::AsFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -26,14 +28,15 @@ pub struct Sockets {
     /// The listener for ACME HTTP-01 challenges.
     acme: Option<TcpListener>,
     admin: UnixListener,
-    metrics: Option<TcpListener>,
+    pub metrics: MetricsListener,
     relay: Option<TcpListener>,
     stun: Option<UdpSocket>,
 }
 
 impl Sockets {
     /// Binds all sockets up front, so that a port conflict is reported immediately, along with its configuration key.
-    pub fn open(config: &Config) -> Result<Self, StartError> {
+    /// The metrics listener responds to probes from now until `stop` is canceled.
+    pub fn open(config: &Config, stop: &CancellationToken) -> Result<Self, StartError> {
         let section = config.derp.server.as_ref();
         let relay = section.and_then(|s| match s.listener {
             RelayListener::Main => None,
@@ -47,15 +50,12 @@ impl Sockets {
                 AcmeChallenge::TlsAlpn => (None, None),
             },
         };
-        Ok(Self {
+        let sockets = Self {
             public: tcp("listen_addr", config.listen_addr)?,
             certificate,
             acme,
             admin: admin(&config.unix_socket, config.unix_socket_permission)?,
-            metrics: match config.metrics_listen_addr {
-                Some(addr) => Some(tcp("metrics_listen_addr", addr)?),
-                None => None,
-            },
+            metrics: MetricsListener::default(),
             relay: match relay {
                 Some(addr) => Some(tcp("derp.server.listen_addr", addr)?),
                 None => None,
@@ -64,7 +64,17 @@ impl Sockets {
                 Some(addr) => Some(udp("derp.server.stun_listen_addr", addr)?),
                 None => None,
             },
-        })
+        };
+        if let Some(addr) = config.metrics_listen_addr {
+            sockets.metrics.listen(tcp("metrics_listen_addr", addr)?, config, stop);
+        }
+        Ok(sockets)
+    }
+
+    /// Returns a second handle to the admin socket, for use before [`Self::serve`].
+    pub fn admin_copy(&self) -> Result<UnixListener, StartError> {
+        let copy = self.admin.as_fd().try_clone_to_owned().and_then(|fd| UnixListener::from_std(fd.into()));
+        copy.map_err(|error| StartError::new("unix_socket", error))
     }
 
     /// Serves all sockets until `stop` is canceled, using `tls` for the main listener. `limiter` creates the connection
@@ -78,15 +88,12 @@ impl Sockets {
         limiter: impl Fn() -> ListenerLimiter,
         stop: &CancellationToken,
     ) {
+        self.metrics.serve(routers.metrics);
         spawn_until(stop, listen::tcp(self.public, tls, routers.public, limiter(), stop.clone()));
         if let (Some(listener), Some(router)) = (self.acme, routers.acme) {
             spawn_until(stop, listen::tcp(listener, None, router, limiter(), stop.clone()));
         }
         spawn_until(stop, listen::unix(self.admin, routers.socket, stop.clone()));
-        if let Some(listener) = self.metrics {
-            let limiter = limiter().without_proxy_protocol();
-            spawn_until(stop, listen::tcp(listener, None, routers.metrics, limiter, stop.clone()));
-        }
         if let (Some(listener), Some(parts)) = (self.relay, relay)
             && let Some(tls) = parts.listener.clone()
         {

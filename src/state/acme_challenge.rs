@@ -1,10 +1,15 @@
-//! ACME DNS challenge responses, which prove to a CA that a node controls its name.
+//! ACME DNS challenge responses, which prove to a CA that a node controls its name or the name of a service.
 
 use super::dns::ClaimKind;
-use super::{Node, NodeAccess, State, Time, names};
+use super::{Node, NodeAccess, Service, ServiceName, State, Time, names};
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
+
+/// The maximum number of responses published for a service. CAs reject DNS responses over about 4 KB.
+const MAX_SERVICE_CHALLENGES: usize = 32;
 
 /// The value of a TXT record `_acme-challenge.NODE.BASE_DOMAIN`: a SHA-256 digest in base64url (RFC 8555, section 8.4).
 /// Other values are rejected, so that nodes can use the cluster's name servers for certificates only.
@@ -64,10 +69,22 @@ pub struct AcmeChallenge {
     pub expires: Time,
 }
 
-/// A node's challenge responses, sorted by expiry. Never empty.
+/// A node's challenge responses. Each list is sorted by expiry, and at least one is not empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcmeChallenges {
+    /// The responses for the node's own name.
     pub challenges: Vec<AcmeChallenge>,
+    /// The responses for the services that the node hosts.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub services: BTreeMap<ServiceName, Vec<AcmeChallenge>>,
+}
+
+impl AcmeChallenges {
+    /// Returns the earliest expiry of any response.
+    pub(super) fn first_expiry(&self) -> Option<Time> {
+        let lists = self.services.values().chain([&self.challenges]);
+        lists.filter_map(|challenges| challenges.first()).map(|first| first.expires).min()
+    }
 }
 
 impl State {
@@ -76,19 +93,61 @@ impl State {
     /// A node keeps its name even if the name is later reserved or used by a DNS record. It must not get a certificate
     /// for that name, because it could then impersonate the host that other nodes expect.
     pub fn check_certificate_access(&self, node: &Node, now: Time) -> Result<(), CertificateDenied> {
-        match self.node_access(node, now) {
-            NodeAccess::Granted => {}
-            NodeAccess::Expired => return Err(CertificateDenied::Expired),
-            NodeAccess::AwaitingApproval | NodeAccess::UserDisabled => return Err(CertificateDenied::NoAccess),
-        }
-        let name = self.domain_name(node).unwrap_or_default();
-        let has_record = |name: &str| {
-            [ClaimKind::Record, ClaimKind::Configured].iter().any(|kind| self.indexes.dns.has(*kind, name))
-        };
-        if names::is_reserved(&node.given_name) || has_record(&name) || has_record(&format!("_acme-challenge.{name}")) {
+        self.check_access_for_certificate(node, now)?;
+        if names::is_reserved(&node.given_name) || self.has_record_for(&self.domain_name(node).unwrap_or_default()) {
             return Err(CertificateDenied::Name(node.given_name.clone()));
         }
         Ok(())
+    }
+
+    /// Checks that a node's challenge responses for a service may be published at `now`. The node must be an approved
+    /// host, but may be inactive, because the Kubernetes operator activates a host only once it has a certificate.
+    pub fn check_service_certificate_access(
+        &self,
+        service: &Service,
+        node: &Node,
+        now: Time,
+    ) -> Result<(), CertificateDenied> {
+        self.check_access_for_certificate(node, now)?;
+        if !self.is_service_host(&service.name, node.id) {
+            return Err(CertificateDenied::NotHost(service.name.clone()));
+        }
+        if self.has_record_for(&self.service_domain_name(&service.name).unwrap_or_default()) {
+            return Err(CertificateDenied::ServiceName(service.name.clone()));
+        }
+        Ok(())
+    }
+
+    /// Returns the challenge responses for a service from all hosts that may publish them. If there are too many, each
+    /// host's newest responses take precedence.
+    pub fn service_acme_challenges(&self, name: &str, now: Time) -> Vec<&AcmeChallenge> {
+        let Some(service) = self.service(name) else { return Vec::new() };
+        let hosts = self.service_hosts(name).filter_map(|id| self.node(id));
+        let allowed = hosts.filter(|host| self.check_service_certificate_access(service, host, now).is_ok());
+        let lists = allowed.filter_map(|host| self.tables.acme_challenges.get(&host.id)?.services.get(name));
+        let mut ranked: Vec<_> = lists.flat_map(|challenges| challenges.iter().rev().enumerate()).collect();
+        ranked.sort_by_key(|(rank, challenge)| (*rank, Reverse(challenge.expires)));
+        let mut challenges: Vec<_> = ranked.into_iter().take(MAX_SERVICE_CHALLENGES).map(|(_, one)| one).collect();
+        // Hosts that share an ACME account get the same challenge, and a record set cannot contain duplicates.
+        challenges.sort_by(|a, b| a.digest.as_str().cmp(b.digest.as_str()));
+        challenges.dedup_by(|a, b| a.digest == b.digest);
+        challenges
+    }
+
+    fn check_access_for_certificate(&self, node: &Node, now: Time) -> Result<(), CertificateDenied> {
+        match self.node_access(node, now) {
+            NodeAccess::Granted => Ok(()),
+            NodeAccess::Expired => Err(CertificateDenied::Expired),
+            NodeAccess::AwaitingApproval | NodeAccess::UserDisabled => Err(CertificateDenied::NoAccess),
+        }
+    }
+
+    /// Returns true if a DNS record has this name or the name of its challenge record.
+    fn has_record_for(&self, name: &str) -> bool {
+        let has_record = |name: &str| {
+            [ClaimKind::Record, ClaimKind::Configured].iter().any(|kind| self.indexes.dns.has(*kind, name))
+        };
+        has_record(name) || has_record(&format!("_acme-challenge.{name}"))
     }
 }
 
@@ -101,4 +160,8 @@ pub enum CertificateDenied {
     NoAccess,
     #[error("the name {0:?} is reserved or belongs to a DNS record: rename this node to get a certificate")]
     Name(String),
+    #[error("this node is not an approved host of {0}: ask an admin to approve it")]
+    NotHost(ServiceName),
+    #[error("a DNS record has the name of {0}: remove the record to get a certificate")]
+    ServiceName(ServiceName),
 }

@@ -73,6 +73,8 @@ pub enum Command {
     ReplicaUp(Replica),
     /// A replica was permanently removed from the cluster.
     ReplicaRemoved(ReplicaId),
+    /// Assigns an ID to a pod of a StatefulSet. Refused unless the ID is higher than all of the pod's earlier ones.
+    AssignReplicaId(ReplicaId),
 
     CreateUser {
         name: String,
@@ -275,6 +277,11 @@ pub enum Command {
     EditPostureAttributes {
         edit: super::PostureEdit,
     },
+    /// Records that a node's client has started to update itself.
+    RecordClientUpdate {
+        id: NodeId,
+        from_version: String,
+    },
     /// Replaces a node's approved routes.
     SetApprovedRoutes {
         id: NodeId,
@@ -354,7 +361,7 @@ pub enum Command {
         incarnation: u64,
         standing: Standing,
     },
-    /// Records the results of probing subnet routers. An unresponsive router loses its routes to a responsive one.
+    /// Records the results of probing subnet routers and service hosts. A responsive node replaces an unresponsive one.
     Probed(Vec<Probe>),
     /// Imports another server's data into a cluster that has no nodes, users or auth keys. Importing the same content
     /// again has no effect.
@@ -390,6 +397,10 @@ pub enum Command {
     /// Changes DNS records, name servers or the base domain.
     EditDns {
         edit: DnsEdit,
+    },
+    /// Changes a service or its hosts.
+    EditServices {
+        edit: super::ServiceEdit,
     },
     /// Sets or unsets tailnet-wide settings. Refused as stale if they have changed since the edit was validated.
     EditSettings {

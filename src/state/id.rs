@@ -60,17 +60,22 @@ impl UserId {
     /// The synthetic user that tagged nodes are shown under. The ID matches Headscale's.
     pub const TAGGED_DEVICES: UserId = UserId(2_147_455_555);
 
-    /// The base ID for the synthetic users of jailed WireGuard peers.
-    const JAILED_PEERS: u64 = 3_000_000_000;
+    /// The base ID for synthetic users that stand for a single node.
+    const SINGLE_NODES: u64 = 3_000_000_000;
+
+    /// Returns the synthetic user that a tagged node sees itself under. Its peers see [`Self::TAGGED_DEVICES`].
+    pub fn of_tagged_node(node: NodeId) -> Self {
+        Self(Self::SINGLE_NODES + node.0)
+    }
 
     /// Returns the synthetic user that a jailed WireGuard peer is shown under.
     pub fn of_jailed_peer(peer: NodeId) -> Self {
-        Self(Self::JAILED_PEERS + peer.0)
+        Self(Self::SINGLE_NODES + peer.0)
     }
 
     /// Returns the peer if this is the synthetic user of a jailed WireGuard peer.
     pub fn jailed_peer(self) -> Option<NodeId> {
-        self.0.checked_sub(Self::JAILED_PEERS).map(NodeId)
+        self.0.checked_sub(Self::SINGLE_NODES).map(NodeId)
     }
 }
 

@@ -13,6 +13,7 @@
 //! | `table`, `index` | one map per kind of record with one stored row per record, and the derived indexes |
 //! | `view` | [`State`] and its queries |
 //! | `node_access` | whether a node has access, and where device approval and key expiry are enforced |
+//! | `service/` | Tailscale Services, their hosts, and the choice of a host for each client |
 //! | `role`, `user_access` | roles, and the groups from an identity provider |
 
 #![forbid(unsafe_code)]
@@ -27,6 +28,7 @@ mod bookkeeping;
 mod certificate;
 mod change;
 mod client_access;
+mod client_update;
 mod cluster_event;
 mod command;
 mod console;
@@ -50,10 +52,12 @@ mod provider;
 mod record;
 mod role;
 mod scope;
+mod service;
 mod settings;
 mod settings_drift;
 mod ssh_check;
 mod state_hash;
+mod stateful_set;
 mod table;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -79,7 +83,7 @@ pub use certificate::{
     Certificate, CertificateChallenge, CertificateFailure, CertificateId, CertificateOrder, CertificateStep,
     IssuedCertificate,
 };
-pub use change::{Batch, Change, NodeChange};
+pub use change::{Batch, Change, NodeChange, ServiceChange};
 pub use client_access::*;
 pub use cluster_event::*;
 pub use command::{
@@ -113,10 +117,17 @@ pub use record::{
 };
 pub use role::{Role, RoleError};
 pub use scope::{Scope, ScopeError};
+pub use service::{
+    AdvertisedService, Advertisement, AutoApprovals, HostApproval, HostDecision, HostHealth, MAX_ADVERTISED_PORTS,
+    MAX_ADVERTISED_SERVICES, MAX_SERVICE_HOSTS, MAX_SERVICE_PORTS, MAX_SERVICES, Service, ServiceClient,
+    ServiceConflict, ServiceEdit, ServiceError, ServiceHost, ServiceName, ServicePort, ServicePorts,
+    ServicePrecondition, ServiceRouting, ServiceSpec,
+};
 pub use settings::{CoreChange, SettingsEdit, StoredValue};
 pub use settings_drift::{FileSetting, FileSettings};
 pub use ssh_check::{SshApproval, SshCheck, SshVerdict};
 pub use state_hash::{KindHash, StateHash};
+pub use stateful_set::PodReplica;
 pub use time::Time;
 pub use user::User;
 pub use user_access::{GracePeriod, RefreshToken, UserAccess};

@@ -19,6 +19,7 @@ pub enum Done {
     FederatedIdentity(Box<super::FederatedIdentity>),
     ConsoleSession(ConsoleSession),
     Webhook(Webhook),
+    Service(Box<super::Service>),
     /// The ID of the node that was registered or changed.
     Node(NodeId),
     /// An ephemeral node logged out and was deleted.
@@ -165,6 +166,8 @@ pub enum Refused {
     Missing(String),
     #[error("Idempotency-Key {0:?} was used for another request: use a new one")]
     IdempotencyKeyReused(String),
+    #[error(transparent)]
+    Service(#[from] super::ServiceConflict),
 }
 
 impl Refused {

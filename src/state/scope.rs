@@ -22,7 +22,7 @@ pub struct ScopeError(pub String);
 
 impl Scope {
     /// The scopes that this server's operations require. Each also has a `:read` form.
-    pub const ASKED_FOR: [&str; 13] = [
+    pub const ASKED_FOR: [&str; 14] = [
         "auth_keys",
         "oauth_keys",
         "federated_keys",
@@ -32,6 +32,7 @@ impl Scope {
         "policy_file",
         "dns",
         "feature_settings",
+        "services",
         "users",
         "webhooks",
         "log_streaming",

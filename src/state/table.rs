@@ -155,6 +155,13 @@ tables! {
     57 OauthClientUpdates oauth_client_updates: ByKey<String, Time>, index::none, write_set::none;
     58 IdTokenKeyTable id_token_key: ByKey<(), IdTokenKey>, index::none, write_set::none;
     60 PostureAttributeTable posture_attributes: ById<NodeId, posture::PostureAttributes>, index::posture_attributes, write_set::posture;
+    61 Services services: ByKey<ServiceName, Service>, service::index::services, write_set::service;
+    62 ServiceApprovals service_approvals: ByKey<ServiceName, service::Approvals>, service::index::approvals, write_set::service_approvals;
+    63 ServiceRoutings service_routings: ByKey<ServiceName, ServiceRouting>, index::none, write_set::service_routing;
+    64 Advertisements advertisements: ByKey<NodeId, Advertisement>, service::index::advertisements, write_set::advertisement;
+    65 OnlineSince online_since: ByKey<NodeId, u64>, service::index::online_since, write_set::none;
+    66 ClientUpdateTable client_updates: ByKey<NodeId, client_update::ClientUpdate>, index::none, write_set::none;
+    67 PodReplicas pod_replicas: ByKey<u64, PodReplica>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

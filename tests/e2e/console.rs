@@ -1,5 +1,7 @@
 //! Drives the web console in Chromium, against real replicas and clients.
 
+mod services;
+
 use crate::support::{Chromium, Cluster, Fleet, Up, request};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,10 +11,11 @@ pub const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 const VIEWPORTS: [(&str, u32, u32, &str); 3] =
     [("light", 1280, 800, "light"), ("dark", 1280, 800, "dark"), ("phone", 390, 844, "light")];
 
-pub const PAGES: [(&str, &str); 16] = [
+pub const PAGES: [(&str, &str); 17] = [
     ("overview", "#/"),
     ("machines", "#/machines"),
     ("machine", "#/machines/1"),
+    ("services", "#/services"),
     ("approve", "#/approve"),
     ("add", "#/add"),
     ("policy", "#/policy"),

@@ -12,6 +12,7 @@ mod multi_region;
 mod names;
 mod outages;
 mod page;
+mod services;
 mod settings;
 mod webhooks;
 
@@ -136,6 +137,15 @@ async fn posture_attributes() {
     page.run_until("quorumscale policy explain").await;
     let explanation = page.next().await;
     assert!(explanation.contains("ALLOWED") && explanation.contains("expires at"), "{explanation}");
+    page.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn client_updates() {
+    let cluster = Cluster::start(3).await;
+    cluster.create_user(1, "alice");
+    let mut page = Page::open("docs/guides/client-updates.md").with(&cluster);
+    join(&mut page, &cluster).await;
     page.finish().await;
 }
 
@@ -299,6 +309,17 @@ async fn policy_guide() {
     page.finish().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn policy_services_guide() {
+    let cluster = Cluster::start(3).await;
+    let page = Page::open("docs/guides/policy-services.md").with(&cluster);
+    cluster.create_user(1, "alice");
+    cluster.set_policy(1, &page.block("tagOwners"));
+    let key = cluster.ok(1, &["preauthkeys", "create", "--tags", "tag:web-host"]);
+    super::policy::join(&cluster, &Machine::new("server"), &key).await;
+    page.finish().await;
+}
+
 /// Line 8 must match the output shown in `docs/guides/policy.md`.
 const POLICY: &str = r#"{
   "tagOwners": {"tag:server": ["alice@"], "tag:db": ["alice@"]},
@@ -396,6 +417,15 @@ async fn console_guide() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn kubernetes_operator_guide() {
+    // tools/operator-test covers the Helm commands and the manifests.
+    let cluster = Cluster::start(3).await;
+    let page = Page::open("docs/guides/kubernetes-operator.md").with(&cluster);
+    cluster.set_policy(1, &page.block("tagOwners"));
+    page.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn terraform_guide() {
     let cluster = Cluster::start(3).await;
     Page::open("docs/guides/terraform.md").with(&cluster).finish().await;
@@ -431,6 +461,7 @@ async fn command_reference() {
     for name in ["carol", "bob"] {
         cluster.create_user(1, name);
     }
+    cluster.set_policy(1, r#"{"tagOwners": {"tag:ci": []}}"#);
     for group in ["oauth-clients", "federated-identities"] {
         page.run_until(&format!("quorumscale {group} update")).await;
         page.fill("CLIENT_ID", cluster.json(1, &[group, "list"])[0]["id"].as_str().expect("an ID"));
@@ -513,6 +544,7 @@ fn every_page_with_commands_has_a_reader() {
         include_str!("documented/identity.rs"),
         include_str!("documented/multi_region.rs"),
         include_str!("documented/outages.rs"),
+        include_str!("documented/services.rs"),
         include_str!("documented/settings.rs"),
         include_str!("documented/webhooks.rs"),
     );

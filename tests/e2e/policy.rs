@@ -1,5 +1,6 @@
 //! Policy management and distribution in a cluster.
 
+mod services;
 mod stock_clients;
 
 use crate::support::{Cluster, Machine, MapStream, Session, Settings, eventually, server_key};

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"testing"
 	"time"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
@@ -390,4 +391,21 @@ func checkURL(url string) error {
 		return fmt.Errorf("refusing to run with the server URL %q instead of %q", url, serverURL)
 	}
 	return nil
+}
+
+func TestKubeletRefusesConfigWithoutServerURL(t *testing.T) {
+	pod := &corev1.Pod{Spec: corev1.PodSpec{
+		Containers: []corev1.Container{{VolumeMounts: []corev1.VolumeMount{{Name: "config", MountPath: "/etc/tsconfig"}}}},
+		Volumes: []corev1.Volume{
+			{Name: "config", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "proxy"}}},
+		},
+	}}
+	c := &container{root: t.TempDir(), volumes: map[string]map[string]string{}}
+	sources := objects{secrets: map[string]map[string]string{"proxy": {"cap-106.hujson": `{"Version": "alpha0"}`}}}
+	if err := updateVolumes(pod, c, sources); err == nil || len(c.volumes) > 0 {
+		t.Errorf("the configuration was accepted: %v", err)
+	}
+	if checkServerURL("containerboot", nil, c, sources) == nil {
+		t.Error("a proxy without a configuration was accepted")
+	}
 }

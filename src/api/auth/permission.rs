@@ -59,6 +59,7 @@ permissions! {
     ReadNodes           ALL    ALL      ALL      OWN     Some("devices:core:read"),      "view nodes";
     EditNodes           ALL    NO       NO       OWN     Some("devices:core"),           "rename, expire or delete nodes";
     ManageNodes         ALL    NO       NO       NO      Some("devices:core"),           "approve or tag nodes, or disable key expiry";
+    UpdateClients       ALL    NO       NO       NO      Some("devices:core"),           "update Tailscale clients";
     RegisterNodes       ALL    NO       NO       OWN     None,                           "view or register pending logins";
     ReadUsers           ALL    ALL      ALL      OWN     Some("users:read"),             "view users";
     ManageUsers         ALL    NO       NO       NO      Some("users"),                  "change roles, or disable, enable or delete users";
@@ -74,6 +75,8 @@ permissions! {
     ManageRoutes        ALL    ALL      NO       NO      Some("devices:routes"),         "approve routes";
     ReadAttributes      ALL    ALL      ALL      NO      Some("devices:posture_attributes:read"), "view posture attributes";
     ManageAttributes    ALL    NO       NO       NO      Some("devices:posture_attributes"), "change posture attributes";
+    ReadServices        ALL    ALL      ALL      NO      Some("services:read"),          "view services and their hosts";
+    ManageServices      ALL    ALL      NO       NO      Some("services"),               "change services, or approve their hosts";
     ReadDns             ALL    ALL      ALL      NO      Some("dns:read"),               "view name servers, search domains or MagicDNS";
     ManageDns           ALL    ALL      NO       NO      Some("dns"),                    "change name servers, search domains or MagicDNS";
     ManageNetwork       ALL    ALL      NO       NO      None,                           "change DNS, addresses or their settings";

@@ -108,7 +108,7 @@ struct ClusterAnswer {
     /// The total number of nodes.
     nodes: usize,
     nodes_online: usize,
-    /// The number of logins, nodes and SSH sessions awaiting approval.
+    /// The number of logins, nodes, SSH sessions and service hosts awaiting approval.
     pending: usize,
     /// The direct URL of each replica. Omits replicas that browsers can reach only through the shared name.
     urls: Vec<ReplicaUrl>,
@@ -144,7 +144,10 @@ async fn status(
         certificate_end: end.map(|end| end.to_string()),
         nodes: view.node_count(),
         nodes_online: view.online_count(),
-        pending: logins.count() + checks.count() + view.nodes_awaiting_approval().count(),
+        pending: logins.count()
+            + checks.count()
+            + view.nodes_awaiting_approval().count()
+            + crate::services::waiting_host_count(&view),
         urls: view.replicas().filter_map(|replica| own_url(&url, replica)).collect(),
     })
 }

@@ -3,7 +3,7 @@
 //! Patterns and lengths only document a field. Handlers validate it with their own parsers, which give better errors,
 //! and `tools/api-test` checks that the two agree.
 
-use quorumscale_state::{PostureName, PostureValue};
+use quorumscale_state::{PostureName, PostureValue, ServiceSpec};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -64,6 +64,13 @@ formats! {
         "maxLength": PostureValue::MAX_LENGTH,
     }
     AttributeComment {"pattern": r"^[^\x00-\x1f\x7f-\x9f]*$", "maxLength": 200}
+    ServiceName {"pattern": "^svc:[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$", "examples": ["svc:web"]}
+    ServiceNameOrLabel {"pattern": "^(svc:)?[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$", "examples": ["svc:web"]}
+    /// A port or a range such as `tcp:443` or `udp:50-60`, or `do-not-validate`.
+    ServicePort {"format": "port-range", "examples": ["tcp:443"]}
+    ServiceComment {"pattern": r"^[^\x00-\x1f\x7f-\x9f]*$", "maxLength": ServiceSpec::MAX_COMMENT}
+    ServiceDisplayName {"pattern": r"^[^\x00-\x1f\x7f-\x9f]*$", "maxLength": ServiceSpec::MAX_DISPLAY_NAME}
+    Ipv4 {"format": "ipv4", "examples": ["100.64.8.1"]}
     Prefix {"format": "cidr", "pattern": "^[0-9A-Fa-f:.]+/[0-9]{1,3}$", "examples": ["10.0.0.0/8"]}
     Policy {"format": "policy", "examples": [r#"{"acls": [{"action": "accept", "src": ["*"], "dst": ["*:*"]}]}"#]}
 }

@@ -278,6 +278,7 @@ fn status_of(refused: &Refused) -> StatusCode {
         | Refused::InvitationExpired(_)
         | Refused::InvitationSpent { .. }
         | Refused::TooManyInvitations(_) => StatusCode::CONFLICT,
+        Refused::Service(conflict) => crate::services::edit::status_of(conflict),
         Refused::TooManyLogins(_) | Refused::TooManySshChecks(_) => StatusCode::TOO_MANY_REQUESTS,
         refused if refused.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::INTERNAL_SERVER_ERROR,

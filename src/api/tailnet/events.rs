@@ -192,7 +192,8 @@ impl Event {
                 Change::SettingsChanged | Change::StoredSettingsChanged | Change::DnsChanged => "settings",
                 Change::ReplicasChanged(_) => "cluster",
                 Change::LoginDecided(_) => "login",
-                Change::SessionClosed(_) => continue,
+                Change::ServiceChanged { .. } => "service",
+                Change::SessionClosed(_) | Change::ServicesHashChanged(_) => continue,
             };
             self.kinds.insert(kind);
         }
@@ -212,7 +213,7 @@ impl Event {
 
     /// Marks everything as changed, after changes were missed.
     fn add_all(&mut self) {
-        self.kinds.extend(["cluster", "login", "node", "policy", "settings", "user"]);
+        self.kinds.extend(["cluster", "login", "node", "policy", "service", "settings", "user"]);
         self.many = true;
         self.nodes.clear();
     }

@@ -9,7 +9,7 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 15] = [
+const OPEN: [&str; 17] = [
     "authRegister",
     "createPreAuthKey",
     "deleteNode",
@@ -17,7 +17,9 @@ const OPEN: [&str; 15] = [
     "expirePreAuthKey",
     "getConsoleSession",
     "getNode",
+    "getNodeClientUpdate",
     "getNodeConnection",
+    "getNodeHealth",
     "listNodes",
     "listPendingAuth",
     "listPreAuthKeys",

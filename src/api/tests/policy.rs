@@ -176,6 +176,7 @@ async fn every_operation_rejects_an_oversized_policy() {
         ("POST", "/policy/explain/access", json!({"policy": text, "source": "a", "destination": "b:1"})),
         ("POST", "/policy/explain/ssh", json!({"policy": text, "source": "a", "destination": "a@b"})),
         ("POST", "/policy/explain/route", json!({"policy": text, "prefix": "10.0.0.0/8", "node": "1"})),
+        ("POST", "/policy/explain/service", json!({"policy": text, "service": "svc:a", "node": "1"})),
         ("POST", "/policy/explain/tag", json!({"policy": text, "tag": "tag:a", "user": "a"})),
     ] {
         let (status, error) = world.error(method, path, body).await;

@@ -52,10 +52,11 @@ impl RestoreArgs {
                 false => Ok(None),
             };
         };
-        let location = url.map(|url| self.location(context, url)).transpose()?;
+        let location =
+            url.map(|url| location(context, ("--restore", url), &self.s3_endpoint, &self.s3_region)).transpose()?;
         let key = self.encryption.key(context)?;
         let backup = match location {
-            Some(location) => download(context, &location, &key).await?,
+            Some(location) => download(context, &location, &key, "--restore ").await?,
             None if Path::new(source).is_dir() => {
                 return Err(Error::message(format!("{source} is a directory: specify one of the backup files in it")));
             }
@@ -74,31 +75,46 @@ impl RestoreArgs {
         ));
         Ok(Some(OpenedBackup { backup, key }))
     }
+}
 
-    fn location(&self, context: &Context<'_>, url: &str) -> Result<S3Location, Error> {
-        let variable = |name: &str| context.environment.env.get(name).filter(|value| !value.is_empty());
-        let first = |flag: (&'static str, &Option<String>), names: [&'static str; 2]| {
-            let given = flag.1.clone().map(|value| (flag.0, value));
-            given.or_else(|| names.into_iter().find_map(|name| Some((name, variable(name)?.clone()))))
-        };
-        let endpoint = first(("--s3-endpoint", &self.s3_endpoint), ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]);
-        let region = first(("--s3-region", &self.s3_region), ["AWS_REGION", "AWS_DEFAULT_REGION"]);
-        let url = parse("--restore", url)?;
-        let endpoint = endpoint.map(|(name, value)| parse(name, &value)).transpose()?;
-        let region = region.map(|(name, value)| parse(name, &value)).transpose()?.unwrap_or_default();
-        let (Some(id), Some(secret)) = (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")) else {
-            return Err(Error::message(format!(
-                "reading {url} needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (with sudo, add -E to \
-                 keep them)"
-            )));
-        };
-        let credentials = S3Credentials {
-            access_key_id: id.clone(),
-            secret_access_key: Sensitive::new(secret.clone()),
-            session_token: variable("AWS_SESSION_TOKEN").cloned().map(Sensitive::new),
-        };
-        Ok(S3Location { url, endpoint, region, credentials })
-    }
+/// Downloads and verifies a backup from the storage that the environment names.
+pub(in crate::cli) async fn from_s3(
+    context: &mut Context<'_>,
+    url: &str,
+    key: &EncryptionKey,
+) -> Result<Backup, Error> {
+    let location = location(context, ("FILE", url), &None, &None)?;
+    download(context, &location, key, "").await
+}
+
+fn location(
+    context: &Context<'_>,
+    (name, url): (&str, &str),
+    endpoint: &Option<String>,
+    region: &Option<String>,
+) -> Result<S3Location, Error> {
+    let variable = |name: &str| context.environment.env.get(name).filter(|value| !value.is_empty());
+    let first = |flag: (&'static str, &Option<String>), names: [&'static str; 2]| {
+        let given = flag.1.clone().map(|value| (flag.0, value));
+        given.or_else(|| names.into_iter().find_map(|name| Some((name, variable(name)?.clone()))))
+    };
+    let endpoint = first(("--s3-endpoint", endpoint), ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]);
+    let region = first(("--s3-region", region), ["AWS_REGION", "AWS_DEFAULT_REGION"]);
+    let url = parse(name, url)?;
+    let endpoint = endpoint.map(|(name, value)| parse(name, &value)).transpose()?;
+    let region = region.map(|(name, value)| parse(name, &value)).transpose()?.unwrap_or_default();
+    let (Some(id), Some(secret)) = (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")) else {
+        return Err(Error::message(format!(
+            "reading {url} needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (with sudo, add -E to \
+             keep them)"
+        )));
+    };
+    let credentials = S3Credentials {
+        access_key_id: id.clone(),
+        secret_access_key: Sensitive::new(secret.clone()),
+        session_token: variable("AWS_SESSION_TOKEN").cloned().map(Sensitive::new),
+    };
+    Ok(S3Location { url, endpoint, region, credentials })
 }
 
 fn parse<T: FromStr<Err = InvalidS3Location>>(name: &str, value: &str) -> Result<T, Error> {
@@ -108,7 +124,13 @@ fn parse<T: FromStr<Err = InvalidS3Location>>(name: &str, value: &str) -> Result
     })
 }
 
-async fn download(context: &mut Context<'_>, location: &S3Location, key: &EncryptionKey) -> Result<Backup, Error> {
+/// Downloads the backup. `flag` precedes its URL on the command line.
+async fn download(
+    context: &mut Context<'_>,
+    location: &S3Location,
+    key: &EncryptionKey,
+    flag: &str,
+) -> Result<Backup, Error> {
     let remote = RemoteBackup::find(location).await.map_err(|error| Error::message(error.to_string()))?;
     if remote.clusters > 1 {
         context.eprintln(&format!(
@@ -127,7 +149,7 @@ async fn download(context: &mut Context<'_>, location: &S3Location, key: &Encryp
     remote.read(key, progress).await.map_err(|error| match (&error, &remote.previous) {
         // Falling back silently would lose more changes than the user expects.
         (BackupError::Damaged { .. } | BackupError::NotOne(_), Some(previous)) => {
-            Error::message(format!("{error}\nTo use the previous backup, run this again with --restore {previous}"))
+            Error::message(format!("{error}\nTo use the previous backup, run this again with {flag}{previous}"))
         }
         _ => Error::message(error.to_string()),
     })

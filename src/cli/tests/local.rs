@@ -389,12 +389,13 @@ Available Commands:
   backfillips      Assign missing IP addresses and remove those whose family has no prefix
   delete           Delete a node
   expire           Expire a node's key, or change when it expires
-  get              Show a node and the warnings that its client displays
+  get              Show a node and its client's messages and health warnings
   list             List nodes
   list-routes      List advertised and approved routes
   rename           Rename a node
   set-ip           Change a node's IPv4 address, IPv6 address or both
   tag              Replace a node's tags
+  update-client    Update the Tailscale client on one node, or on many in batches
   wireguard-config Print the client keys and addresses to configure on a WireGuard peer
 
 Flags:

@@ -8,6 +8,7 @@ mod local;
 mod oauth_clients;
 mod objects;
 mod servers;
+mod services;
 
 use super::terminal::Terminal;
 use super::{Serve, execute};

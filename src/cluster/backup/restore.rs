@@ -45,6 +45,13 @@ impl Backup {
         Self::load(path.to_owned(), decoded, rows)
     }
 
+    /// Reads and verifies a backup from a stream. `name` describes the stream in errors.
+    pub fn read_from(input: &mut dyn io::Read, name: &str, key: &EncryptionKey) -> Result<Self, BackupError> {
+        let (name, mut rows) = (Path::new(name), Vec::new());
+        let decoded = file::decode(input, name, key, |key, value| rows.push((key, value)))?;
+        Self::load(name.to_owned(), decoded, rows)
+    }
+
     pub(super) fn load(path: PathBuf, decoded: Decoded, rows: Vec<(Vec<u8>, Vec<u8>)>) -> Result<Self, BackupError> {
         let Decoded { manifest, contents } = decoded;
         let state = State::load(rows).map_err(|error| BackupError::Unreadable {

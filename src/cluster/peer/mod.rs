@@ -17,7 +17,9 @@ mod server;
 mod tls;
 mod voter_logs;
 
-pub use connections::{ConnectError, ConnectProblem, ConnectionPurpose, MemberClient, PeerConnections, never_sent};
+pub use connections::{
+    ConnectError, ConnectProblem, ConnectionPurpose, MemberClient, PeerConnections, connect_once, never_sent,
+};
 pub use identity::Checker;
 pub use listen::Listener;
 #[cfg(any(test, feature = "testing"))]
@@ -26,7 +28,7 @@ pub use network::RaftNetwork;
 pub use server::{PeerService, forwarded_span};
 #[cfg(any(test, feature = "testing"))]
 pub use tls::certificate;
-pub use tls::{PeerTls, authority_pin};
+pub use tls::{ANY_REPLICA, PeerTls, TlsError, authority_pin, is_other_secret};
 
 /// The maximum message size: an append with the largest log entry, plus room for the other fields.
 const MESSAGE_LIMIT: usize = 80 << 20;

@@ -83,6 +83,7 @@ impl Options {
             noise_key_path: None,
             heartbeat_interval: Self::HEARTBEAT_INTERVAL,
             initial_state: InitialState::New,
+            stateful_set: None,
             autopilot: Autopilot::default(),
             election_timeout: Self::ELECTION_TIMEOUT,
             fixed_election_timeout: false,

@@ -169,7 +169,7 @@ const MISSED = "0";
 
 /** Reloads the page's data, because it may have missed changes. */
 export function resync() {
-  emit({ index: MISSED, kinds: ["cluster", "login", "node", "policy", "settings", "user"], nodes: null });
+  emit({ index: MISSED, kinds: ["cluster", "login", "node", "policy", "service", "settings", "user"], nodes: null });
 }
 
 /**

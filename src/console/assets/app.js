@@ -14,6 +14,7 @@ import { unknownStatus } from "./status.js";
 const PAGES = /** @type {const} */ ([
   ["", "Overview", () => import("./overview.js")],
   ["machines", "Machines", () => import("./machines.js")],
+  ["services", "Services", () => import("./services.js")],
   ["approve", "Approve", () => import("./approve.js")],
   ["add", "Add a machine", () => import("./add.js")],
   ["policy", "Access policy", () => import("./policy.js")],
@@ -283,7 +284,7 @@ setInterval(() => {
 }, POLL_INTERVAL);
 
 onChange((change) => {
-  if (change.kinds.includes("login")) pollCluster().catch(() => {});
+  if (change.kinds.includes("login") || change.kinds.includes("service")) pollCluster().catch(() => {});
 });
 monitor(() => isSignedIn);
 void start();

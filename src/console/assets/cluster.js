@@ -27,11 +27,22 @@ const RECENT_EVENTS = 10;
 export default async function cluster(app) {
   if (app.path[0] === "events") return allEvents(app);
   const container = h("div");
+  const adding = h("div");
   const invitations = h("div");
   const scheduled = h("div");
   /** @returns {Promise<[ClusterEvents, { invitations: import("./types").Invitation[] }]>} */
   const load = () => Promise.all([loadEvents(RECENT_EVENTS), get("/cluster/invitation?stale=true")]);
   const render = () => refresh();
+  const automatic = h("p", {}, "Pods join automatically. To add some, raise the StatefulSet's number of replicas.");
+  const inviting = [
+    h(
+      "p",
+      {},
+      "Invite a server that has this release installed. It copies the data and becomes a voter once it has caught up.",
+    ),
+    app.canWrite && writeButton("Invite a server", () => invite(undefined, render), { class: "main" }),
+  ];
+  show(adding, inviting);
   const refresh = await followStatus(app, load, (data) => {
     if (!data) {
       show(container, unknownStatus());
@@ -41,6 +52,7 @@ export default async function cluster(app) {
     }
     const [status, [events, invited]] = data;
     show(container, summary(app, status, events, render));
+    if (status.pods) show(adding, automatic);
     const open = invited.invitations.filter(
       (item) => item.replica === null && new Date(item.expiration).getTime() > Date.now(),
     );
@@ -71,12 +83,7 @@ export default async function cluster(app) {
     h("h1", {}, "Cluster"),
     container,
     h("h2", {}, "Add a replica"),
-    h(
-      "p",
-      {},
-      "Invite a server that has this release installed. It copies the data and becomes a voter once it has caught up.",
-    ),
-    app.canWrite && writeButton("Invite a server", () => invite(undefined, render), { class: "main" }),
+    adding,
     invitations,
     h("h2", {}, "Backup"),
     app.canWrite && [
@@ -227,7 +234,9 @@ function actions(member, status, render) {
         notify(`Replica ${member.id} is now the leader.`);
         await render();
       }),
-    !member.healthy && writeButton("Replace", () => invite(member, render, accessWarning(status, member.id))),
+    !member.healthy &&
+      !status.pods &&
+      writeButton("Replace", () => invite(member, render, accessWarning(status, member.id))),
     status.members.length > 1 &&
       writeButton(
         "Remove",

@@ -51,6 +51,13 @@ export interface Connection {
   warnings?: string[];
 }
 
+export interface Health {
+  status: "reported" | "offline" | "unsupported" | "unavailable";
+  message: string;
+  omitted: number;
+  warnings: { code: string; severity: string; title: string; text: string; since: string | null }[];
+}
+
 export interface PostureAttribute {
   name: string;
   value: string | number | boolean;
@@ -135,6 +142,7 @@ export interface ClusterStatus {
   client_access?: ClientAccess | null;
   preferred_leader?: number | null;
   unstable?: string | null;
+  pods?: { ordinal: number; replica: number; rejoined: { replaces: number; time: string } | null }[];
   server_url: string;
   has_tls: boolean;
   certificate_end: string | null;

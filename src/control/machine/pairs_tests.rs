@@ -369,6 +369,72 @@ async fn cannot_set_other_machines_challenge() {
     .await;
 }
 
+impl World {
+    /// Creates `svc:shop` and approves these hosts.
+    async fn add_shop(&self, hosts: &[TestClient]) {
+        use quorumscale_state::{HostDecision, ServiceEdit, ServiceName, ServicePrecondition};
+        let (name, expect) = ("svc:shop".parse::<ServiceName>().unwrap(), ServicePrecondition::Absent);
+        let approve = |host: &TestClient| ServiceEdit::DecideHost {
+            name: name.clone(),
+            node: self.node(*host).id,
+            decision: HostDecision::Approve,
+        };
+        let mut edits: Vec<_> = hosts.iter().map(approve).collect();
+        edits.insert(0, ServiceEdit::Put { name, rename_to: None, addresses: vec![], spec: Box::default(), expect });
+        for edit in edits {
+            self.cluster.write(Command::EditServices { edit }).await.unwrap();
+        }
+    }
+}
+
+/// Publishes a challenge response for `svc:shop` that is unique to the client.
+async fn set_shop_challenge(router: &Router, client: TestClient) -> StatusCode {
+    let (name, value) = ("_acme-challenge.Shop.tailnet.internal.", (client as u8).to_string().repeat(43));
+    let request = json!({"Version": 142, "NodeKey": client.node_key(), "Name": name, "Type": "TXT", "Value": value});
+    post(router, client.machine(), "/machine/set-dns", request.to_string()).await.status
+}
+
+#[tokio::test]
+async fn only_approved_hosts_set_a_service_challenge() {
+    let world = World::new().await;
+    world.add_shop(&[TaggedServer]).await;
+    for client in WITH_NODES {
+        let expected = if client == TaggedServer { StatusCode::OK } else { StatusCode::FORBIDDEN };
+        assert_eq!(set_shop_challenge(&world.router, client).await, expected, "{client:?}");
+    }
+    assert_eq!(world.cluster.view().service_acme_challenges("svc:shop", Time::now()).len(), 1);
+    let id = world.node(TaggedServer).id;
+    world.cluster.write(Command::SetNodeApproval { id, approved: false }).await.unwrap();
+    assert_eq!(set_shop_challenge(&world.router, TaggedServer).await, StatusCode::FORBIDDEN);
+}
+
+#[tokio::test]
+async fn slow_update_keeps_another_hosts_challenge() {
+    use std::os::unix::fs::PermissionsExt;
+    let world = World::new().await;
+    world.add_shop(&[TaggedServer, OtherTaggedServer]).await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = |name: &str| directory.path().join(name);
+    // The update with a single value finishes only after the one with both values.
+    let script = r#"#!/bin/sh
+        touch "$0.started"
+        while [ $# = 2 ] && [ -e "$0" ] && [ ! -e "$0.record" ]; do sleep 0.05; done
+        echo "$@" > "$0.record""#;
+    std::fs::write(file("publish"), script).unwrap();
+    std::fs::set_permissions(file("publish"), std::fs::Permissions::from_mode(0o700)).unwrap();
+    let router = certificates(&world.cluster, Certificates::Command(file("publish")).into(), Default::default());
+    let second = async {
+        while !file("publish.started").exists() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        set_shop_challenge(&router, OtherTaggedServer).await
+    };
+    let both = futures::future::join(set_shop_challenge(&router, TaggedServer), second);
+    assert_eq!(tokio::time::timeout(Duration::from_secs(60), both).await.unwrap(), (StatusCode::OK, StatusCode::OK));
+    let expected = format!("_acme-challenge.shop.tailnet.internal {} {}\n", "4".repeat(43), "5".repeat(43));
+    assert_eq!(std::fs::read_to_string(file("publish.record")).unwrap(), expected);
+}
+
 #[tokio::test]
 async fn set_dns_allows_only_own_challenge() {
     let world = World::new().await;

@@ -474,7 +474,7 @@ impl Registrar {
 
 /// Returns the response to a login that has just completed. If a disabled user's new key were reported as expired, the
 /// client would keep generating keys without showing a reason.
-fn response_for_new_key(view: &State, node: &Node) -> Result<RegisterResponse, RegisterError> {
+fn response_for_new_key(view: &State, node: &Arc<Node>) -> Result<RegisterResponse, RegisterError> {
     match view.node_access(node, now(view)) {
         NodeAccess::UserDisabled => {
             Err(RegisterError::Refused("this node's user is disabled: ask an admin to enable the user".into()))

@@ -44,6 +44,10 @@ impl World {
         self.cluster.write(command).await.unwrap()
     }
 
+    fn only_dns_name(&self) -> String {
+        format!("{}.{}", self.only_node().given_name, self.cluster.view().settings().unwrap().base_domain)
+    }
+
     async fn user(&self, name: &str) -> UserId {
         let command = Command::CreateUser {
             name: name.into(),
@@ -166,8 +170,8 @@ async fn tagged_node_registers_with_key() {
     let world = World::new();
     let key = world.key(tags(&["tag:web"]), true, false).await;
     let response = register(&world.one, MACHINE, node_key(1), with_key(&key)).await;
-    assert_logged_in(&response, "tagged-devices");
-    assert_eq!(response["Login"]["DisplayName"], "Tagged Devices");
+    assert_logged_in(&response, &world.only_dns_name());
+    assert_eq!(response["Login"]["DisplayName"], world.only_node().given_name);
     assert_eq!(world.only_node().owner, tags(&["tag:web"]));
 }
 
@@ -201,7 +205,7 @@ async fn tagged_node_registers_interactively() {
     assert_eq!(world.cluster.view().login(&id).unwrap().hostinfo.request_tags, ["tag:server"]);
     world.approve(&id, alice, tags(&["tag:server"])).await;
     let response = register(&world.one, MACHINE, node_key(1), json!({"Followup": pending["AuthURL"]})).await;
-    assert_logged_in(&response, "tagged-devices");
+    assert_logged_in(&response, &world.only_dns_name());
     assert_eq!(world.only_node().owner, tags(&["tag:server"]));
 }
 
@@ -482,7 +486,7 @@ async fn logged_in_machine_may_request_tags() {
     register(&world.one, MACHINE, node_key(1), with_key(&key)).await;
     let mut overrides = with_key(&key);
     overrides["Hostinfo"] = json!({"Hostname": "h", "RequestTags": ["tag:db"]});
-    assert_logged_in(&register(&world.one, MACHINE, node_key(1), overrides).await, "tagged-devices");
+    assert_logged_in(&register(&world.one, MACHINE, node_key(1), overrides).await, &world.only_dns_name());
     assert_eq!(world.only_node().owner, tags(&["tag:web"]));
 }
 

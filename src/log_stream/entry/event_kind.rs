@@ -52,6 +52,10 @@ impl EventKind {
             ("webhook", "update") => ("WEBHOOK_ENDPOINT", "UPDATE", "SUBSCRIBED_EVENTS"),
             ("webhook", _) => ("WEBHOOK_ENDPOINT", verb(operation), ""),
 
+            ("service", "approve") => ("SERVICE", "APPROVE", ""),
+            ("service", "reject") => ("SERVICE", "REVOKE", ""),
+            ("service", _) => ("SERVICE", verb(operation), ""),
+
             ("policy", _) => ("TAILNET", "UPDATE", "ACL"),
             ("dns", _) => ("TAILNET", "UPDATE", "DNS_CONFIG"),
             ("settings", _) if record.subject.starts_with("dns.") => ("TAILNET", "UPDATE", "DNS_CONFIG"),

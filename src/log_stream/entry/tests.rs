@@ -46,6 +46,8 @@ fn actions_map_to_events() {
         ("preauthkey.delete", "pre-auth key 3 (0123)", "", "API_KEY.REVOKE", "3"),
         ("federatedidentity.create", "federated identity f (CI)", "", "API_KEY.CREATE", "f"),
         ("webhook.rotate", "webhook 2 (https://example.com)", "", "WEBHOOK_ENDPOINT.UPDATE.SECRET", "2"),
+        ("service.rename", "service svc:web", "now svc:www", "SERVICE.UPDATE", "svc:web"),
+        ("service.reject", "service svc:web", "node 7 (web-1)", "SERVICE.REVOKE", "svc:web"),
         ("policy.rollback", "policy version 4", "", "TAILNET.UPDATE.ACL", "1"),
         ("dns.record.add", "wiki", "", "TAILNET.UPDATE.DNS_CONFIG", "1"),
         ("logstream.create", "s3://audit/", "", "TAILNET.CREATE.LOGSTREAM_ENDPOINT", "1"),

@@ -99,6 +99,7 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
         },
         Command::UpdateOauthClient { id, .. } => super::oauth::describe_update(txn, id),
         Command::EditFederatedIdentity { id, .. } => super::federation::describe(txn, id),
+        Command::AssignReplicaId(replica) => super::stateful_set::describe(txn, *replica),
         Command::PutIdTokenKey { .. } => super::id_token::describe(txn),
         Command::DeleteOauthClient { id } => {
             event("oauthclient.delete", txn.before().oauth_client(id)?.to_string(), "")
@@ -159,6 +160,8 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
         }
         Command::SetTags { id, tags, .. } => event("node.tags", node_name(txn.before(), *id), joined(tags)),
         Command::EditPostureAttributes { edit } => super::posture::describe(txn, edit),
+        // The request is audited before it is sent to the node.
+        Command::RecordClientUpdate { .. } => None,
         Command::SetApprovedRoutes { id, routes } => {
             let detail = if routes.is_empty() { "none".into() } else { joined(routes) };
             event("node.routes", node_name(txn.before(), *id), detail)
@@ -210,6 +213,7 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
         Command::EditLogStream { edit } => super::log_stream::describe(txn, edit),
         Command::EditWebhooks { edit } => super::webhooks::describe(txn, edit, done),
         Command::EditDns { edit } => super::dns::describe(txn.before(), edit),
+        Command::EditServices { edit } => super::services::describe(txn, edit),
         Command::EditSettings { edit } => super::settings::describe(txn.before(), edit),
 
         // Internal commands and client reports are not audited. A pending login is recorded when it is decided.

@@ -102,6 +102,10 @@ fn fingerprint(command: &Command) -> SecretHash {
         Command::StartConsoleSession { session, .. } if session.issuer.is_some() => session.expires = Time::default(),
         Command::EditWebhooks { edit: WebhookEdit::Create { url, .. } } => url.sealed.clear(),
         Command::PutIdTokenKey { key, .. } => *key = IdTokenKey::default(),
+        Command::RecordClientUpdate { from_version, .. } => from_version.clear(),
+        Command::EditServices { edit: ServiceEdit::Put { expect, .. } | ServiceEdit::Delete { expect, .. } } => {
+            *expect = ServicePrecondition::Any;
+        }
         Command::BackfillIps { seed } => *seed = 0,
         Command::Import { sealed, .. } => sealed.clear(),
         Command::EditLogStream { edit: LogStreamEdit::Set(config) } => config.sealed_secret.clear(),

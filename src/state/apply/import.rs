@@ -86,6 +86,7 @@ fn check_empty(txn: &Transaction) -> Result<(), Refused> {
         ("nodes", txn.nodes().count()),
         ("users", txn.users().count()),
         ("pre-authenticated keys", txn.pre_auth_keys().count()),
+        ("services", txn.service_count()),
     ];
     match kinds.into_iter().find(|(_, count)| *count > 0) {
         Some((kind, count)) => Err(Refused::ImportNeedsEmpty { kind: kind.into(), count }),

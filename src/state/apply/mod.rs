@@ -9,10 +9,12 @@ mod audit;
 mod audit_quota;
 mod certificate;
 mod client_access;
+mod client_update;
 mod cluster;
 mod cluster_event;
 mod console;
 mod dedupe;
+mod disposable_keys;
 mod dns;
 mod federation;
 mod fixed_addresses;
@@ -32,9 +34,12 @@ mod provider;
 mod register;
 pub(super) mod routes;
 mod self_service;
+mod service_hosts;
+mod services;
 mod session;
 mod settings;
 mod ssh;
+mod stateful_set;
 pub(super) mod tick;
 mod transaction;
 mod undo_log;
@@ -62,6 +67,7 @@ pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> Appli
             }
             audit::record(txn, proposal, &done);
             webhook_events::capture(txn, proposal);
+            disposable_keys::delete_released(txn);
             Ok(done)
         })
     });
@@ -111,6 +117,7 @@ fn run(txn: &mut Transaction, command: &Command) -> Outcome {
         Command::DeleteOauthClient { id } => oauth::delete(txn, id),
         Command::UpdateOauthClient { id, settings } => oauth::update(txn, id, settings),
         Command::EditFederatedIdentity { id, edit } => federation::edit(txn, id, edit),
+        Command::AssignReplicaId(replica) => stateful_set::assign(txn, *replica),
         Command::PutIdTokenKey { key, replace } => id_token::put(txn, key, *replace),
         Command::StartConsoleSession { session, link } => console::start(txn, session.clone(), link.as_deref()),
         Command::EndConsoleSession { id } => console::end(txn, id),
@@ -149,6 +156,7 @@ fn run(txn: &mut Transaction, command: &Command) -> Outcome {
         Command::RenameNode { id, given_name } => nodes::rename(txn, *id, given_name),
         Command::SetTags { id, tags, policy_version } => nodes::set_tags(txn, *id, tags, *policy_version),
         Command::EditPostureAttributes { edit } => posture::edit(txn, edit),
+        Command::RecordClientUpdate { id, from_version } => client_update::record(txn, *id, from_version),
         Command::SetApprovedRoutes { id, routes } => routes::set_approved(txn, *id, routes),
         Command::ApproveRoutes { id, owner, routes, policy_version } => {
             routes::approve(txn, *id, owner, routes, *policy_version)
@@ -182,6 +190,7 @@ fn run(txn: &mut Transaction, command: &Command) -> Outcome {
         Command::AdvanceInvitation { id, step } => invitation::advance(txn, id, step),
         Command::PutAcmeChallenge { node, digest, lifetime } => acme_challenge::put(txn, *node, digest, *lifetime),
         Command::EditDns { edit } => dns::edit(txn, edit),
+        Command::EditServices { edit } => services::edit(txn, edit),
         Command::EditSettings { edit } => settings::edit(txn, edit),
         Command::ReportFileSettings { replica, values } => settings::report_file(txn, *replica, values),
         Command::EditClientAccess { edit } => client_access::edit(txn, edit),

@@ -5,12 +5,12 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
 
 use super::{ClientReport, Command, Expiry};
-use crate::FederationEdit;
 use crate::{
     AdoptedKey, CertificateStep, ClientAccessEdit, ClusterEventKind, ConsoleSession, ConsoleSessionKind, DnsEdit,
     DnsRecord, InvitationStep, Issuer, LogStreamEdit, RecordData, RefreshToken, RegisterMethod, Role, Standing, Tag,
     WebhookEdit, WebhookProvider,
 };
+use crate::{FederationEdit, HostDecision, ServiceEdit, ServicePrecondition};
 
 impl Command {
     /// Returns the format that a replica must support to apply this command. The leader writes the command only when
@@ -49,6 +49,7 @@ impl Command {
             Self::SetUserDisabled { .. } | Self::DeleteUserWithNodes { .. } => 10,
 
             // Credentials
+            Self::CreatePreAuthKey { note, .. } if note.disposable => 10,
             Self::CreatePreAuthKey { preapproved: true, .. } => 9,
             Self::CreatePreAuthKey { owner, .. } if !owner.is_plain() => 8,
             Self::CreatePreAuthKey { note, .. } if !note.is_empty() => 7,
@@ -63,6 +64,7 @@ impl Command {
             Self::EndConsoleSession { .. } => 8,
             Self::CreateOauthClient { tags, .. } if !tags.iter().all(Tag::is_plain) => 8,
             Self::CreateOauthClient { .. } | Self::DeleteOauthClient { .. } => 7,
+            Self::AssignReplicaId(_) => 10,
             Self::UpdateOauthClient { .. } | Self::PutIdTokenKey { .. } => 10,
             Self::EditFederatedIdentity { edit, .. } => edit.format(),
             Self::AdoptKey { key: AdoptedKey::OauthClient(_), .. } => 7,
@@ -97,7 +99,9 @@ impl Command {
             Self::Report(reports) => reports.iter().map(ClientReport::format).fold(1, u32::max),
             Self::CloseSessionsOf { .. } => 1,
             Self::Probed(_) => 6,
+            Self::RecordClientUpdate { .. } => 10,
             Self::EditPostureAttributes { .. } => 10,
+            Self::EditServices { edit } => edit.format(),
 
             // Policy and DNS
             Self::SetPolicy { .. } => 1,
@@ -128,6 +132,22 @@ impl FederationEdit {
     fn format(&self) -> u32 {
         match self {
             Self::Create { .. } | Self::Update { .. } | Self::Delete => 10,
+        }
+    }
+}
+
+impl ServiceEdit {
+    fn format(&self) -> u32 {
+        use HostDecision::{Approve, Reject, Reset};
+        use ServicePrecondition::{Absent, Any, Version};
+        match self {
+            Self::Put { expect: Any | Absent | Version(_), .. }
+            | Self::Delete { expect: Any | Absent | Version(_), .. }
+            | Self::DecideHost { decision: Approve | Reject | Reset, .. }
+            | Self::Rebalance { .. }
+            | Self::Advertise { .. }
+            | Self::AutoApprove(_)
+            | Self::PutAcmeChallenge { .. } => 10,
         }
     }
 }

@@ -389,8 +389,9 @@ impl Page {
 }
 
 fn is_server(command: &Command) -> bool {
-    let mut words = words(&command.text).skip(1);
-    words.next().is_some_and(|word| word == "serve" || SETUP_COMMANDS.contains(&word))
+    let mut words = words(&command.text);
+    words.next().is_some_and(|program| program != "tailscale")
+        && words.next().is_some_and(|word| word == "serve" || SETUP_COMMANDS.contains(&word))
         && words.all(|word| word != "--help")
 }
 

@@ -105,11 +105,15 @@ async fn rolling_upgrade_delays_new_syntax() {
         r#"{"nodeAttrs": [{"target": ["*"], "app": {"tailscale.com/app-connectors": [{"routes": ["ipset:a"]}]}}]}"#,
     );
     let set = format!("policy set -f {}", cluster.file("options.hujson", POLICY));
+    let service = r#"{"grants": [{"src": ["*"], "dst": ["svc:web"], "ip": ["443"]}]}"#;
+    let set_service = format!("policy set -f {}", cluster.file("service.hujson", service));
     for id in [1, 2] {
         cluster.upgrade(id).await;
         cluster.refuses(id, &set, "upgrade it first");
+        cluster.refuses(id, &set_service, "upgrade it first");
     }
     cluster.upgrade(3).await;
     cluster.cli(3, &set);
+    cluster.cli(3, &set_service);
     cluster.cli(3, "policy rollback 1");
 }

@@ -34,7 +34,6 @@ async fn no_operation_ignores_a_parameter() {
 async fn unsupported_operations_return_501() {
     let client = Client::new().await;
     for (method, path) in [
-        ("GET", "/tailnet/-/vip-services/svc:web"),
         ("GET", "/tailnet/-/contacts"),
         ("POST", "/tailnet/-/user-invites"),
         ("GET", "/device/1/device-invites"),
