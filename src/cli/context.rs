@@ -91,6 +91,16 @@ impl Context<'_> {
         self.globals.force || self.terminal.confirm(question)
     }
 
+    /// Like [`Self::confirm`], but fails without a yes, so that a script notices. Older commands exit with status 0
+    /// instead, as Headscale's do.
+    pub(super) fn require_confirmation(&mut self, question: &str) -> Result<(), Error> {
+        if self.confirm(question) {
+            Ok(())
+        } else {
+            Err(Error::message("nothing was changed: answer yes, or use --force"))
+        }
+    }
+
     /// Prints the help of a command or group.
     pub(super) fn help(&mut self, path: &[&str]) -> Result<(), Error> {
         let command = parse::command(&self.program);

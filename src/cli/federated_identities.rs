@@ -118,12 +118,9 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Delete(Selector { id }) => {
             const ACTION: &str = "deleting federated identity";
             let _: Value = find(context, ACTION, &id, KEY_TYPE).await?;
-            if !context.confirm(&format!("Delete federated identity {id}? Its tokens will stop working.")) {
-                return context
-                    .show(format!("Federated identity {id} not deleted"), &json!({ "id": id, "deleted": false }));
-            }
+            context.require_confirmation(&format!("Delete federated identity {id}? Its tokens will stop working."))?;
             let _: Value = context.client()?.delete(ACTION, &key_path(&id)).await?;
-            context.show(format!("Federated identity {id} deleted"), &json!({ "id": id, "deleted": true }))
+            context.show(format!("Federated identity {id} deleted"), &json!({ "id": id }))
         }
     }
 }

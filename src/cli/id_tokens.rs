@@ -29,9 +29,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     let issuer: Value = match group.command {
         Command::Show => client.get("reading the ID token issuer", PATH).await?,
         Command::RotateKey => {
-            if !context.confirm("Replace the signing key? Existing ID tokens will become invalid.") {
-                return context.show("Signing key not replaced", &json!({ "rotated": false }));
-            }
+            context.require_confirmation("Replace the signing key? Existing ID tokens will become invalid.")?;
             client.post("rotating the signing key", &format!("{PATH}/rotate-key"), &json!({})).await?
         }
     };

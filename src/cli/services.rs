@@ -185,12 +185,9 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Delete(service) => {
             let name = service.full_name();
-            let deleted = context.confirm(&format!("Delete service {name}? Its clients will lose access."));
-            if deleted {
-                let _: Value = client.delete("deleting service", &service.path("")).await?;
-            }
-            let summary = format!("Service {name} {}", if deleted { "deleted" } else { "not deleted" });
-            context.show(summary, &json!({"name": name, "deleted": deleted}))
+            context.require_confirmation(&format!("Delete service {name}? Its clients will lose access."))?;
+            let _: Value = client.delete("deleting service", &service.path("")).await?;
+            context.show(format!("Service {name} deleted"), &json!({ "name": name }))
         }
     }
 }

@@ -148,9 +148,7 @@ async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result
     }
     let client = context.client()?.with_min_timeout(CHANGE_TIMEOUT);
     for question in disruptions(&client, &values).await? {
-        if !context.confirm(&question) {
-            return Err(Error::message("nothing was changed: answer yes, or use --force"));
-        }
+        context.require_confirmation(&question)?;
     }
     let mut list: SettingList = client.patch("changing settings", PATH, &json!({ "values": values })).await?;
     list.settings.retain(|entry| values.contains_key(&entry.key));

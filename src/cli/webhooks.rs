@@ -118,12 +118,9 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Delete(webhook) => {
             let id = webhook.id;
-            let deleted = context.confirm(&format!("Delete webhook {id}? Undelivered events will be discarded."));
-            if deleted {
-                let _: Value = client.delete("deleting webhook", &webhook.path("")).await?;
-            }
-            let summary = format!("Webhook {id} {}", if deleted { "deleted" } else { "not deleted" });
-            context.show(summary, &json!({"endpointId": id.to_string(), "deleted": deleted}))
+            context.require_confirmation(&format!("Delete webhook {id}? Undelivered events will be discarded."))?;
+            let _: Value = client.delete("deleting webhook", &webhook.path("")).await?;
+            context.show(format!("Webhook {id} deleted"), &json!({ "endpointId": id.to_string() }))
         }
     }
 }

@@ -177,9 +177,7 @@ fn status_table(config: &Value, status: &Value) -> Table {
 }
 
 async fn delete(context: &mut Context<'_>) -> Result<(), Error> {
-    if !context.confirm("Stop streaming the audit log? Pending entries will not be sent.") {
-        return context.show("Log stream not deleted", &json!({"deleted": false}));
-    }
+    context.require_confirmation("Stop streaming the audit log? Pending entries will not be sent.")?;
     let _: Value = context.client()?.delete("deleting the log stream", STREAM).await?;
     context.show("Log stream deleted", &json!({"deleted": true}))
 }

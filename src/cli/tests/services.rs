@@ -92,6 +92,7 @@ fn commands_use_their_routes() {
         assert_eq!(fake.only_request().line, request);
     }
     let fake = Fake::responding(500, "");
-    assert!(call("services delete web").with_input("n\n").at(&fake).out.ends_with("Service svc:web not deleted\n"));
+    let declined = call("services delete web").with_input("n\n").at(&fake);
+    assert!(declined.code == 1 && declined.err.contains("nothing was changed"), "{}", declined.err);
     assert!(fake.requests().is_empty());
 }
