@@ -168,7 +168,7 @@ async fn rejoin_and_resize_are_reported() {
     let mut waiting = pods.running.remove(&2).unwrap();
     waiting.signal("TERM");
     eventually("pod 2 exits", TIMEOUT, || waiting.exit_status().is_some_and(|status| status.success())).await;
-    pods.ok(0, &format!("cluster resize 3 {resize}"));
+    pods.ok(0, "cluster resize 3");
     pods.start(2);
     pods.wait_for_voters(&[11, 12, 13]).await;
 }

@@ -97,7 +97,10 @@ fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {
         let names: Vec<String> = members.iter().map(|m| format!("{} ({})", m.id, m.address)).collect();
         format!("{many} {}", names.join(", "))
     };
-    let reconnect = format!("Next: start or reconnect {} and check the logs.", named(&unreachable));
+    let mut reconnect = format!("Next: start or reconnect {} and check the logs.", named(&unreachable));
+    if !status.pods.is_empty() && !can_write(status) {
+        reconnect += " If their volumes are lost, run \"cluster recover\" in this pod.";
+    }
     let open = format!(
         "Next: allow {} to reach the other replicas. The warnings below name the blocked port.",
         named(&cut_off)

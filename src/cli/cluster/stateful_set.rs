@@ -14,10 +14,10 @@ use std::path::PathBuf;
 pub(super) struct Resize {
     #[arg(value_name = "REPLICAS")]
     replicas: Option<String>,
-    /// Peer address of the pods, with {ordinal} as a placeholder
+    /// Peer address of the pods, with {ordinal} as a placeholder (default: from the configuration)
     #[arg(long, value_name = "string")]
     peer_address: Option<String>,
-    /// File with the cluster secret
+    /// File with the cluster secret (default: from the configuration)
     #[arg(long, value_name = "file")]
     secret_path: Option<PathBuf>,
     /// How long to wait for the departing replicas to be removed
@@ -26,16 +26,34 @@ pub(super) struct Resize {
 }
 
 pub(super) async fn resize(context: &mut Context<'_>, args: &Resize) -> Result<(), Error> {
-    let (Some(size), Some(addresses), Some(secret_path)) = (&args.replicas, &args.peer_address, &args.secret_path)
-    else {
-        return Err(Error::message("missing arguments: specify REPLICAS, --peer-address and --secret-path"));
-    };
+    let size =
+        args.replicas.as_ref().ok_or_else(|| Error::message("missing argument: specify the number of REPLICAS"))?;
     let size = stateful_set::parse_size(size).map_err(|error| invalid("REPLICAS", size, error))?;
-    let addresses: PeerAddress = addresses.parse().map_err(|error| invalid("--peer-address", addresses, error))?;
+    let (addresses, secret_path) = peers(context, args)?;
     let time_limit = duration::prometheus(&args.timeout).map_err(|error| invalid("--timeout", &args.timeout, error))?;
-    let resized = stateful_set::resize(&addresses, secret_path, size, time_limit).await;
+    let resized = stateful_set::resize(&addresses, &secret_path, size, time_limit).await;
     resized.map_err(|error| Error::message(format!("cannot change the number of replicas to {size}: {error}")))?;
     context.show(format!("The StatefulSet can now be scaled to {size}"), &json!({ "replicas": size }))
+}
+
+/// Returns the pods' address and the path of the secret. The configuration is only read if a flag is missing, because
+/// the chart's hook has none.
+fn peers(context: &Context<'_>, args: &Resize) -> Result<(PeerAddress, PathBuf), Error> {
+    let parse = |text: &String| text.parse::<PeerAddress>().map_err(|error| invalid("--peer-address", text, error));
+    let addresses = args.peer_address.as_ref().map(parse).transpose()?;
+    if let (Some(addresses), Some(secret_path)) = (&addresses, &args.secret_path) {
+        return Ok((addresses.clone(), secret_path.clone()));
+    }
+    let cluster = load_config(context)?.cluster;
+    let addresses = addresses.or(cluster.stateful_set.map(|set| set.peer_address)).ok_or_else(|| {
+        Error::message("cluster.stateful_set is not set: run the command in a pod, or add --peer-address")
+    })?;
+    Ok((addresses, args.secret_path.clone().unwrap_or(cluster.secret_path)))
+}
+
+fn load_config(context: &Context<'_>) -> Result<Config, Error> {
+    let loaded = quorumscale_config::load(context.globals.config.as_deref(), &context.environment);
+    Ok(loaded.map_err(|error| Error::message(format!("loading configuration: {error}")))?.config)
 }
 
 fn invalid(name: &str, value: &str, error: impl std::fmt::Display) -> Error {
@@ -43,9 +61,7 @@ fn invalid(name: &str, value: &str, error: impl std::fmt::Display) -> Error {
 }
 
 pub(super) fn bootstrap(context: &mut Context<'_>) -> Result<(), Error> {
-    let config = quorumscale_config::load(context.globals.config.as_deref(), &context.environment)
-        .map_err(|error| Error::message(format!("loading configuration: {error}")))?
-        .config;
+    let config = load_config(context)?;
     match config.cluster.stateful_set.as_ref().map(|set| set.ordinal) {
         None => return Err(Error::message("cluster.stateful_set is not set: use \"setup\" to create a cluster")),
         Some(0) => {}
@@ -55,11 +71,9 @@ pub(super) fn bootstrap(context: &mut Context<'_>) -> Result<(), Error> {
         return Err(Error::message(format!("{} already has a cluster's data", config.data_dir.display())));
     }
     check_data_dir_owner(&config.data_dir)?;
-    if !context.confirm("Do you want to create a cluster with no users or nodes?") {
-        return context.show("Cluster not created", &json!({ "Result": "Cluster not created" }));
-    }
+    context.require_confirmation("Do you want to create a cluster with no users or nodes?")?;
     stateful_set::allow_bootstrap(&config.data_dir).map_err(|error| unwritable(&config, &error))?;
-    let line = "Pod 0 creates the cluster as soon as all pods respond that they are empty";
+    let line = "Pod 0 will create the cluster as soon as all pods respond that they are empty";
     context.show(line, &json!({ "Result": line }))
 }
 
@@ -69,13 +83,11 @@ pub(super) fn request_recovery(context: &mut Context<'_>, config: &Config, id: u
         "Plan: this pod restarts, and replica {id} becomes a new cluster that the other pods join.\nLost: any changes \
          that only the other replicas had. The pod does not recover if it finds a quorum or a pod with newer data."
     ));
-    if !context.confirm(&format!(
+    context.require_confirmation(&format!(
         "Only continue if the other volumes are permanently lost. Create a new cluster from replica {id}?"
-    )) {
-        return context.show("Cluster not recovered", &json!({ "Result": "Cluster not recovered" }));
-    }
+    ))?;
     stateful_set::request_recovery(&config.data_dir).map_err(|error| unwritable(config, &error))?;
-    let line = "Recovery requested. The pod restarts now, and logs the result";
+    let line = "Recovery requested. The pod will restart and log the result";
     context.show(line, &json!({ "Result": line }))
 }
 
