@@ -139,7 +139,7 @@ impl Renderer {
         Some(Box::new(ServiceRoutes::new(context, self.catalog(context)?)))
     }
 
-    /// Updates a stream's routes to the context's state, and returns what has to be sent.
+    /// Updates a stream's routes to the context's state, and returns the changes to send.
     pub(super) fn update_service_routes(&self, context: &RenderContext, sent: &mut SentState) -> RouteChanges {
         let all = |routes: &ServiceRoutes| RouteChanges {
             hosts: routes.entries().filter_map(|(entry, choice)| choice.host(entry)).collect(),
