@@ -11,6 +11,9 @@ use quorumscale_state::{NodeId, ServiceChange, ServiceName, State};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+/// The services that a node may use. Nodes with the same access share one list.
+type ServiceList = Arc<[ServiceName]>;
+
 /// The users and hosts of the services that changed between two states.
 pub(super) struct ServiceAudience {
     policy: Arc<PolicyView>,
@@ -19,7 +22,7 @@ pub(super) struct ServiceAudience {
     /// The hosts whose own node may have changed.
     hosts: BTreeSet<NodeId>,
     /// Whether each list of usable services contains one of `services`, by the list's address.
-    is_affected: Mutex<HashMap<usize, (Arc<[ServiceName]>, bool)>>,
+    is_affected: Mutex<HashMap<usize, (ServiceList, bool)>>,
 }
 
 impl ServiceAudience {
