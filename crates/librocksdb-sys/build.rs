@@ -2,6 +2,7 @@
 //!
 //! Most of the compile time of a RocksDB file is spent on the headers that all files share. The
 //! files are therefore compiled in units of about twenty, which takes less than half of the time.
+//! Builds below `opt-level = 3` halve the time again: see [`Optimization::Selective`].
 //!
 //! The sources are in the crate of the same name on crates.io. Cargo allows only one crate in a
 //! build that links RocksDB, so that crate cannot be a dependency of this one. Instead, this script
@@ -27,9 +28,49 @@ const UNITS: usize = 18;
 /// about the same compile time.
 const COST_OF_A_FILE: u64 = 8_000;
 
+/// The files that run for every key or byte that is written.
+const HOT_FILES: [&str; 12] = [
+    "db/dbformat.cc",
+    "db/log_writer.cc",
+    "db/memtable.cc",
+    "db/write_batch.cc",
+    "memory/arena.cc",
+    "memtable/skiplistrep.cc",
+    "table/block_based/block_builder.cc",
+    "util/comparator.cc",
+    "util/crc32c.cc",
+    "util/crc32c_arm64.cc",
+    "util/hash.cc",
+    "util/xxhash.cc",
+];
+
+/// Optional features that only unused functions of the C API refer to. The linker discards those.
+const UNUSED_FEATURES: [&str; 9] = [
+    "utilities/backup/",
+    "utilities/blob_db/",
+    "utilities/fault_injection_",
+    "utilities/persistent_cache/",
+    "utilities/simulator_cache/",
+    "utilities/transactions/lock/",
+    "utilities/transactions/optimistic_",
+    "utilities/transactions/pessimistic_",
+    "utilities/transactions/write_",
+];
+
+/// Headers that most units include.
+const COMMON_HEADERS: &str = "#include <cstdint>\n#include \"db/db_impl/db_impl.h\"\n";
+
 const LIBRARY: &str = "librocksdb.a";
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+#[derive(Clone, Copy, PartialEq, Hash)]
+enum Optimization {
+    /// Optimizes every file. Packages use this.
+    Full,
+    /// Optimizes [`HOT_FILES`] fully and the rest lightly, and omits [`UNUSED_FEATURES`].
+    Selective,
+}
 
 fn main() -> Result<()> {
     println!("cargo:rerun-if-changed=build.rs");
@@ -42,7 +83,8 @@ fn main() -> Result<()> {
         Some(directory) => PathBuf::from(directory),
         None => {
             let directory = PathBuf::from(required("OUT_DIR")?);
-            provide(&config, &directory)?;
+            let optimization = if required("OPT_LEVEL")? == "3" { Optimization::Full } else { Optimization::Selective };
+            provide(&config, optimization, &directory)?;
             directory
         }
     };
@@ -55,14 +97,12 @@ fn required(name: &str) -> Result<String> {
     env::var(name).map_err(|error| format!("{name}: {error}").into())
 }
 
-/// Returns the compiler options. Apart from the sources, only these determine the library's code.
-/// They are the same for every Cargo profile, so that all profiles share one library.
+/// Returns the compiler options. They don't depend on the Cargo profile, so that profiles can share
+/// a library.
 fn compiler_options() -> cc::Build {
     let mut config = cc::Build::new();
     config.cpp(true).cpp_link_stdlib(None).opt_level(2).debug(false).warnings(false).inherit_rustflags(false);
-    for flag in ["-std=c++20", "-include", "cstdint"] {
-        config.flag(flag);
-    }
+    config.flag("-std=c++20");
     for name in [
         "NDEBUG",
         "LZ4",
@@ -101,19 +141,20 @@ fn compiler_options() -> cc::Build {
 }
 
 /// Puts the library into `directory`. Compiles it only if the cache does not have it.
-fn provide(config: &cc::Build, directory: &Path) -> Result<()> {
+fn provide(config: &cc::Build, optimization: Optimization, directory: &Path) -> Result<()> {
     let Some(cache) = cache_directory() else {
-        return compile(config, directory);
+        return compile(config, optimization, directory);
     };
     let library = directory.join(LIBRARY);
-    let kept = cache.join(format!("rocksdb-{}-{:016x}", required("CARGO_PKG_VERSION")?, fingerprint(config)?));
+    let fingerprint = fingerprint(config, optimization)?;
+    let kept = cache.join(format!("rocksdb-{}-{fingerprint:016x}", required("CARGO_PKG_VERSION")?));
     if !kept.join(LIBRARY).is_file() {
         // Only one build compiles the library. Builds that waited for the lock find it in the
         // cache.
         let lock = File::create(cache.join("rocksdb.lock"))?;
         lock.lock()?;
         if !kept.join(LIBRARY).is_file() {
-            compile(config, directory)?;
+            compile(config, optimization, directory)?;
             // The rename is atomic, so that no other build finds an incomplete library.
             let new = cache.join("rocksdb.new");
             fs::create_dir_all(&new)?;
@@ -137,25 +178,58 @@ fn cache_directory() -> Option<PathBuf> {
 }
 
 /// Returns a hash that differs for each compiler, target and set of options.
-fn fingerprint(config: &cc::Build) -> Result<u64> {
+fn fingerprint(config: &cc::Build, optimization: Optimization) -> Result<u64> {
     let compiler = config.try_get_compiler()?;
     let version = Command::new(compiler.path()).arg("--version").output()?;
     let mut hasher = DefaultHasher::new();
     (required("TARGET")?, compiler.args(), version.stdout).hash(&mut hasher);
+    (optimization, HOT_FILES, UNUSED_FEATURES).hash(&mut hasher);
     Ok(hasher.finish())
 }
 
-fn compile(config: &cc::Build, directory: &Path) -> Result<()> {
+fn compile(config: &cc::Build, optimization: Optimization, directory: &Path) -> Result<()> {
     let source = source_directory()?;
     let mut config = config.clone();
     config.include(source.join("rocksdb/include")).include(source.join("rocksdb"));
     for name in ["DEP_LZ4_INCLUDE", "DEP_ZSTD_INCLUDE"] {
         config.include(required(name)?);
     }
+    config.out_dir(directory);
+
+    let list = fs::read_to_string(source.join("rocksdb_lib_sources.txt"))?;
+    let mut files: Vec<&str> = list.split_whitespace().filter(|name| *name != "util/build_version.cc").collect();
+    if optimization == Optimization::Selective {
+        files.retain(|name| !HOT_FILES.contains(name) && !UNUSED_FEATURES.iter().any(|path| name.starts_with(path)));
+        let hot = directory.join("hot.cc");
+        fs::write(&hot, COMMON_HEADERS.to_owned() + &HOT_FILES.map(include).concat())?;
+        let objects = config.clone().file(hot).try_compile_intermediates()?;
+        config.objects(objects).opt_level_str("g");
+    }
+    precompile_common_headers(&mut config, directory)?;
     // This file contains RocksDB's version. The crate on crates.io has it filled in.
     config.file(source.join("build_version.cc"));
-    config.files(write_units(&source, directory)?).out_dir(directory);
-    Ok(config.try_compile("rocksdb")?)
+    config.files(write_units(&source, &files, directory)?);
+    config.try_compile("rocksdb")?;
+    // The precompiled header takes hundreds of megabytes.
+    Ok(fs::remove_file(directory.join("common.h.gch"))?)
+}
+
+/// Makes every file start with [`COMMON_HEADERS`], which the compiler then parses only once.
+fn precompile_common_headers(config: &mut cc::Build, directory: &Path) -> Result<()> {
+    let header = directory.join("common.h");
+    fs::write(&header, COMMON_HEADERS)?;
+    let mut compiler = config.try_get_compiler()?.to_command();
+    let status =
+        compiler.args(["-x", "c++-header"]).arg(&header).arg("-o").arg(header.with_extension("h.gch")).status()?;
+    if !status.success() {
+        return Err(format!("cannot precompile {}: {status}", header.display()).into());
+    }
+    config.flag("-include").flag(&header);
+    Ok(())
+}
+
+fn include(name: &str) -> String {
+    format!("#include \"{name}\"\n")
 }
 
 /// Returns the directory of the crate with RocksDB's sources. Cargo downloads the crate if
@@ -180,10 +254,9 @@ fn source_directory() -> Result<PathBuf> {
 
 /// Writes source files that each include several of RocksDB's, so that the compiler handles those
 /// as one file.
-fn write_units(source: &Path, directory: &Path) -> Result<Vec<PathBuf>> {
-    let list = fs::read_to_string(source.join("rocksdb_lib_sources.txt"))?;
+fn write_units(source: &Path, names: &[&str], directory: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for name in list.lines().map(str::trim).filter(|name| !name.is_empty() && *name != "util/build_version.cc") {
+    for name in names {
         files.push((name, fs::metadata(source.join("rocksdb").join(name))?.len() + COST_OF_A_FILE));
     }
     let all = files.iter().map(|(_, cost)| cost).sum::<u64>();
@@ -192,7 +265,7 @@ fn write_units(source: &Path, directory: &Path) -> Result<Vec<PathBuf>> {
     for (name, cost) in files {
         // The unit is chosen by the position of the file's middle in the sequence of all files.
         let unit = (before + cost / 2) * UNITS as u64 / all;
-        units[usize::try_from(unit)?].push_str(&format!("#include \"{name}\"\n"));
+        units[usize::try_from(unit)?].push_str(&include(name));
         before += cost;
     }
     let mut paths = Vec::new();
