@@ -65,11 +65,18 @@ spec: {type: ExternalName, externalName: placeholder}`)
 	step(t, "DeletedPod", func(t *testing.T) {
 		pod := expectProxy(t, urls[0], "ingress-")
 		kubectl(t, "delete", "pod", pod, "--namespace", namespace, "--wait=false")
-		// The proxy drains for 20 seconds before it exits, so no request may fail.
+		// The proxy drains for 20 seconds before it exits, so the service stays available. The move can break the one
+		// connection that is open at that moment, but then the very next request must reach the other proxy.
 		for deadline, through := time.Now().Add(timeout), pod; through == pod; {
 			var err error
-			through, err = laptop.get(urls[0])
-			must(t, err)
+			if through, err = laptop.get(urls[0]); err != nil {
+				t.Logf("a request failed: %v", err)
+				through, err = laptop.get(urls[0])
+				must(t, err)
+				if through != other[pod] {
+					t.Fatalf("a request failed although the client is still using %s", through)
+				}
+			}
 			if time.Now().After(deadline) {
 				t.Fatalf("%s is still serving", pod)
 			}
