@@ -16,11 +16,13 @@
 //! | `keys` | The cluster secret, and the server keys that it encrypts |
 //! | `health`, `integrity` | Disk and clock problems, and checks that all replicas have the same records |
 //! | `status` | `cluster status` |
+//! | [`activity`] | The recent history of nodes online, write latency and relay traffic |
 //! | [`backup`], [`recover`] | Backups, and recovery from permanent quorum loss |
 //! | [`first_use`] | Replaces an imported key's slow hash the first time the key is used |
 //! | [`journal`] | Events and audit entries that wait for a quorum |
 //! | `testing` | Test clusters and the simulation's API, with the `testing` feature |
 
+pub mod activity;
 pub mod backup;
 mod blocking;
 mod c2n;
@@ -172,7 +174,10 @@ impl Cluster {
     /// Applies a command like [`Cluster::write`], on behalf of an external request. The context may carry an
     /// `Idempotency-Key`, and the command is added to the audit log if the context has an origin.
     pub async fn write_once(&self, ctx: RequestContext, command: Command) -> Result<Done, WriteError> {
-        self.replica.writer.write(ctx, command).await
+        let started_at = tokio::time::Instant::now();
+        let done = self.replica.writer.write(ctx, command).await?;
+        self.replica.local_status.counters.count_write(started_at.elapsed());
+        Ok(done)
     }
 
     /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,
@@ -282,7 +287,7 @@ impl Cluster {
     /// Polls every replica for its status, and reports the responses that arrive within a second plus three round
     /// trips.
     pub async fn status(&self) -> ClusterStatus {
-        self.replica.reporter.status().await
+        self.replica.reporter.summarize(&self.replica.reporter.poll().await)
     }
 
     /// Compares all replicas' records at one log index, and each replica's disk with its memory. This reads every
@@ -328,6 +333,11 @@ impl Cluster {
     /// Sets the replica that should lead whenever it is healthy.
     pub fn set_preferred_leader(&self, id: Option<ReplicaId>) {
         self.replica.local_status.set_preferred_leader(id);
+    }
+
+    /// Replaces the rules for removing dead replicas. A change restarts the time that a replica must be unreachable.
+    pub fn set_autopilot(&self, autopilot: Autopilot) {
+        self.replica.autopilot.send_if_modified(|current| std::mem::replace(current, autopilot) != autopilot);
     }
 
     /// Switches to the secret in `cluster.secret_path`, if all replicas accept it in addition to

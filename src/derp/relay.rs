@@ -9,7 +9,7 @@ use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, SourceNetwork};
 use quorumscale_tailcfg::{NodeKey, PrivateKey};
 use std::fmt::Write;
 use std::net::IpAddr;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -53,6 +53,7 @@ pub(super) struct Inner {
     pub(super) bootstrap: Bootstrap,
     pub(super) registry: Registry,
     pub(super) meters: RelayMeters,
+    pub(super) bytes_sent: Arc<AtomicU64>,
     pub(super) stopping: CancellationToken,
     pub(super) tasks: TaskTracker,
     handshakes: ConnectionLimiter,
@@ -81,6 +82,7 @@ impl Relay {
             bootstrap,
             registry: Registry::new(max_clients),
             meters: RelayMeters::new(),
+            bytes_sent: Arc::default(),
             stopping: CancellationToken::new(),
             tasks: TaskTracker::new(),
             handshakes: ConnectionLimiter::new(max_handshakes),
@@ -92,6 +94,11 @@ impl Relay {
     /// Returns the relay's public key.
     pub fn public_key(&self) -> NodeKey {
         NodeKey(self.inner.key.public())
+    }
+
+    /// Returns the counter of the packet bytes that the relay has delivered.
+    pub fn bytes_sent(&self) -> Arc<AtomicU64> {
+        self.inner.bytes_sent.clone()
     }
 
     /// Returns how many nodes are connected.

@@ -220,6 +220,7 @@ async fn write_frames<W: AsyncWrite + Unpin>(relay: &Relay, writer: &mut W, fram
     timeout(WRITE_TIMEOUT, writer.flush()).await??;
     relay.inner.meters.packets_out.increment(packets);
     relay.inner.meters.bytes_out.increment(bytes);
+    relay.inner.bytes_sent.fetch_add(bytes, Ordering::Relaxed);
     Ok(())
 }
 

@@ -34,10 +34,12 @@ pub(super) fn of(config: &Config) -> quorumscale_cluster::Options {
     }
 }
 
-/// Updates the cluster's preferred leader whenever the configuration changes.
+/// Updates the cluster's preferred leader and autopilot whenever the configuration changes.
 pub(super) async fn follow(cluster: Cluster, mut config: LiveConfig) {
     loop {
-        cluster.set_preferred_leader(config.borrow_and_update().cluster.preferred_leader.map(ReplicaId));
+        let current = config.borrow_and_update().clone();
+        cluster.set_preferred_leader(current.cluster.preferred_leader.map(ReplicaId));
+        cluster.set_autopilot(current.cluster.autopilot);
         if config.changed().await.is_err() {
             return;
         }

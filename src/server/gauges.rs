@@ -1,4 +1,4 @@
-//! Periodically updates the cluster, tailnet and process gauges in `/metrics`.
+//! Periodically updates the cluster, tailnet and process gauges in `/metrics`, and samples the cluster's activity.
 
 use super::process::Process;
 use metrics::{describe_gauge, gauge};
@@ -24,7 +24,7 @@ pub async fn run(cluster: Cluster, stop: CancellationToken) {
             tailnet(&view);
         }
         process();
-        let status = cluster.status().await;
+        let status = cluster.sample_status().await;
         members(&status);
         client_access(&status);
         tokio::select! {

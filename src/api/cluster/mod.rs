@@ -1,5 +1,6 @@
 //! Cluster health, membership and leadership.
 
+mod activity;
 mod encrypted_backup;
 pub mod health;
 mod history;
@@ -8,7 +9,7 @@ mod network;
 
 use crate::audit::admin_action;
 use crate::audit::admin_actions::AdminActions;
-use crate::auth::Permission;
+use crate::auth::{Permission, Principal};
 use crate::rest::body::{Body, OptionalBody};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
@@ -21,7 +22,7 @@ use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use quorumscale_cluster::{ClusterStatus, Rotation, Unavailable, Verification};
-use quorumscale_state::{LoginDecision, Replica, ReplicaId, SshVerdict, Time};
+use quorumscale_state::{Replica, ReplicaId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -39,6 +40,8 @@ pub fn operations() -> Vec<Operation> {
         .description("Works without a quorum."),
         Operation::get("/cluster/events", "listClusterEvents", "Lists cluster events", history::list)
             .description("Includes events that the responding replica has not replicated yet. Works without a quorum."),
+        Operation::get("/cluster/activity", "getClusterActivity", "Shows the cluster's recent activity", activity::show)
+            .description("Includes nodes online, write latency and relay traffic. Works without a quorum."),
         Operation::get(
             "/network",
             "getNetwork",
@@ -108,7 +111,9 @@ struct ClusterAnswer {
     /// The total number of nodes.
     nodes: usize,
     nodes_online: usize,
-    /// The number of logins, nodes, SSH sessions and service hosts awaiting approval.
+    /// Whether an access policy is set.
+    has_policy: bool,
+    /// The number of pending requests in the caller's inbox.
     pending: usize,
     /// The direct URL of each replica. Omits replicas that browsers can reach only through the shared name.
     urls: Vec<ReplicaUrl>,
@@ -122,6 +127,7 @@ pub(super) struct ReplicaUrl {
 
 async fn status(
     State(options): State<Arc<Options>>,
+    principal: Principal,
     local: Option<Extension<types::LocalSettings>>,
 ) -> Json<ClusterAnswer> {
     let view = options.cluster.view();
@@ -134,9 +140,6 @@ async fn status(
     let mut status = options.cluster.status().await;
     status.warnings.extend(local.as_ref().and_then(|local| local.delegation_problem.borrow().clone()));
     let end = local.and_then(|Extension(local)| (local.certificate_end)()).or_else(from_ca);
-    let now = Time::now().max(view.clock());
-    let logins = view.logins().filter(|login| login.verdict == LoginDecision::Waiting && now < login.deadline);
-    let checks = view.ssh_checks().filter(|check| check.verdict == SshVerdict::Waiting && now < check.deadline);
     Json(ClusterAnswer {
         status,
         server_url: options.server_url.get(),
@@ -144,10 +147,8 @@ async fn status(
         certificate_end: end.map(|end| end.to_string()),
         nodes: view.node_count(),
         nodes_online: view.online_count(),
-        pending: logins.count()
-            + checks.count()
-            + view.nodes_awaiting_approval().count()
-            + crate::services::waiting_host_count(&view),
+        has_policy: view.policy().is_some_and(|policy| !policy.text.trim().is_empty()),
+        pending: crate::inbox::pending_count(&view, &principal),
         urls: view.replicas().filter_map(|replica| own_url(&url, replica)).collect(),
     })
 }

@@ -9,6 +9,7 @@ use quorumscale_state::{AdminAction, Command, Origin, ReplicaId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// How often the leader checks the replicas.
@@ -61,16 +62,21 @@ impl DeadReplicaCleanup {
     }
 
     /// Removes dead replicas one at a time while this replica is the leader.
-    pub async fn run(self) {
-        let autopilot = self.node.options().autopilot;
-        if !autopilot.cleanup_dead_servers {
-            return;
+    pub async fn run(self, mut settings: watch::Receiver<Autopilot>) {
+        while let Ok(autopilot) = settings.wait_for(|rules| rules.cleanup_dead_servers).await.map(|rules| *rules) {
+            self.run_until_changed(autopilot, &settings).await;
         }
+    }
+
+    async fn run_until_changed(&self, autopilot: Autopilot, settings: &watch::Receiver<Autopilot>) {
         // When each member last responded to this leader. A new leader starts from the current time, so that every
         // member gets the full threshold.
         let mut last_seen = BTreeMap::new();
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
+            if *settings.borrow() != autopilot {
+                return;
+            }
             let Some(servers) = self.servers(&mut last_seen) else {
                 last_seen.clear();
                 continue;

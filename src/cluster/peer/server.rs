@@ -142,6 +142,10 @@ impl peer_server::Peer for PeerService {
         Ok(Response::new(replica.local_status.own_status(caller.id).await))
     }
 
+    async fn activity(&self, _: Request<wire::ActivityRequest>) -> Result<Response<wire::ActivityResponse>, Status> {
+        Ok(Response::new(self.replica()?.activity.export()))
+    }
+
     async fn digest(&self, request: Request<wire::DigestRequest>) -> Result<Response<wire::DigestResponse>, Status> {
         Ok(Response::new(self.replica()?.verifier.digest(request.into_inner().index).await))
     }

@@ -6,6 +6,7 @@ pub mod runtime;
 pub mod start;
 
 use crate::RequestContext;
+use crate::activity::ActivityHistory;
 use crate::backup::{BackupScheduler, BackupSource, ScheduledBackups};
 use crate::c2n::LocalNodes;
 use crate::fatal::FatalExit;
@@ -20,7 +21,7 @@ use crate::invite::{Admitter, Issuer, Reception};
 use crate::keys::rotation::SecretRotation;
 use crate::keys::store::KeyStore;
 use crate::membership::MembershipChanges;
-use crate::membership::autopilot::DeadReplicaCleanup;
+use crate::membership::autopilot::{Autopilot, DeadReplicaCleanup};
 use crate::peer_monitor::{PeerMonitor, Prober, Quorum, QuorumWatch, Reachability};
 use crate::raft::election::Elections;
 use crate::raft::election_history::ElectionHistory;
@@ -42,6 +43,7 @@ use quorumscale_util::supervisor::supervised;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// How long a stopping replica tries to notify the others on a LAN.
@@ -63,6 +65,7 @@ pub struct Replica {
 
     pub bootstrap: Arc<Bootstrap>,
     pub membership: Arc<MembershipChanges>,
+    pub autopilot: watch::Sender<Autopilot>,
     pub issuer: Arc<Issuer>,
     pub reception: Arc<Reception>,
     pub rotation: Arc<SecretRotation>,
@@ -72,6 +75,7 @@ pub struct Replica {
     pub local_status: Arc<LocalStatus>,
     pub prober: Arc<Prober>,
     pub reporter: Arc<StatusReporter>,
+    pub activity: ActivityHistory,
 
     pub integrity: Arc<Integrity>,
     pub comparison: Arc<Comparison>,
@@ -152,6 +156,8 @@ impl Replica {
             verifier: Arc::new(Verifier::new(&node, &writer, &reader, record_checker)),
             scrubber: Arc::new(Scrubber::new(&node, &fatal, record_checker, store.snapshots())),
             shutdown_handles: Mutex::new(None),
+            activity: ActivityHistory::default(),
+            autopilot: watch::Sender::new(node.options().autopilot),
             local_nodes: LocalNodes::default(),
             restart: CancellationToken::new(),
             node,
@@ -185,7 +191,7 @@ impl Replica {
         self.spawn(self.reader.clone().stay_fresh());
         self.spawn(self.bootstrap.clone().provide_keys());
         self.spawn(self.keys.clone().follow_secret());
-        self.spawn(DeadReplicaCleanup::new(node, writer, membership).run());
+        self.spawn(DeadReplicaCleanup::new(node, writer, membership).run(self.autopilot.subscribe()));
         self.spawn(Admitter::new(node, writer, prober, membership, &self.notes).run());
         self.spawn(PeerMonitor::new(node, quorum, reach, prober, handover).run());
         self.spawn(self.comparison.clone().compare_continuously());

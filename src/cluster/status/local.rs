@@ -1,5 +1,6 @@
 //! Reports the status of this replica.
 
+use crate::activity::ActivityCounters;
 use crate::backup::ScheduledBackups;
 use crate::health::LocalHealth;
 use crate::health::clock_skew::PeerClocks;
@@ -27,6 +28,7 @@ pub struct LocalStatus {
     /// The number of streams that this replica serves.
     clients: AtomicU64,
     preferred_leader: Mutex<Option<ReplicaId>>,
+    pub counters: ActivityCounters,
 }
 
 impl LocalStatus {
@@ -49,6 +51,7 @@ impl LocalStatus {
             backups: backups.clone(),
             clients: AtomicU64::new(0),
             preferred_leader: Mutex::default(),
+            counters: ActivityCounters::default(),
         }
     }
 
@@ -96,6 +99,7 @@ impl LocalStatus {
             recent_elections: self.history.recent(),
             fixed_election_timeout: self.node.options().fixed_election_timeout,
             preferred_leader: self.preferred_leader().unwrap_or(0),
+            activity: Some(self.counters.report()),
         }
     }
 

@@ -50,14 +50,11 @@ impl StatusReporter {
     }
 
     /// Asks every replica for its status, on the runtime of the peer connections.
-    pub async fn status(self: &Arc<Self>) -> ClusterStatus {
+    pub async fn poll(self: &Arc<Self>) -> ProbeResults {
         let this = self.clone();
         let task = self.node.runtime().spawn(async move { this.probe_under_one_leader().await });
-        match task.await {
-            Ok(responses) => self.summarize(&responses),
-            // This replica is stopping, and can only report itself.
-            Err(_) => self.summarize(&ProbeResults::new()),
-        }
+        // The task fails if this replica is stopping.
+        task.await.unwrap_or_default()
     }
 
     /// Polls all replicas, and retries if the leader changed in the meantime. Otherwise, replicas that responded before
@@ -79,7 +76,8 @@ impl StatusReporter {
         responses
     }
 
-    fn summarize(&self, responses: &ProbeResults) -> ClusterStatus {
+    /// Combines the responses from [`Self::poll`].
+    pub fn summarize(&self, responses: &ProbeResults) -> ClusterStatus {
         let metrics = self.node.metrics();
         let has_quorum = self.quorum.is_available();
         let leader = metrics.current_leader.filter(|_| has_quorum);

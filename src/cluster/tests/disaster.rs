@@ -2,7 +2,7 @@
 
 use crate::backup::{BackupSchedule, BackupWriter, EncryptionKey, Restore, RestoreTarget};
 use crate::recover::{RecoverError, Recovery, Survivors};
-use crate::tests::{TestReplicas, create, eventually};
+use crate::tests::{TestReplicas, create, eventually, settings};
 use crate::*;
 use quorumscale_util::sensitive::Sensitive;
 use std::io::Write;
@@ -296,6 +296,21 @@ async fn autopilot_removes_replaced_dead_replica() {
     }
     assert_eq!(members(replicas.at(leader).status().await).len(), 3);
     replicas.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn autopilot_follows_its_settings() {
+    let cluster = Cluster::in_memory(settings());
+    let rules = Autopilot { dead_server_last_contact_threshold: Duration::from_secs(1), ..Autopilot::default() };
+    cluster.add_silent(ReplicaId(2));
+    eventually("the learner is a member", || cluster.peer_addresses().len() == 2).await;
+    cluster.set_autopilot(Autopilot { cleanup_dead_servers: true, ..rules });
+    eventually("the dead learner is removed", || cluster.peer_addresses().len() == 1).await;
+
+    cluster.set_autopilot(rules);
+    cluster.add_silent(ReplicaId(3));
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    assert_eq!(cluster.peer_addresses().len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
