@@ -186,6 +186,9 @@ unix_socket_permission: "0770"
 #     # The minimum number of voters that must remain after a dead voter is removed.
 #     min_quorum: 3
 #   backup:
+#     # Saves backups on a schedule. Without a directory or bucket, they go to the backups directory
+#     # in data_dir. Default: true if a directory or bucket is set.
+#     enabled: true
 #     # The directory for scheduled backups. One replica at a time saves them, and another takes
 #     # over if it is lost. Default: none.
 #     directory: /var/lib/quorumscale/backups

@@ -149,11 +149,20 @@ impl TailnetSettings {
     async fn warnings(&self, changes: &Changes, before: &Resolved, after: &Resolved) -> Vec<String> {
         let mut warnings = first_few(&new_items(&before.warnings, &after.warnings));
         warnings.extend(self.values_from_file(changes));
+        warnings.extend(self.disabled_backups(changes));
         warnings.extend(advice::of(&self.cluster.view(), &before.config, &after.config));
         if let Some(check) = self.provider_check {
             warnings.extend(advice::unreachable_providers(check, &before.config, &after.config).await);
         }
         warnings
+    }
+
+    /// Returns a warning if the change configures scheduled backups while they are turned off.
+    fn disabled_backups(&self, changes: &Changes) -> Option<String> {
+        const ENABLED: &str = "cluster.backup.enabled";
+        changes.values.keys().find(|key| key.starts_with("cluster.backup.") && **key != ENABLED)?;
+        (self.value(&self.cluster.view(), ENABLED)? == Value::Bool(false))
+            .then(|| format!("scheduled backups are off: to turn them on, set {ENABLED} to true"))
     }
 
     /// Returns a warning for each unset core setting that falls back to the value in this replica's file.

@@ -307,3 +307,14 @@ async fn concurrent_changes_are_all_applied() {
         (Some(json!("1d")), Some(json!("random")))
     );
 }
+
+#[tokio::test]
+async fn backup_switch_overrides_the_file() {
+    let world = World::new("cluster: {backup: {directory: /backups, key_path: /key}}");
+    assert!(world.set(json!({"cluster.backup.enabled": false})).await.unwrap().is_empty());
+    assert_eq!(world.config().cluster.backup, None);
+    let warnings = world.set(json!({"cluster.backup.keep": 3})).await.unwrap();
+    assert!(warnings[0].contains("scheduled backups are off"), "{warnings:?}");
+    world.set(json!({"cluster.backup.enabled": true})).await.unwrap();
+    assert_eq!(world.config().cluster.backup.unwrap().directory, Some("/backups".into()));
+}

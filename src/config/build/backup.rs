@@ -6,9 +6,11 @@ use quorumscale_cluster::backup::{
     BackupSchedule, EncryptionKey, InvalidS3Location, KeySource, S3Credentials, S3Location,
 };
 use quorumscale_util::sensitive::Sensitive;
+use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 
+const ENABLED: &str = "cluster.backup.enabled";
 const DIRECTORY: &str = "cluster.backup.directory";
 const KEY: &str = "cluster.backup.key";
 const KEY_PATH: &str = "cluster.backup.key_path";
@@ -23,8 +25,8 @@ const SECRET_ACCESS_KEY: &str = "cluster.backup.s3.secret_access_key";
 /// Every backup is a full copy of the cluster's state.
 const MIN_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Returns `None` if there is no destination. The other keys are validated even then.
-pub(super) fn backup(reader: &mut Reader) -> Option<BackupSchedule> {
+/// Returns `None` if scheduled backups are off. The other keys are validated even then.
+pub(super) fn backup(reader: &mut Reader, data_dir: &Path) -> Option<BackupSchedule> {
     let (directory, s3, key) = (reader.path(DIRECTORY), s3(reader), key(reader));
     let interval = reader.duration_or_default(INTERVAL);
     if interval < MIN_INTERVAL {
@@ -35,16 +37,26 @@ pub(super) fn backup(reader: &mut Reader) -> Option<BackupSchedule> {
     if keep == 0 {
         reader.problem(KEEP, &text, "must be a positive integer");
     }
-    if directory.is_none() && s3.is_none() {
+    let enabled = reader.boolean(ENABLED);
+    if enabled == Some(false) {
+        return None;
+    }
+    if enabled.is_none() && directory.is_none() && s3.is_none() {
         if key.is_some() || reader.is_set(INTERVAL) || reader.is_set(KEEP) {
-            reader.warn(format!("cluster.backup has no effect: {DIRECTORY} is not set, and neither is {URL}"));
+            reader.warn(format!(
+                "cluster.backup has no effect: {DIRECTORY} is not set, and neither is {URL} or {ENABLED}"
+            ));
         }
         return None;
     }
     if key.is_none() && reader.non_empty(KEY).is_none() {
-        let destination = if directory.is_some() { DIRECTORY } else { URL };
+        let cause = match (&directory, &s3) {
+            (Some(_), _) => DIRECTORY,
+            (None, Some(_)) => URL,
+            (None, None) => ENABLED,
+        };
         let reason = format!(
-            "must be set when {destination} is set, unless the file sets {KEY_PATH}. Create a key with \"generate \
+            "must be set when {cause} is set, unless the file sets {KEY_PATH}. Create a key with \"generate \
              secret\", and store a copy separately from the replicas and their backups"
         );
         reader.problem(KEY, "", reason);
@@ -57,6 +69,7 @@ pub(super) fn backup(reader: &mut Reader) -> Option<BackupSchedule> {
             path.display().to_string()
         ));
     }
+    let directory = directory.or_else(|| s3.is_none().then(|| data_dir.join("backups")));
     Some(BackupSchedule { interval, keep, key: key?, directory, s3 })
 }
 
@@ -133,9 +146,18 @@ mod tests {
     }
 
     #[test]
+    fn switch_overrides_the_destinations() {
+        let with_key = |section: &str| schedule(&format!("key_path: /k, {section}")).unwrap();
+        assert!(with_key("enabled: true").unwrap().directory.unwrap().ends_with("quorumscale-data/backups"));
+        assert_eq!(with_key(&format!("enabled: true, s3: {{{S3}}}")).unwrap().directory, None);
+        assert_eq!(with_key(&format!("enabled: false, directory: /b, s3: {{{S3}}}")), None);
+    }
+
+    #[test]
     fn invalid_settings_do_not_leak_secrets() {
         let cases = [
             (format!("s3: {{{S3}}}"), "cluster.backup.key: must be set when cluster.backup.s3.url is"),
+            ("enabled: true".into(), "cluster.backup.key: must be set when cluster.backup.enabled is"),
             ("key: hunter2".into(), "cluster.backup.key: must be 64 hexadecimal digits"),
             ("key_path: /k, s3: {url: 's3://backups'}".into(), "cluster.backup.s3.secret_access_key: must be set"),
             ("s3: {url: backups}".into(), "cluster.backup.s3.url \"backups\": must be a URL such as s3://"),

@@ -67,7 +67,7 @@ pub(super) fn cluster(
         client_access,
         snapshot_every: entries(reader, "cluster.snapshot_every", 50_000),
         autopilot: autopilot(reader),
-        backup: super::backup::backup(reader),
+        backup: super::backup::backup(reader, data_dir),
         keep_log: entries(reader, "cluster.keep_log", 10_000),
         scrub_interval: reader.duration("cluster.scrub_interval").unwrap_or(Duration::from_secs(600)),
         disk_reserve: bytes(reader, "cluster.disk_reserve", 64 << 20),

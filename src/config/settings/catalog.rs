@@ -154,6 +154,8 @@ pub const SECTIONS: &[Section] = &[
              requests to, such as 127.0.0.1/32. Public and private addresses are always allowed."),
     ] },
     Section { title: "Backups", access: Access::Admin, settings: &[
+        Setting::new("cluster.backup.enabled", Boolean, Derived("true if a directory or bucket is set"),
+            "Saves backups on a schedule. Without a directory or bucket, they go to the backups directory in data_dir."),
         Setting::new("cluster.backup.directory", Directory, Unset,
             "The directory for scheduled backups. One replica at a time saves them, and another takes over if it is \
              lost."),
@@ -187,5 +189,12 @@ pub const SECTIONS: &[Section] = &[
              about a single point of failure."),
         Setting::new("cluster.preferred_leader", Number, Unset,
             "The ID of the replica that leads whenever it is healthy."),
+        Setting::new("cluster.autopilot.cleanup_dead_servers", Boolean, Value("false"),
+            "Lets the leader remove dead replicas automatically, as long as a majority of the remaining voters is \
+             healthy."),
+        Setting::new("cluster.autopilot.dead_server_last_contact_threshold", Duration, Value("24h"),
+            "How long a replica must be unreachable before it is considered dead. The minimum is 1m."),
+        Setting::new("cluster.autopilot.min_quorum", Number, Value("3"),
+            "The minimum number of voters that must remain after a dead voter is removed."),
     ] },
 ];

@@ -216,3 +216,32 @@ fn messages_do_not_quote_secrets() {
     let warnings = warnings("oidc:\n  client_secret=hunter2: x\n").join("\n");
     assert!(warnings.contains("unknown key oidc.client_secret=") && !warnings.contains("hunter2"), "{warnings}");
 }
+
+/// A key that affects the whole cluster belongs in the catalog, where the CLI, the API and the console can change it.
+#[test]
+fn only_local_keys_are_outside_the_catalog() {
+    use crate::settings::Setting;
+    /// The prefixes of the file-only keys.
+    const LOCAL: [&str; 6] = [
+        // Listeners and their certificates.
+        "listen_addr metrics_listen_addr unix_socket trusted_ tls_ acme_ console.enabled derp.server. \
+         dns.authoritative.listen_addr dns.authoritative.resolvers",
+        // Local files and programs, which callers of the API must not choose.
+        "data_dir noise.private_key_path policy.mode policy.path dns.challenge_command log. cli.",
+        // Needed before the replica can read the cluster's settings.
+        "cluster.id cluster.listen_addr cluster.advertise_addr cluster.peers cluster.initial_state \
+         cluster.stateful_set. cluster.secret_path cluster.previous_secret_path cluster.heartbeat_interval \
+         cluster.election_timeout_ oidc.only_start_if_oidc_is_available",
+        // The host's network.
+        "cluster.client_addresses cluster.virtual_ip_interface",
+        // The host's capacity.
+        "limits. cluster.snapshot_every cluster.keep_log cluster.scrub_interval cluster.disk_reserve cluster.slow_sync",
+        // Timeouts for the connections and logins that the replica handles.
+        "offline_grace tuning.register_cache_expiration",
+    ];
+    let is_local = |path: &str| LOCAL.iter().flat_map(|group| group.split(' ')).any(|prefix| path.starts_with(prefix));
+    for key in KEYS.iter().filter(|key| matches!(key.status, Status::Supported | Status::SupportedMap)) {
+        let is_setting = Setting::all().any(|setting| setting.key == key.path || setting.replaces == Some(key.path));
+        assert_ne!(is_setting, is_local(key.path), "{} must be either in the catalog or local", key.path);
+    }
+}
