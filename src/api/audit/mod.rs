@@ -1,22 +1,19 @@
 //! The audit log.
 
 pub mod admin_actions;
+mod resource;
 
 use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
-use crate::rest::query::Query;
+use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
 use crate::rest::request::{RFC_3339, ReadState, id, invalid_param};
 use crate::types;
 use axum::Json;
 use quorumscale_state::{AdminAction, AuditRecord, Time, shown_part};
+use resource::Resource;
 use schemars::JsonSchema;
-use serde::Deserialize;
-
-/// The default number of entries in a response.
-const DEFAULT_LIMIT: u64 = 100;
-/// The maximum number of entries in a response, which amounts to a few hundred kilobytes.
-const MAX_LIMIT: u64 = 1000;
+use serde::{Deserialize, Serialize};
 
 /// Returns the operations on the audit log.
 pub fn operations() -> Vec<Operation> {
@@ -37,6 +34,12 @@ struct AuditQuery {
     action: String,
     /// Filters by a substring of the affected resource.
     subject: String,
+    /// Filters by a case-insensitive substring of the actor, origin, action, subject or detail.
+    #[schemars(length(max = MAX_SEARCH))]
+    q: String,
+    /// Returns only entries about a node (`node:ID`), or entries about or by a user (`user:ID`).
+    #[schemars(regex(pattern = "^((node|user):[0-9]{1,19})?$"))]
+    resource: String,
     /// Returns only entries at or after this time.
     #[schemars(with = "formats::Time")]
     since: String,
@@ -51,11 +54,25 @@ struct AuditQuery {
     limit: String,
 }
 
-async fn list(ReadState(view): ReadState, Query(query): Query<AuditQuery>) -> Result<Json<types::AuditList>, ApiError> {
+/// Audit log entries. Older releases ignore `q` and `resource`, so the response confirms them.
+#[derive(JsonSchema, Serialize)]
+#[schemars(rename = "AuditList")]
+struct AuditPage {
+    records: Vec<types::AuditRecord>,
+    /// The `q` parameter, if there was one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    q: Option<String>,
+    /// The `resource` parameter, if there was one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resource: Option<String>,
+}
+
+async fn list(ReadState(view): ReadState, Query(query): Query<AuditQuery>) -> Result<Json<AuditPage>, ApiError> {
     let filter = Filter::of(&query)?;
     let records =
         view.audit().filter(|record| filter.matches(record)).take(filter.limit).map(|record| render_record(record));
-    Ok(Json(types::AuditList { records: records.collect() }))
+    let [q, resource] = [query.q, query.resource].map(|text| Some(text).filter(|text| !text.is_empty()));
+    Ok(Json(AuditPage { records: records.collect(), q, resource }))
 }
 
 /// The parsed filters of a request.
@@ -64,6 +81,8 @@ struct Filter {
     from: String,
     action: String,
     subject: String,
+    text: String,
+    resource: Option<Resource>,
     since: Option<Time>,
     until: Option<Time>,
     before: Option<u64>,
@@ -77,22 +96,28 @@ impl Filter {
             from: query.from.to_lowercase(),
             action: query.action.to_lowercase(),
             subject: query.subject.to_lowercase(),
+            text: search_text(&query.q)?,
+            resource: if query.resource.is_empty() { None } else { Some(Resource::parse(&query.resource)?) },
             since: time("since", &query.since)?,
             until: time("until", &query.until)?,
             before: if query.before.is_empty() { None } else { Some(id("invalid record id", &query.before)?) },
-            limit: limit(&query.limit)?,
+            limit: page_size(&query.limit)?,
         })
     }
 
     fn matches(&self, record: &AuditRecord) -> bool {
         let has = |field: &str, text: &str| text.is_empty() || field.to_lowercase().contains(text);
-        has(&record.by, &self.by)
-            && has(&record.from, &self.from)
-            && has(&record.action, &self.action)
-            && has(&record.subject, &self.subject)
+        let AuditRecord { by, from, action, subject, detail, .. } = record;
+        // The cheap comparisons come first, because each page of an export skips all earlier pages.
+        self.before.is_none_or(|before| record.id < before)
             && self.since.is_none_or(|since| record.time >= since)
             && self.until.is_none_or(|until| record.time < until)
-            && self.before.is_none_or(|before| record.id < before)
+            && has(by, &self.by)
+            && has(from, &self.from)
+            && has(action, &self.action)
+            && has(subject, &self.subject)
+            && self.resource.as_ref().is_none_or(|resource| resource.matches(record))
+            && [by, from, action, subject, detail].into_iter().any(|field| has(field, &self.text))
     }
 }
 
@@ -109,17 +134,6 @@ fn time(name: &str, text: &str) -> Result<Option<Time>, ApiError> {
             Ok(time) => Ok(Some(Time::from_jiff(time))),
             Err(_) => Err(invalid_param(name, RFC_3339, text)),
         },
-    }
-}
-
-fn limit(text: &str) -> Result<usize, ApiError> {
-    let limit = match text {
-        "" => DEFAULT_LIMIT,
-        text => text.parse().map_err(|_| invalid_param("limit", "a number from 1 to 1000", text))?,
-    };
-    match limit {
-        1..=MAX_LIMIT => Ok(usize::try_from(limit).unwrap_or(usize::MAX)),
-        other => Err(invalid_param("limit", "a number from 1 to 1000", &other.to_string())),
     }
 }
 

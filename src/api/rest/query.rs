@@ -55,3 +55,23 @@ impl<T: DeserializeOwned + JsonSchema, S: Send + Sync> FromRequestParts<S> for Q
         serde_json::from_value(Value::Object(known)).map(Self).map_err(|error| ApiError::invalid().because(error))
     }
 }
+
+/// The maximum length of the `q` parameter, which is that of a user name.
+pub const MAX_SEARCH: usize = 254;
+
+/// Validates the `q` parameter and returns it in lowercase.
+pub fn search_text(text: &str) -> Result<String, ApiError> {
+    if text.chars().count() > MAX_SEARCH {
+        return Err(invalid_param("q", &format!("at most {MAX_SEARCH} characters"), text));
+    }
+    Ok(text.trim().to_lowercase())
+}
+
+/// Parses the `limit` parameter. The largest page amounts to a few hundred kilobytes.
+pub fn page_size(text: &str) -> Result<usize, ApiError> {
+    match text.parse() {
+        Ok(limit @ 1..=1000) => Ok(limit),
+        _ if text.is_empty() => Ok(100),
+        _ => Err(invalid_param("limit", "a number from 1 to 1000", text)),
+    }
+}

@@ -124,12 +124,22 @@ async fn entries_are_sorted_and_filtered() {
     assert_eq!(list("limit=2").await, [bob, carol]);
     assert_eq!(list("action=user.create&limit=1").await, [carol]);
     assert_eq!(list("subject=BOB").await, [bob, bob]);
+    assert_eq!(list("q=CAROL").await, [carol]);
+    assert_eq!(list("q=delete").await, [bob]);
+    assert_eq!(list("resource=user:2").await, [bob, bob]);
     assert_eq!(list("by=somebody").await, [] as [&str; 0]);
     assert_eq!(list("since=2099-01-01T00:00:00Z").await, [] as [&str; 0]);
     assert_eq!(list("until=2099-01-01T00:00:00Z&from=socket").await.len(), 4);
     let third = world.ok("GET", "/audit?limit=3", Value::Null).await["records"][2]["id"].as_str().unwrap().to_owned();
     assert_eq!(list(&format!("before={third}")).await, [alice]);
-    for (query, expected) in [("limit=0", "1 to 1000"), ("limit=1001", "1 to 1000"), ("since=noon", "RFC 3339")] {
+    let long = format!("q={}", "x".repeat(255));
+    for (query, expected) in [
+        (long.as_str(), "at most 254"),
+        ("resource=key:1", "node:ID or user:ID"),
+        ("limit=0", "1 to 1000"),
+        ("limit=1001", "1 to 1000"),
+        ("since=noon", "RFC 3339"),
+    ] {
         let (status, text) = world.error("GET", &format!("/audit?{query}"), Value::Null).await;
         assert!(status == 422 && text.contains(expected), "{query}: {text}");
     }

@@ -77,3 +77,34 @@ async fn invalid_user_name_is_rejected() {
     assert_eq!(status, 409, "{text}");
     assert_eq!(world.ok("GET", "/user", Value::Null).await, json!({"users": []}));
 }
+
+#[tokio::test]
+async fn search_filters_and_pages() {
+    let world = World::new();
+    let carol = world.user("carol").await;
+    world.join("laptop", Owner::User(carol)).await;
+    world.ok("POST", "/user", json!({"name": "bob", "displayName": "Robert Ünal", "email": "b@example.com"})).await;
+    world.user("alice").await;
+    world.ok("PUT", "/roles/2", json!({"role": "auditor"})).await;
+    world.ok("POST", "/user/3/disable", Value::Null).await;
+    for (query, total, expected) in [
+        ("", 3, "alice bob carol"),
+        ("offset=1&limit=1", 3, "bob"),
+        ("offset=9", 3, ""),
+        ("q=%C3%BCnal", 1, "bob"),
+        ("q=EXAMPLE", 1, "bob"),
+        ("role=member&status=active", 1, "carol"),
+        ("status=disabled", 1, "alice"),
+    ] {
+        let page = world.ok("GET", &format!("/user/search?{query}"), Value::Null).await;
+        let users = page["users"].as_array().unwrap();
+        let names: Vec<_> = users.iter().map(|row| row["user"]["name"].as_str().unwrap()).collect();
+        assert_eq!(names.join(" "), expected, "{query}");
+        assert_eq!(page["total"], total, "{query}");
+    }
+    assert_eq!(world.ok("GET", "/user/search?id=1", Value::Null).await["users"][0]["nodes"], 1);
+    for (query, expected) in [("role=boss", "or member"), ("status=idle", "or disabled"), ("offset=-1", "a number")] {
+        let (_, text) = world.error("GET", &format!("/user/search?{query}"), Value::Null).await;
+        assert!(text.contains(expected), "{query}: {text}");
+    }
+}

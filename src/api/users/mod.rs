@@ -1,6 +1,7 @@
 //! Users.
 
 pub mod roles;
+mod search;
 
 use crate::auth::{Permission, Principal};
 use crate::keys::apikeys::revoked_everywhere;
@@ -24,6 +25,9 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/user", "listUsers", "Lists users", list)
             .description("Only one filter applies, in this order of precedence: `name`, `email`, `id`."),
+        Operation::get("/user/search", "searchUsers", "Searches users", search::search)
+            .description("Returns one page of users, sorted by name, with their roles and numbers of nodes.")
+            .needs(Permission::ReadTailnet),
         Operation::post("/user", "createUser", "Creates a user", create),
         Operation::post("/user/{oldId}/rename/{newName}", "renameUser", "Renames a user", rename),
         Operation::post("/user/{id}/disable", "disableUser", "Disables a user", disable)

@@ -24,7 +24,11 @@ pub fn operations() -> Vec<Operation> {
 }
 
 async fn list(ReadState(view): ReadState) -> Json<types::UserRoles> {
-    let users = view.users().map(|user| types::UserRole {
+    Json(types::UserRoles { users: view.users().map(|user| render(&view, user)).collect() })
+}
+
+pub(super) fn render(view: &quorumscale_state::State, user: &User) -> types::UserRole {
+    types::UserRole {
         disabled: user.is_disabled(),
         disabled_by_admin: user.suspended,
         groups: user.access.groups.iter().cloned().collect(),
@@ -33,8 +37,7 @@ async fn list(ReadState(view): ReadState) -> Json<types::UserRoles> {
         name: user.name.clone(),
         refreshed_at: view.refresh_token(user.id).map(|token| token.refreshed.to_string()),
         role: user.access.role.name().into(),
-    });
-    Json(types::UserRoles { users: users.collect() })
+    }
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -1,0 +1,79 @@
+//! Finds the audit log entries about a node or a user.
+
+use crate::rest::problem::ApiError;
+use crate::rest::request::{invalid_param, read_id};
+use quorumscale_state::{Actor, AuditRecord, UserId};
+
+/// A node or user. Entries are matched by ID, so renamed and deleted resources keep their history.
+pub(super) struct Resource {
+    /// The text that refers to the resource, such as `node 7`. The wording of entries never changes.
+    reference: String,
+    /// The actors that represent a user, depending on their role at the time.
+    actors: Vec<Actor>,
+}
+
+impl Resource {
+    /// Parses `node:ID` or `user:ID`.
+    pub fn parse(text: &str) -> Result<Self, ApiError> {
+        match text.split_once(':').map(|(kind, id)| (kind, read_id::<u64>(id))) {
+            Some(("node", Ok(id))) => Ok(Self { reference: format!("node {id}"), actors: Vec::new() }),
+            Some(("user", Ok(id))) => {
+                let reference = format!("user {id}");
+                Ok(Self { actors: vec![Actor::Member(UserId(id)), Actor::Operator(reference.clone())], reference })
+            }
+            _ => Err(invalid_param("resource", "node:ID or user:ID, such as node:7", text)),
+        }
+    }
+
+    /// Returns true if the entry mentions the resource, or if the user made the change.
+    pub fn matches(&self, record: &AuditRecord) -> bool {
+        self.is_mentioned(&record.subject)
+            || self.is_mentioned(&record.detail)
+            || self.is_in_batch(&record.subject)
+            || record.actor.as_ref().is_some_and(|actor| self.actors.contains(actor))
+    }
+
+    fn is_mentioned(&self, text: &str) -> bool {
+        text.split(self.reference.as_str()).skip(1).any(|rest| rest.is_empty() || rest.starts_with(" ("))
+    }
+
+    /// Checks a subject such as `2 nodes: 7, 9`.
+    fn is_in_batch(&self, subject: &str) -> bool {
+        let Some((_, ids)) = subject.split_once(" nodes: ") else { return false };
+        ids.split(", ").any(|id| self.reference.strip_prefix("node ") == Some(id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn matches_whole_ids() {
+        for (resource, subject, detail, actor, expected) in [
+            ("node:1", "node 1 (web)", "", None, true),
+            ("node:1", "node 12 (web)", "of user 1 (alice)", Some(Actor::Member(UserId(1))), false),
+            ("node:1", "node 12 (db) to node 1 (web)", "", None, true),
+            ("node:1", "service svc:web", "node 1 (web)", None, true),
+            ("node:9", "2 nodes: 7, 9", "", None, true),
+            ("node:2", "2 nodes: 7, 29", "", None, false),
+            ("user:9", "2 nodes: 7, 9", "", None, false),
+            ("user:1", "node 2 (db)", "", Some(Actor::Member(UserId(1))), true),
+            ("user:1", "policy version 2", "", Some(Actor::Operator("user 1".into())), true),
+            ("user:1", "policy version 2", "", Some(Actor::Operator("user 12".into())), false),
+        ] {
+            let record = AuditRecord {
+                id: 1,
+                time: quorumscale_state::Time::default(),
+                by: String::new(),
+                from: String::new(),
+                action: String::new(),
+                subject: subject.into(),
+                detail: detail.into(),
+                actor,
+            };
+            let matches = Resource::parse(resource).is_ok_and(|resource| resource.matches(&record));
+            assert_eq!(matches, expected, "{resource}: {record:?}");
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Searches users one page at a time.
+
+use super::roles;
+use crate::rest::problem::ApiError;
+use crate::rest::query::{MAX_SEARCH, Query, page_size, search_text};
+use crate::rest::request::{ReadState, id, invalid_param};
+use crate::rest::{formats, render};
+use crate::types;
+use axum::Json;
+use quorumscale_state::{Role, State, User, UserId};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct UserQuery {
+    /// Filters by a case-insensitive substring of the name, display name, email address or a group.
+    #[schemars(length(max = MAX_SEARCH))]
+    q: String,
+    /// Filters by ID.
+    #[schemars(with = "formats::IdOrEmpty")]
+    id: String,
+    /// Filters by role: admin, network-admin, auditor or member.
+    #[schemars(regex(pattern = "^(admin|network-admin|auditor|member)?$"))]
+    role: String,
+    /// Filters by status: active or disabled.
+    #[schemars(regex(pattern = "^(active|disabled)?$"))]
+    status: String,
+    /// The number of users to skip.
+    #[schemars(with = "formats::IdOrEmpty")]
+    offset: String,
+    /// The maximum number of users, from 1 to 1000. The default is 100.
+    #[schemars(with = "formats::Limit")]
+    limit: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+pub(super) struct UserPage {
+    /// The number of matching users on all pages.
+    total: usize,
+    users: Vec<UserSummary>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct UserSummary {
+    user: types::User,
+    access: types::UserRole,
+    /// The number of nodes that the user owns. Tagged nodes have no user.
+    nodes: usize,
+}
+
+pub(super) async fn search(
+    ReadState(view): ReadState,
+    Query(query): Query<UserQuery>,
+) -> Result<Json<UserPage>, ApiError> {
+    let filter = Filter::of(&query)?;
+    let limit = page_size(&query.limit)?;
+    let offset: usize = if query.offset.is_empty() { 0 } else { id("invalid offset", &query.offset)? };
+    let mut matches: Vec<_> = view.users().filter(|user| filter.matches(user)).collect();
+    matches.sort_by_cached_key(|user| user.name.to_lowercase());
+    let users = matches.iter().skip(offset).take(limit).map(|user| summarize(&view, user)).collect();
+    Ok(Json(UserPage { total: matches.len(), users }))
+}
+
+fn summarize(view: &State, user: &User) -> UserSummary {
+    UserSummary {
+        user: render::user(user),
+        access: roles::render(view, user),
+        nodes: view.nodes_of_user(user.id).count(),
+    }
+}
+
+struct Filter {
+    text: String,
+    id: Option<UserId>,
+    role: Option<Role>,
+    is_disabled: Option<bool>,
+}
+
+impl Filter {
+    fn of(query: &UserQuery) -> Result<Self, ApiError> {
+        let role = Role::ALL.into_iter().find(|role| role.name() == query.role);
+        if role.is_none() && !query.role.is_empty() {
+            return Err(invalid_param("role", "admin, network-admin, auditor or member", &query.role));
+        }
+        let is_disabled = match query.status.as_str() {
+            "" => None,
+            "active" => Some(false),
+            "disabled" => Some(true),
+            other => return Err(invalid_param("status", "active or disabled", other)),
+        };
+        let id = if query.id.is_empty() { None } else { Some(id("invalid user id", &query.id)?) };
+        Ok(Self { text: search_text(&query.q)?, id, role, is_disabled })
+    }
+
+    fn matches(&self, user: &User) -> bool {
+        let mut texts = [&user.name, &user.display_name, &user.email].into_iter().chain(&user.access.groups);
+        self.id.is_none_or(|id| user.id == id)
+            && self.role.is_none_or(|role| user.access.role == role)
+            && self.is_disabled.is_none_or(|is_disabled| user.is_disabled() == is_disabled)
+            && texts.any(|text| text.to_lowercase().contains(&self.text))
+    }
+}
