@@ -13,6 +13,7 @@
 //! | `users` | users and their roles |
 //! | `keys` | API keys, auth keys and the signing key of ID tokens |
 //! | `nodes` | nodes, addresses, routes, client health and updates, pending logins and WireGuard peers |
+//! | `inbox` | the requests that need approval, and decisions about nodes and routes |
 //! | `services` | services and their hosts |
 //! | `policy` | the policy, its history, tests and explanations |
 //! | `tailnet` | settings, DNS, imports and the stream of changes |
@@ -41,6 +42,7 @@ mod audit;
 mod auth;
 mod cluster;
 mod console;
+mod inbox;
 mod keys;
 mod nodes;
 mod openapi;
@@ -160,6 +162,7 @@ fn operations() -> Vec<Operation> {
         admin(apikeys::operations()),
         admin(keys::id_tokens::operations()),
         group(nodes::operations(), ReadTailnet, ManageNodes),
+        group(nodes::machines::operations(), ReadNodes, ManageNodes),
         group(nodes::defaults::operations(), ReadTailnet, ManageNodes),
         admin(nodes::logins::operations()),
         group(policy::operations(), ReadPolicy, ManagePolicy),
@@ -171,6 +174,7 @@ fn operations() -> Vec<Operation> {
         admin(cluster::invitations::operations()),
         admin(import::operations()),
         admin(nodes::pending::operations()),
+        admin(inbox::operations()),
         admin(console::operations()),
         group(dns::operations(), ReadTailnet, ManageNetwork),
         group(nodes::addresses::operations(), ReadTailnet, ManageNetwork),

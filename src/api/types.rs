@@ -12,9 +12,14 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tokio::sync::watch;
 
+pub use crate::inbox::types::{Inbox, InboxItem, InboxKind};
+pub use crate::keys::search::{AuthKeyDetails, AuthKeyList};
 pub use crate::nodes::attributes::{NodeAttribute, NodeAttributes};
 pub use crate::nodes::client_update::{ClientUpdate, ClientUpdateStatus};
 pub use crate::nodes::health::{HealthWarning, NodeHealth, NodeHealthStatus, WarningSeverity};
+pub use crate::nodes::machines::types::{
+    Machine, MachineDetails, MachineList, MachineProperty, MachineSort, MachineStatus,
+};
 
 pub use crate::services::types::{
     HostApproval, HostState, Service, ServiceHost, ServiceList, ServiceSetup, UndefinedService,

@@ -56,7 +56,8 @@ impl std::str::FromStr for ClientRelease {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        let numbers = text.trim_start_matches('v').split('-').next().unwrap_or_default().split('.').map(str::parse);
-        numbers.collect::<Result<Vec<u32>, _>>().map_err(drop)?.try_into().map(Self).map_err(drop)
+        let mut numbers = text.trim_start_matches('v').split('-').next().unwrap_or_default().splitn(3, '.');
+        let mut next = || numbers.next().and_then(|number| number.parse::<u32>().ok()).ok_or(());
+        Ok(Self([next()?, next()?, next()?]))
     }
 }

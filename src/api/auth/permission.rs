@@ -59,6 +59,7 @@ permissions! {
     ReadNodes           ALL    ALL      ALL      OWN     Some("devices:core:read"),      "view nodes";
     EditNodes           ALL    NO       NO       OWN     Some("devices:core"),           "rename, expire or delete nodes";
     ManageNodes         ALL    NO       NO       NO      Some("devices:core"),           "approve or tag nodes, or disable key expiry";
+    ChangeOwners        ALL    NO       NO       NO      None,                           "assign nodes to users";
     UpdateClients       ALL    NO       NO       NO      Some("devices:core"),           "update Tailscale clients";
     RegisterNodes       ALL    NO       NO       OWN     None,                           "view or register pending logins";
     ReadUsers           ALL    ALL      ALL      OWN     Some("users:read"),             "view users";

@@ -6,10 +6,14 @@ pub mod client_update;
 mod connection;
 pub mod defaults;
 pub mod health;
+mod listing;
 pub mod logins;
+pub mod machines;
+mod owner;
 mod peers;
 pub mod pending;
-mod routes;
+pub mod routes;
+mod search;
 pub mod wireguard;
 
 use crate::auth::{self, Permission, Principal, members};
@@ -93,6 +97,9 @@ pub fn operations() -> Vec<Operation> {
         )
         .description("Approving either 0.0.0.0/0 or ::/0 approves both, which allows the node to act as an exit node.")
         .needs(Permission::ManageRoutes),
+        Operation::post("/node/{nodeId}/user", "setNodeOwner", "Assigns a node to a user", owner::set)
+            .description("The node gets the user's access without a new login. A tagged node loses its tags.")
+            .needs(Permission::ChangeOwners),
         Operation::get("/approvals", "listUnapprovedNodes", "Lists nodes that are awaiting approval", list_unapproved),
         Operation::post("/node/{nodeId}/approve", "approveNode", "Approves a node, or revokes its approval", approve),
         Operation::post("/node/backfillips", "backfillNodeIPs", "Assigns missing IP addresses to nodes", backfill)

@@ -1,6 +1,7 @@
 //! Tests the API through HTTP requests and responses.
 
 mod access;
+mod activity;
 mod attributes;
 mod audit;
 mod callers;
@@ -9,10 +10,13 @@ mod console;
 mod edges;
 mod federation;
 mod import;
+mod inbox;
 mod invitations;
+mod key_search;
 mod keys;
 mod logging;
 mod logins;
+mod machines;
 mod model;
 mod nodes;
 mod oauth;

@@ -1,0 +1,77 @@
+//! Paging and scheduling for requests that scan all nodes.
+
+use crate::rest::problem::ApiError;
+use crate::rest::request::{invalid_param, read_id};
+use crate::rest::task;
+use axum::http::StatusCode;
+use std::ops::Range;
+use std::str::FromStr;
+use tokio::sync::Semaphore;
+
+/// The maximum length of a search or a filter, in characters. The longest DNS name fits.
+pub const MAX_TEXT: usize = 256;
+
+const DEFAULT_LIMIT: usize = 100;
+
+/// Each scan occupies a core, which the clients' streams need too.
+const MAX_RUNNING: usize = 2;
+/// Each waiting scan keeps a version of the state in memory.
+const MAX_ADMITTED: usize = 256;
+
+/// The requested part of a list.
+#[derive(Clone, Copy)]
+pub struct Page {
+    offset: usize,
+    limit: usize,
+}
+
+impl Page {
+    /// Parses the `offset` and `limit` parameters.
+    pub fn parse(offset: &str, limit: &str, max_limit: usize) -> Result<Self, ApiError> {
+        let limit = match read_id::<usize>(limit) {
+            _ if limit.is_empty() => DEFAULT_LIMIT,
+            Ok(number) if number <= max_limit && !limit.starts_with('0') => number,
+            _ => return Err(invalid_param("limit", &format!("a number from 1 to {max_limit}"), limit)),
+        };
+        Ok(Self { offset: number("offset", offset)?.unwrap_or(0), limit })
+    }
+
+    /// Returns the positions of the page in a list of `total` items.
+    pub fn within(self, total: usize) -> Range<usize> {
+        self.offset.min(total)..self.offset.saturating_add(self.limit).min(total)
+    }
+}
+
+/// Parses an optional numeric parameter.
+pub fn number<T: FromStr>(name: &str, text: &str) -> Result<Option<T>, ApiError> {
+    let parse = || read_id(text).map_err(|_| invalid_param(name, "a non-negative integer", text));
+    (!text.is_empty()).then(parse).transpose()
+}
+
+/// Checks the length of an optional text parameter.
+pub fn text<'t>(name: &str, text: &'t str) -> Result<Option<&'t str>, ApiError> {
+    match text.chars().count() {
+        0 => Ok(None),
+        1..=MAX_TEXT => Ok(Some(text)),
+        _ => Err(invalid_param(name, &format!("at most {MAX_TEXT} characters"), text)),
+    }
+}
+
+/// Runs a scan on a blocking thread. A scan that is still waiting is dropped with its request.
+pub async fn scan<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    static ADMITTED: Semaphore = Semaphore::const_new(MAX_ADMITTED);
+    static RUNNING: Semaphore = Semaphore::const_new(MAX_RUNNING);
+    let admitted = ADMITTED.try_acquire().map_err(|_| {
+        let text = format!("this replica is already handling {MAX_ADMITTED} node searches; retry later");
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
+    })?;
+    let running = RUNNING.acquire().await.expect("the semaphore is never closed");
+    let task = task::spawn_blocking(move || {
+        let _permits = (admitted, running);
+        work()
+    });
+    task.await
+        .map_err(|_| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "searching the nodes failed; see the log"))?
+}

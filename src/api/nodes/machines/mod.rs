@@ -1,0 +1,60 @@
+//! Searches, sorts and pages nodes. These operations are separate from `GET /node`, whose format is Headscale's.
+
+mod inventory;
+mod order;
+mod query;
+mod summary;
+pub mod types;
+
+use super::listing::scan;
+use super::node_id;
+use crate::Options;
+use crate::auth::Principal;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::request::ReadState;
+use axum::Json;
+use axum::extract::{Path, State};
+use inventory::Inventory;
+use query::MachineQuery;
+use std::sync::Arc;
+use summary::MachineSummary;
+use types::{MachineDetails, MachineList};
+
+/// Returns the operations that search and describe nodes.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/machines", "searchNodes", "Lists one page of nodes, with their details", list)
+            .description("A node must match all of the given filters. Members receive only their own nodes."),
+        Operation::get("/machines/summary", "countNodes", "Counts nodes by status, property, system and owner", count),
+        Operation::get("/node/{nodeId}/details", "getNodeDetails", "Shows a node with its details", show),
+    ]
+}
+
+async fn list(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    Query(query): Query<MachineQuery>,
+    ReadState(view): ReadState,
+) -> Result<Json<MachineList>, ApiError> {
+    scan(move || query.run(&Inventory::new(&options, &view, principal.member()))).await.map(Json)
+}
+
+async fn count(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    ReadState(view): ReadState,
+) -> Result<Json<MachineSummary>, ApiError> {
+    scan(move || Ok(Json(MachineSummary::of(&Inventory::new(&options, &view, principal.member()))))).await
+}
+
+async fn show(
+    State(options): State<Arc<Options>>,
+    principal: Principal,
+    Path(node): Path<String>,
+    ReadState(view): ReadState,
+) -> Result<Json<MachineDetails>, ApiError> {
+    let node = view.node(node_id(&node)?).ok_or_else(|| ApiError::not_found("node not found"))?;
+    Ok(Json(MachineDetails { machine: Inventory::new(&options, &view, principal.member()).render(node) }))
+}

@@ -1,0 +1,32 @@
+//! Assigns a node to a user.
+
+use super::{NodeAnswer, node_id, write};
+use crate::Options;
+use crate::rest::body::Body;
+use crate::rest::formats;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{self, WriteContext};
+use axum::Json;
+use axum::extract::{Path, State};
+use quorumscale_state::{Command, UserId};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::sync::Arc;
+
+#[derive(Deserialize, JsonSchema)]
+pub struct SetOwner {
+    /// The ID of the new owner.
+    #[schemars(with = "formats::Id")]
+    user: String,
+}
+
+pub async fn set(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(node): Path<String>,
+    Body(body): Body<SetOwner>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let id = node_id(&node)?;
+    let user: UserId = request::id("invalid user id", &body.user)?;
+    write(&options, ctx, &format!("assigning the node to user {user}"), id, Command::SetNodeOwner { id, user }).await
+}
