@@ -1,7 +1,7 @@
 //! The console and the CLI without a quorum, and the history of cluster events.
 
 use crate::console::{PAGE_TIMEOUT, PAGES, capture, open_page};
-use crate::support::{Chromium, Cluster, Fleet, Settings, Up, eventually_some};
+use crate::support::{Chromium, Cluster, Fleet, Settings, Up, eventually, eventually_some};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -73,10 +73,13 @@ async fn console_shows_an_outage_and_recovers() {
     reader.shows("API keys and single sign-on do not work", PAGE_TIMEOUT).await;
     reader.visit(&link).await;
     reader.shows("No quorum: 1 of 3 replicas healthy", PAGE_TIMEOUT).await;
+    for text in ["No leader", "online before the outage", "There is no response from replicas 1 and 2"] {
+        reader.shows(text, PAGE_TIMEOUT).await;
+    }
     capture(&reader, "outage-overview").await;
     read_only_pages(&reader).await;
     open_page(&reader, "#/cluster").await;
-    for text in ["went down", "The quorum was lost", "not replicated yet", "quorumscale cluster recover"] {
+    for text in ["Went down", "The quorum was lost", "Not replicated yet", "quorumscale cluster recover"] {
         reader.shows(text, PAGE_TIMEOUT).await;
     }
     capture(&reader, "outage-cluster").await;
@@ -104,7 +107,7 @@ async fn read_only_pages(browser: &Chromium) {
     }
     open_page(browser, "#/machines/1").await;
     browser.shows("laptop", PAGE_TIMEOUT).await;
-    browser.until("document.querySelector('button.danger:disabled')", PAGE_TIMEOUT).await;
+    browser.until("document.querySelector('main [data-writes]:disabled')", PAGE_TIMEOUT).await;
     capture(browser, "outage-machine").await;
 }
 
@@ -231,6 +234,8 @@ async fn rolling_upgrade_defers_events() {
     let release = Some(std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set").into());
     let mut cluster = Cluster::start_with(3, Settings { release, ..Settings::default() }).await;
     cluster.upgrade(1).await;
+    let is_partial = || cluster.json(1, &["cluster", "activity"])["unsupported"] == serde_json::json!([2, 3]);
+    eventually("the activity names the replicas that don't report it", PAGE_TIMEOUT, is_partial).await;
     cluster.kill(2);
     cluster.kill(3);
     recorded(&cluster, 1, "quorum-lost?").await;

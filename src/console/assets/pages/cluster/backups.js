@@ -1,0 +1,135 @@
+// The switch for scheduled backups, their status, and manual backups.
+
+import { download } from "../../core/api.js";
+import { badge } from "../../ui/badges.js";
+import { linkButton, markAsWrite, whileBusy, writeButton } from "../../ui/buttons.js";
+import { switchControl } from "../../ui/controls.js";
+import { saveFile } from "../../ui/csv.js";
+import { confirm } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
+import { form } from "../../ui/form.js";
+import { count, errorText, relativeTime, size } from "../../ui/format.js";
+import { card, definitions } from "../../ui/layout.js";
+import { notify } from "../../ui/toast.js";
+import { largestUnit } from "../settings/duration.js";
+import { BACKUPS_ENABLED, saveSettings } from "../settings/save.js";
+import { settingLink } from "./status.js";
+
+/** @typedef {import("../../types").App} App */
+/** @typedef {import("../../types").ClusterStatus} ClusterStatus */
+/** @typedef {NonNullable<ClusterStatus["backup"]>} Schedule */
+
+/**
+ * @param {App} app
+ * @param {ClusterStatus} status
+ * @param {() => Promise<void>} refresh
+ */
+export function backupCard(app, status, refresh) {
+  const { backup } = status;
+  const actions = [
+    linkButton("Backup settings", `#/settings/${BACKUPS_ENABLED}`),
+    app.canWrite && writeButton("Download a backup", downloadBackup, { icon: "download" }),
+  ];
+  return card(
+    {
+      title: "Backups",
+      description: "A backup is an encrypted copy of all data, including the server's private keys.",
+      manual: "guides/backups",
+      actions,
+    },
+    definitions([
+      ["Scheduled backups", backupSwitch(app, status, refresh)],
+      backup && ["Last backup", [lastBackup(backup), backupFailures(backup)]],
+      backup?.last && ["Location", backupLocation(backup.last)],
+    ]),
+  );
+}
+
+/**
+ * Renders a switch that moves only when the cluster reports the change.
+ * @param {App} app
+ * @param {ClusterStatus} status
+ * @param {() => Promise<void>} refresh
+ */
+export function backupSwitch(app, { backup }, refresh) {
+  const control = switchControl({
+    "aria-label": "Scheduled backups",
+    checked: Boolean(backup),
+    disabled: !app.canWrite,
+  });
+  control.addEventListener("click", (event) => {
+    event.preventDefault();
+    whileBusy(control, () => setScheduled(!backup, refresh)).catch((error) => notify(errorText(error), true));
+  });
+  return h(
+    "label",
+    { class: "cluster-switch" },
+    app.canWrite ? markAsWrite(control) : control,
+    backup ? frequency(backup) : "Off",
+  );
+}
+
+/**
+ * Turns scheduled backups on or off.
+ * @param {boolean} enabled
+ * @param {() => Promise<void>} refresh
+ */
+export async function setScheduled(enabled, refresh) {
+  const text = "No new backups will be saved. The existing backups, the key and the schedule are kept.";
+  if (!enabled && !(await confirm({ title: "Turn off scheduled backups?", text, action: "Turn off" }))) return;
+  const result = await saveSettings({ [BACKUPS_ENABLED]: enabled });
+  if (!result) return;
+  notify([`Scheduled backups are ${enabled ? "on" : "off"}.`, ...result.warnings].join(" "));
+  await refresh();
+}
+
+/** @param {Schedule} schedule */
+export function lastBackup({ last, interval_seconds: interval }) {
+  if (!last) return badge("None yet", "warn");
+  return [
+    relativeTime(last.time),
+    h("span", { class: "soft" }, ` on replica ${last.replica}, ${size(last.size)} `),
+    last.age_seconds > 2 * interval && badge("Overdue", "bad"),
+  ];
+}
+
+/** @param {Schedule} schedule */
+export function backupFailures({ failures }) {
+  return failures?.map(({ replica, reason }) =>
+    h("p", { class: "problem" }, `The last backup on replica ${replica} failed: ${reason}`),
+  );
+}
+
+/** @param {Schedule} schedule */
+function frequency({ interval_seconds: seconds }) {
+  const { amount, unit } = largestUnit(seconds * 1000);
+  return `Every ${amount === 1 ? unit.name : count(amount, unit.name)}`;
+}
+
+/** @param {import("../../types").Backup} backup */
+function backupLocation({ path }) {
+  const advice = [
+    "A backup on a replica's own disk is lost with that server. Copy it elsewhere, or ",
+    settingLink("cluster.backup.s3.url", "add a bucket"),
+    ".",
+  ];
+  return [h("span", { class: "mono" }, path), !path.startsWith("s3://") && h("p", { class: "help" }, advice)];
+}
+
+function downloadBackup() {
+  const hint = "At least 8 characters. The backup cannot be restored without it, so store it separately.";
+  return form(
+    "Download a backup",
+    [
+      { name: "passphrase", label: "Passphrase", type: "password", hint, required: true },
+      { name: "confirmation", label: "Confirm passphrase", type: "password", required: true },
+    ],
+    "Download",
+    async ({ passphrase, confirmation }) => {
+      if (passphrase !== confirmation) throw new Error("The passphrases do not match.");
+      const name = `quorumscale-${new Date().toISOString().slice(0, 10)}.snapshot`;
+      saveFile(name, await download("/cluster/snapshot", { passphrase }));
+      notify(`The backup was downloaded. To see its contents, run "quorumscale cluster snapshot inspect ${name}".`);
+    },
+  );
+}

@@ -1,0 +1,214 @@
+// The cluster status components that the Overview and Cluster pages share.
+
+import { reachability } from "../../core/connection.js";
+import { badge } from "../../ui/badges.js";
+import { copyable, copyValue } from "../../ui/copy.js";
+import { h } from "../../ui/dom.js";
+import { count } from "../../ui/format.js";
+import { callout, card } from "../../ui/layout.js";
+import { recoverySteps } from "./recovery.js";
+
+/** @typedef {import("../../types").ClusterStatus} ClusterStatus */
+/** @typedef {import("../../types").Member} Member */
+/** @typedef {import("../../types").Children} Children */
+
+/** @param {Member} member */
+export const isVoter = (member) => member.role !== "learner";
+
+/** @param {Member} member */
+const isCutOff = (member) => member.problems.some(({ kind }) => kind === "cut-off" || kind === "leader-unreachable");
+
+/** @param {Member} member */
+export const isHealthy = (member) => member.healthy && member.problems.length === 0;
+
+/**
+ * Returns true if the cluster has a quorum. Detecting quorum loss takes seconds, so this also counts the voters.
+ * @param {ClusterStatus} status
+ */
+export function hasQuorum(status) {
+  const voters = status.members.filter(isVoter);
+  return (
+    status.has_quorum &&
+    status.leader !== null &&
+    voters.filter((member) => member.healthy || isCutOff(member)).length * 2 > voters.length
+  );
+}
+
+/**
+ * Returns the headline and the next step.
+ * @param {ClusterStatus} status
+ * @param {Children} [link] A link to the details, which is shown when a replica is unhealthy.
+ */
+export function verdict(status, link) {
+  const unhealthy = status.members.filter((member) => !isHealthy(member));
+  const tally = `${status.members.length - unhealthy.length} of ${count(status.members.length, "replica")} healthy`;
+  if (status.outside) return notice("bad", `Replica ${status.answered_by} is not part of the cluster`, status.outside);
+  if (!hasQuorum(status))
+    return notice(
+      "bad",
+      `No quorum: ${tally}`,
+      "Nothing can be changed. Machines keep their existing connections.",
+      ...unhealthy.map(remedy),
+      link,
+    );
+  if (status.writes_refused) return notice("bad", "The cluster refuses changes", status.writes_refused);
+  if (status.unstable)
+    return notice("bad", "The cluster is unstable", sentence(status.unstable), ...unhealthy.map(remedy), link);
+  if (unhealthy.length > 0)
+    return notice(
+      "warn",
+      status.failures_tolerated > 0
+        ? `${count(unhealthy.length, "replica needs", "replicas need")} attention`
+        : "The cluster cannot tolerate another failure",
+      `${tally}.`,
+      ...unhealthy.map(remedy),
+      link,
+    );
+  return notice("good", "The cluster is healthy", failureTolerance(status));
+}
+
+/** @param {ClusterStatus} status */
+function failureTolerance({ failures_tolerated: tolerated }) {
+  return tolerated === 0
+    ? "It cannot tolerate the failure of a replica."
+    : `It tolerates the failure of ${count(tolerated, "replica")}.`;
+}
+
+/**
+ * Returns the cluster's warnings, if it has any.
+ * @param {ClusterStatus} status
+ */
+export function warningList({ warnings }) {
+  const items = warnings.map((warning) => h("li", {}, warning));
+  return (
+    items.length > 0 && callout("warn", count(items.length, "warning"), h("ul", { class: "cluster-warnings" }, items))
+  );
+}
+
+/** Returns the troubleshooting steps to show while the status cannot be loaded. */
+export function unknownStatus() {
+  const { state } = reachability();
+  if (state === "no-quorum") {
+    return [
+      notice(
+        "bad",
+        "No quorum",
+        "This replica cannot reach a majority of the cluster, so it cannot verify your session. Machines keep their existing connections.",
+      ),
+      card(
+        {
+          title: "Open a read-only session",
+          description:
+            "Run this on a surviving replica, and open the link for a read-only session. In a container, omit sudo.",
+          manual: "guides/outages#open-the-console",
+        },
+        copyable("sudo quorumscale console"),
+      ),
+      recoverySteps(null),
+    ];
+  }
+  return [
+    notice(
+      "warn",
+      "The status of the cluster is unknown",
+      "It could not be loaded from the server. This page retries automatically.",
+    ),
+    card(
+      {
+        title: "Check from the command line",
+        description: "Run this on any replica that is up. In a container, omit sudo.",
+        manual: "guides/outages#inspect-the-outage",
+      },
+      copyable("sudo quorumscale cluster status"),
+    ),
+  ];
+}
+
+/**
+ * Returns the warning about a single point of failure, if there is one.
+ * @param {ClusterStatus} status
+ */
+export function singlePointOfFailure({ client_access: access }) {
+  return (
+    access?.single_point_of_failure &&
+    notice("warn", "Single point of failure", sentence(access.single_point_of_failure), [
+      settingLink("cluster.virtual_ip", "Set a virtual IP"),
+      " or ",
+      settingLink("server_url", "change the server URL"),
+      ". Behind a load balancer, ",
+      settingLink("cluster.load_balancer", "turn off this warning"),
+      ".",
+    ])
+  );
+}
+
+/**
+ * Returns the terms and definitions that describe how machines reach the cluster.
+ * @param {ClusterStatus} status
+ * @returns {Children[][]}
+ */
+export function clientAccess({ client_access: access, server_url: url }) {
+  const address = ["Server URL", copyValue(access?.server_url || url)];
+  if (!access?.virtual_ip) return [address];
+  const holder = access.virtual_ip_holder;
+  const location = holder === null ? badge("No replica holds it", "bad") : `on replica ${holder}`;
+  const problems = access.virtual_ip_problems.map((problem) => h("p", { class: "problem" }, problem));
+  return [address, ["Virtual IP", [access.virtual_ip, " ", location, problems]]];
+}
+
+/**
+ * @param {ClusterStatus} status
+ * @param {Member} member
+ */
+export function roleBadges(status, member) {
+  return [
+    member.id === status.leader && hasQuorum(status) && badge("Leader", "info", { icon: "star" }),
+    !isVoter(member) && badge("Learner"),
+    member.id === status.preferred_leader && badge("Preferred leader"),
+    member.id === status.client_access?.virtual_ip_holder && badge("Virtual IP"),
+  ];
+}
+
+/** @param {Member} member */
+export function healthBadge(member) {
+  if (member.term === null) return badge("Down", "bad");
+  return isHealthy(member) ? badge("Healthy", "good") : badge("Unhealthy", "warn");
+}
+
+/**
+ * @param {string} key
+ * @param {string} text
+ */
+export function settingLink(key, text) {
+  return h("a", { href: `#/settings/${key}` }, text);
+}
+
+/** @param {Member} member */
+function remedy({ id, address, problems, term }) {
+  const advice =
+    term === null
+      ? "start or reconnect it, and check its log"
+      : "it is behind the leader; check its log if it does not catch up";
+  return `Replica ${id} (${address}): ${problems[0]?.text ?? advice}.`;
+}
+
+/**
+ * Formats a server message, which is a lowercase fragment, as a sentence.
+ * @param {string} text
+ */
+export function sentence(text) {
+  return text.charAt(0).toUpperCase() + text.slice(1) + (/[.?!]$/.test(text) ? "" : ".");
+}
+
+/**
+ * @param {"good" | "warn" | "bad"} kind
+ * @param {string} headline
+ * @param {...Children} paragraphs
+ */
+function notice(kind, headline, ...paragraphs) {
+  return callout(
+    kind,
+    headline,
+    paragraphs.map((text) => text && h("p", {}, text)),
+  );
+}

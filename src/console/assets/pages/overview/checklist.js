@@ -1,0 +1,94 @@
+// The steps that make a new cluster ready for production.
+
+import { button, linkButton, writeButton } from "../../ui/buttons.js";
+import { h } from "../../ui/dom.js";
+import { icon } from "../../ui/icons.js";
+import { card } from "../../ui/layout.js";
+import { setScheduled } from "../cluster/backups.js";
+import { hasQuorum, isHealthy, isVoter } from "../cluster/status.js";
+
+/** @typedef {import("../../types").ClusterStatus} ClusterStatus */
+
+/** The storage key for the ID of the cluster whose checklist was dismissed in this browser. */
+const DISMISSED = "quorumscale-checklist-dismissed";
+
+/**
+ * Returns the checklist, unless it is complete or dismissed, or a fault is more urgent.
+ * @param {import("../../types").App} app
+ * @param {ClusterStatus} status
+ * @param {() => Promise<void>} refresh
+ */
+export function checklist(app, status, refresh) {
+  const isCalm = hasQuorum(status) && status.members.every(isHealthy) && !status.unstable && !status.writes_refused;
+  if (app.session.role !== "admin" || !isCalm || localStorage.getItem(DISMISSED) === status.cluster_id) return null;
+  const all = steps(status, refresh);
+  const done = all.filter((step) => step.isDone).length;
+  if (done === all.length) return null;
+  const dismiss = () => {
+    localStorage.setItem(DISMISSED, status.cluster_id);
+    return refresh();
+  };
+  const items = all.map(({ title, text, isDone, action }) =>
+    h(
+      "li",
+      { class: isDone && "done" },
+      h("h3", {}, title),
+      h("small", {}, text),
+      isDone ? h("span", { class: "row" }, icon("check-circle"), "Done") : action,
+    ),
+  );
+  return card(
+    {
+      title: "Set up your cluster",
+      description: `${done} of ${all.length} steps done.`,
+      manual: "guides/monitoring#setup-checklist",
+      actions: button("Dismiss", dismiss, { class: "ghost small", "aria-label": "Dismiss the checklist" }),
+    },
+    h("ol", { class: "checklist" }, items),
+  );
+}
+
+/**
+ * @param {ClusterStatus} status
+ * @param {() => Promise<void>} refresh
+ */
+function steps({ nodes, has_policy: hasPolicy, members, client_access: access, backup }, refresh) {
+  const small = { class: "small" };
+  return [
+    {
+      title: "First machine",
+      text: "Connect a computer or phone to your tailnet.",
+      isDone: nodes > 0,
+      action: linkButton("Add a machine", "#/add", small),
+    },
+    {
+      title: "Access policy",
+      text: "Without one, all machines can reach each other.",
+      isDone: hasPolicy,
+      action: linkButton("Write a policy", "#/policy", small),
+    },
+    {
+      title: "Three replicas",
+      text: "Keep running when a server fails.",
+      isDone: members.filter(isVoter).length >= 3,
+      action: linkButton("Add replicas", "#/cluster", small),
+    },
+    {
+      title: "One address",
+      text: "Give machines a URL that reaches every replica.",
+      isDone: Boolean(access && !access.single_point_of_failure),
+      action: linkButton("Set the address", "#/settings/server_url", small),
+    },
+    {
+      title: "Backups",
+      text:
+        backup && !backup.last
+          ? "Turned on, but no backup has completed yet."
+          : "Save an encrypted copy of all data on a schedule.",
+      isDone: Boolean(backup?.last),
+      action: backup
+        ? linkButton("Check backups", "#/cluster", small)
+        : writeButton("Turn on backups", () => setScheduled(true, refresh), small),
+    },
+  ];
+}

@@ -1,0 +1,51 @@
+// The cluster's backups, address, certificate and version.
+
+import { badge } from "../../ui/badges.js";
+import { relativeTime } from "../../ui/format.js";
+import { definitions } from "../../ui/layout.js";
+import { backupFailures, backupSwitch, lastBackup } from "../cluster/backups.js";
+import { clientAccess } from "../cluster/status.js";
+
+/** @typedef {import("../../types").ClusterStatus} ClusterStatus */
+/** @typedef {import("../../types").Children} Children */
+
+const DAY = 86400000;
+/** A certificate that expires this soon is overdue for renewal. */
+const RENEWAL_OVERDUE = 14 * DAY;
+
+/**
+ * @param {import("../../types").App} app
+ * @param {ClusterStatus} status
+ * @param {() => Promise<void>} refresh
+ */
+export function details(app, status, refresh) {
+  return definitions([
+    ...clientAccess(status),
+    ["Certificate", certificate(status)],
+    ["Version", versions(status)],
+    ["Scheduled backups", backupSwitch(app, status, refresh)],
+    status.backup && ["Last backup", [lastBackup(status.backup), backupFailures(status.backup)]],
+  ]);
+}
+
+/**
+ * @param {ClusterStatus} status
+ * @returns {Children}
+ */
+function certificate({ has_tls: hasTls, certificate_end: end, server_url: url }) {
+  if (end)
+    return [
+      "Expires ",
+      relativeTime(end),
+      " ",
+      new Date(end).getTime() - Date.now() < RENEWAL_OVERDUE && badge("Not renewed", "bad"),
+    ];
+  if (hasTls) return "In use. Its expiry date is unknown.";
+  return url.startsWith("https:") ? "Managed by a reverse proxy" : "None (plain HTTP)";
+}
+
+/** @param {ClusterStatus} status */
+function versions({ members }) {
+  const all = [...new Set(members.map((member) => member.version).filter(Boolean))].sort();
+  return all.length > 1 ? [all.join(", "), " ", badge("Finish the upgrade", "warn")] : (all[0] ?? "unknown");
+}

@@ -1,0 +1,59 @@
+// The Overview page: the cluster's health and activity at a glance.
+
+import { linkButton } from "../../ui/buttons.js";
+import { h } from "../../ui/dom.js";
+import { count } from "../../ui/format.js";
+import { card, pageHeader } from "../../ui/layout.js";
+import { loadEvents } from "../cluster/events.js";
+import { followStatus, redraw } from "../cluster/follow.js";
+import { hasQuorum, singlePointOfFailure, unknownStatus, verdict, warningList } from "../cluster/status.js";
+import { activityCharts } from "./activity.js";
+import { checklist } from "./checklist.js";
+import { details } from "./details.js";
+import { RECENT_EVENTS, recentEvents } from "./recent.js";
+import { topology } from "./topology.js";
+
+/** @type {import("../../types").Page} */
+export default async function overview(app) {
+  const [actions, headline, picture, warnings, facts] = [
+    h("div", { class: "actions" }),
+    h("div"),
+    h("div"),
+    h("div"),
+    h("div"),
+  ];
+  const [activity, recent] = [activityCharts(), recentEvents()];
+  const columns = h("div", { class: "overview-columns" }, recent.element, card({ title: "Details" }, facts));
+  const body = h("div", {}, picture, warnings, activity.element, columns);
+  /** @type {() => Promise<void>} */
+  const reload = () => refresh();
+  const load = () => loadEvents(RECENT_EVENTS);
+  const refresh = await followStatus(app, load, (data) => {
+    body.hidden = actions.hidden = !data;
+    if (!data) return redraw(headline, unknownStatus());
+    const [status, events] = data;
+    const setup = checklist(app, status, reload);
+    const link = h("a", { href: "#/cluster" }, hasQuorum(status) ? "Manage replicas" : "Show the recovery steps");
+    redraw(actions, hasQuorum(status) && shortcuts(app, status));
+    redraw(headline, verdict(status, link), setup);
+    redraw(picture, topology(status, events));
+    // For a single server, the checklist already covers the single point of failure.
+    redraw(warnings, warningList(status), (!setup || status.members.length > 1) && singlePointOfFailure(status));
+    redraw(facts, details(app, status, reload));
+    // These load separately, so that they never delay the status during an outage.
+    void activity.refresh();
+    void recent.refresh(events);
+  });
+  return h("div", {}, pageHeader({ title: "Overview", actions }), headline, body);
+}
+
+/**
+ * @param {import("../../types").App} app
+ * @param {import("../../types").ClusterStatus} status
+ */
+function shortcuts(app, { pending }) {
+  return [
+    pending > 0 && linkButton(`${count(pending, "request")} awaiting approval`, "#/approve", { icon: "inbox" }),
+    app.canWrite && linkButton("Add a machine", "#/add", { class: "main", icon: "plus" }),
+  ];
+}

@@ -1,0 +1,80 @@
+// Saves settings, and creates the backup key when a change needs one.
+
+import { get, request } from "../../core/api.js";
+import { button } from "../../ui/buttons.js";
+import { copyable } from "../../ui/copy.js";
+import { saveFile } from "../../ui/csv.js";
+import { form } from "../../ui/form.js";
+
+/** @typedef {import("../../types").Settings} Settings */
+/** @typedef {Record<string, unknown>} Values */
+
+export const BACKUPS_ENABLED = "cluster.backup.enabled";
+export const BACKUP_KEY = "cluster.backup.key";
+export const BACKUP_DESTINATIONS = ["cluster.backup.directory", "cluster.backup.s3.url"];
+
+/**
+ * Applies all values or none. Returns `undefined` if the user cancels.
+ * @param {Values} values
+ * @returns {Promise<Settings | undefined>}
+ */
+export async function saveSettings(values) {
+  const needsKey = [BACKUPS_ENABLED, ...BACKUP_DESTINATIONS].some((key) => values[key]) && !values[BACKUP_KEY];
+  if (!needsKey || (await hasBackupKey())) return patch(values);
+  return withNewKey(
+    "Backups are encrypted with this key.",
+    values[BACKUPS_ENABLED] ? "Turn on backups" : "Save",
+    async (key) => {
+      // Replacing that key would leave its owner with a copy that cannot restore anything.
+      if (await hasBackupKey())
+        throw new Error("A backup key was set while this dialog was open. Cancel, and try again to use that key.");
+      return patch({ ...values, [BACKUP_KEY]: key });
+    },
+  );
+}
+
+/** Replaces the backup key. Returns `undefined` if the user cancels. */
+export function replaceBackupKey() {
+  const text = "New backups will be encrypted with this key. Existing backups still need the previous one.";
+  return withNewKey(text, "Use this key", (key) => patch({ [BACKUP_KEY]: key }));
+}
+
+/**
+ * @param {Values} values
+ * @returns {Promise<Settings>}
+ */
+const patch = (values) => request("PATCH", "/settings", { values });
+
+async function hasBackupKey() {
+  /** @type {Settings} */
+  const { settings } = await get("/settings");
+  return settings.some(({ key, display }) => key === BACKUP_KEY && display !== "");
+}
+
+/**
+ * Generates a key, and stores it only after the user has saved a copy, because the API never returns it.
+ * @param {string} text
+ * @param {string} action
+ * @param {(key: string) => Promise<Settings>} store
+ */
+function withNewKey(text, action, store) {
+  const key = Array.from(crypto.getRandomValues(new Uint8Array(32)), (byte) => byte.toString(16).padStart(2, "0")).join(
+    "",
+  );
+  const description = [
+    `${text} You cannot restore a backup without its key, and this key will not be shown again.`,
+    copyable(key),
+    button("Download backup.key", () => saveFile("backup.key", new Blob([`${key}\n`])), { icon: "download" }),
+  ];
+  const saved = {
+    name: "saved",
+    type: "checkbox",
+    label: "I have saved the key",
+    hint: "Keep it away from the replicas, such as in a password manager.",
+    manual: "guides/backups#scheduled-backups",
+    required: true,
+  };
+  return /** @type {Promise<Settings | undefined>} */ (
+    form("Save your backup key", [saved], action, () => store(key), { description })
+  );
+}

@@ -1,0 +1,152 @@
+// The Settings page. Its forms are generated from the API's description of each setting.
+
+import { request, get, onChange } from "../../core/api.js";
+import { href, query } from "../../core/url.js";
+import { button, writeButton } from "../../ui/buttons.js";
+import { searchBox } from "../../ui/controls.js";
+import { confirm } from "../../ui/dialog.js";
+import { h, show } from "../../ui/dom.js";
+import { callout, emptyState, pageHeader } from "../../ui/layout.js";
+import { notify } from "../../ui/toast.js";
+import { sectionTitle } from "./labels.js";
+import { BACKUP_DESTINATIONS, BACKUPS_ENABLED } from "./save.js";
+import { SettingsSection } from "./section.js";
+
+/** @typedef {import("../../types").Setting} Setting */
+/** @typedef {import("../../types").Settings} Settings */
+
+/**
+ * `#/settings/KEY` highlights one setting.
+ * @type {import("../../types").Page}
+ */
+export default async function settingsPage(app) {
+  /** @type {[Settings, import("../../types").ClusterStatus]} */
+  const [initial, status] = await Promise.all([get("/settings"), get("/cluster")]);
+  /** @param {Setting[]} settings */
+  const update = (settings) => {
+    for (const setting of withBackupDefault(settings)) rows.get(setting.key)?.update(setting);
+  };
+  const options = { replicas: status.members.map(({ id }) => id), onSaved: update };
+  const all = withBackupDefault(initial.settings);
+  const sections = [...new Set(all.map(sectionTitle))].map(
+    (title) =>
+      new SettingsSection(
+        title,
+        all.filter((setting) => sectionTitle(setting) === title),
+        options,
+      ),
+  );
+  const rows = new Map(sections.flatMap((section) => section.rows).map((row) => [row.key, row]));
+  const notices = h("div");
+  const importing = writeButton("Import from the file", () => importFile(render), {
+    icon: "upload",
+    title: "Store the values from this replica's configuration file in the cluster",
+  });
+  /** @param {Settings} result */
+  const render = ({ settings, warnings }) => {
+    // The import skips the server URL, which may differ between replicas.
+    importing.hidden = !settings.some(({ key, source }) => source === "file" && key !== "server_url");
+    show(
+      notices,
+      warnings.map((warning) => callout("warn", "", warning)),
+    );
+    update(settings);
+  };
+  render(initial);
+  app.onLeave(
+    onChange((change) => {
+      if (change.kinds.includes("settings")) get("/settings").then(render, () => {});
+    }),
+  );
+  const [key = ""] = app.path;
+  rows.get(key)?.element.classList.add("target");
+  const header = pageHeader({
+    title: "Settings",
+    description: "Saved changes apply to all replicas immediately, and override their configuration files.",
+    manual: "guides/settings",
+    actions: app.canWrite && importing,
+  });
+  return h("div", {}, header, notices, navigation(sections, key));
+}
+
+/**
+ * Shows one section, or the search results from all of them. Hidden sections keep their unsaved input.
+ * @param {SettingsSection[]} sections
+ * @param {string} key The setting to start at, if any.
+ */
+function navigation(sections, key) {
+  const linked = sections.find(({ rows }) => rows.some((row) => row.key === key));
+  let current = linked ?? sections.find(({ title }) => title === query().get("section")) ?? sections[0];
+  const empty = emptyState({
+    icon: "search",
+    title: "No matching settings",
+    text: "Listen addresses, paths, TLS, limits and Raft timeouts are in each replica's configuration file.",
+    manual: "reference/configuration#per-replica-keys",
+  });
+  /** @param {string} text */
+  const filter = (text) => {
+    const words = text.toLowerCase().match(/\S+/g) ?? [];
+    sections.forEach((section, n) => {
+      const isCurrent = !words.length && section === current;
+      section.element.hidden = !section.filter(words) || !(words.length || isCurrent);
+      links[n]?.setAttribute("aria-current", String(isCurrent));
+    });
+    empty.hidden = sections.some(({ element }) => !element.hidden);
+  };
+  /** @param {string} text */
+  const onSearch = (text) => {
+    history.replaceState(null, "", href("settings", text ? { q: text } : { section: current?.title }));
+    filter(text);
+  };
+  const value = linked ? "" : (query().get("q") ?? key);
+  const search = searchBox({ label: "Search settings", value, onSearch });
+  /** @param {SettingsSection} section */
+  const open = (section) => {
+    current = section;
+    /** @type {HTMLInputElement} */ (search.querySelector("input")).value = "";
+    onSearch("");
+    scrollTo(0, 0);
+  };
+  const links = sections.map((section) =>
+    button([section.title, section.marker], () => open(section), { class: "ghost" }),
+  );
+  filter(value);
+  return h(
+    "div",
+    { class: "settings" },
+    h("div", { class: "settings-side" }, search, h("nav", { "aria-label": "Sections" }, links)),
+    h(
+      "div",
+      {},
+      sections.map(({ element }) => element),
+      empty,
+    ),
+  );
+}
+
+/**
+ * Resolves the default of the backup switch, which is on if a destination is set.
+ * @param {Setting[]} settings
+ */
+function withBackupDefault(settings) {
+  const isOn = settings.some(({ key, value }) => BACKUP_DESTINATIONS.includes(key) && value);
+  return settings.map((setting) => (setting.key === BACKUPS_ENABLED ? { ...setting, default: String(isOn) } : setting));
+}
+
+/** @param {(data: Settings) => void} render */
+async function importFile(render) {
+  /** @type {{ replica: number, imported: string[], warnings: string[] }} */
+  const { replica, imported, warnings } = await request("POST", "/settings/import", { dryRun: true });
+  if (!imported.length) {
+    notify(["There is nothing to import.", ...warnings].join(" "));
+    return;
+  }
+  const text = [
+    `These values from the file of replica ${replica} will be stored in the cluster and override the files of all replicas: ${imported.join(", ")}.`,
+    ...warnings,
+  ].join(" ");
+  if (!(await confirm({ title: "Import the settings?", text, action: "Import", danger: false }))) return;
+  await request("POST", "/settings/import", {});
+  render(await get("/settings"));
+  notify("The settings were imported.");
+}
