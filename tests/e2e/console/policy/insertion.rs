@@ -1,0 +1,132 @@
+//! The rule form and the examples.
+
+use super::{POLICY, has_text, set_text, shows, text};
+use crate::console::{PAGE_TIMEOUT, capture, inspect};
+use crate::support::{Chromium, Cluster};
+use serde_json::json;
+
+/// A JavaScript function that imports one of the page's modules.
+const IMPORT: &str =
+    "((name) => import(new URL(`pages/policy/${name}.js`, document.querySelector('script[type=module]').src)))";
+
+/// Policies before and after adding a grant, which `@` stands for.
+const LAYOUTS: &[(&str, &str)] = &[
+    ("", "{\n  \"grants\": [\n    @\n  ]\n}\n"),
+    ("// a", "// a\n{\n  \"grants\": [\n    @\n  ]\n}\n"),
+    ("\u{feff}{}", "\u{feff}{\n  \"grants\": [\n    @\n  ]\n}"),
+    ("{\"hosts\": {}}", "{\"hosts\": {}, \"grants\": [\n  @\n]}"),
+    ("{\r\n\t\"Grants\": [\r\n\t\t{},\r\n\t],\r\n}", "{\r\n\t\"Grants\": [\r\n\t\t{},\r\n\t\t@,\r\n\t],\r\n}"),
+    ("{\n    \"GRANTS\": null,\n}", "{\n    \"GRANTS\": [\n        @,\n    ],\n}"),
+    ("{\"gr\\u0061nts\":[{}]}", "{\"gr\\u0061nts\":[{},\n  @\n]}"),
+    ("{\"grants\": [\n  {} // a, ]  \n\n]}", "{\"grants\": [\n  {}, // a, ]  \n  @\n\n]}"),
+    ("{\"grants\": [\n  {} /* a */ ,\n  // {},\n]}", "{\"grants\": [\n  {} /* a */ ,\n  // {},\n  @,\n]}"),
+    ("{\"grants\": [/* ]\n */]} // }", "{\"grants\": [/* ]\n */\n  @\n]} // }"),
+    (
+        "{\n  \"hosts\": {\"grants\": \"//\"} // \"grants\": []\n}",
+        "{\n  \"hosts\": {\"grants\": \"//\"}, // \"grants\": []\n  \"grants\": [\n    @\n  ]\n}",
+    ),
+    ("{\"grants\": [\n  {\n  },\n]}", "{\"grants\": [\n  {\n  },\n  {\n    \"ip\": [\"*\"],\n  },\n]}"),
+    ("{\"grants\": [{} {}]}", "The policy has a syntax error. Fix it in the editor first."),
+    ("{} /* a", "The policy has a syntax error. Fix it in the editor first."),
+    ("{\"grants\": {}}", "\"grants\" must be a list. Fix it in the editor first."),
+    ("{\"grants\": [{\"ip\":[\"*\",]}]}", "The policy already contains this rule."),
+];
+
+pub async fn keeps_formatting(browser: &Chromium) {
+    for (before, after) in LAYOUTS {
+        let script = format!(
+            "return {IMPORT}('insert')
+               .then(({{insert}}) => insert({}, [{{path: ['grants'], value: {{ip: ['*']}}}}]).text)
+               .catch((error) => error.message)",
+            json!(before)
+        );
+        assert_eq!(browser.run(&script).await, after.replace('@', r#"{"ip": ["*"]}"#), "{before:?}");
+    }
+}
+
+pub async fn form_adds_a_grant(browser: &Chromium) {
+    let windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n").replace("  ", "\t"));
+    set_text(browser, &windows(POLICY)).await;
+    browser.press("Add rule").await;
+    browser.fill("#field-comment", "<b>Reports */").await;
+    browser.run("document.querySelector('#field-src').focus()").await;
+    browser.type_text("dev").await;
+    browser.key("ArrowDown").await;
+    browser.key("Enter").await;
+    for (destination, ports, error) in
+        [("tag:sever", "80", r#"did you mean "tag:server"?"#), ("tag:db", "5432", "Test failed")]
+    {
+        browser.fill("#field-dst", destination).await;
+        browser.fill("#field-ip", ports).await;
+        browser.press("Add to draft").await;
+        shows(browser, error).await;
+        assert_eq!(text(browser).await, windows(POLICY));
+    }
+    browser.fill("#field-ip", " 80,\"tcp:443\", 80,").await;
+    capture(browser, "policy-rule").await;
+    browser.press("Add to draft").await;
+    let added = r#"// The wiki
+    // <b>Reports */
+    {"src": ["group:dev"], "dst": ["tag:db"], "ip": ["80", "tcp:443"]},"#;
+    has_text(browser, &windows(&POLICY.replace("// The wiki", added))).await;
+    shows(browser, "This policy can be saved.").await;
+}
+
+pub async fn form_adds_an_ssh_rule(browser: &Chromium) {
+    let before = "{\n  \"grants\": [],\n}";
+    set_text(browser, before).await;
+    browser.press("Add rule").await;
+    browser.click("#field-kind [value=ssh]").await;
+    for (name, value) in [
+        ("src", "alice@"),
+        ("dst", "tag:new"),
+        ("users", "root"),
+        ("check", "true"),
+        ("port", "true"),
+        ("define", "true"),
+    ] {
+        browser.fill(&format!("#field-{name}"), value).await;
+    }
+    inspect(browser, "policy-ssh-rule", "light").await;
+    browser.press("Add to draft").await;
+    let after = r#"{
+  "grants": [
+    {"src": ["alice@"], "dst": ["tag:new"], "ip": ["tcp:22"]},
+  ],
+  "tagOwners": {
+    "tag:new": ["autogroup:admin"],
+  },
+  "ssh": [
+    {"action": "check", "src": ["alice@"], "dst": ["tag:new"], "users": ["root"]},
+  ],
+}"#;
+    has_text(browser, after).await;
+    browser.key("Control+z").await;
+    has_text(browser, before).await;
+}
+
+pub async fn examples_are_valid(cluster: &Cluster, browser: &Chromium) {
+    let script = format!(
+        "return Promise.all(['insert', 'examples'].map({IMPORT}))
+           .then(([{{insert}}, {{EXAMPLES}}]) => EXAMPLES.map(({{additions}}) => insert('', additions).text))"
+    );
+    let examples: Vec<String> = serde_json::from_value(browser.run(&script).await).expect("policies");
+    set_text(browser, POLICY).await;
+    // Each example must be valid on its own, and together with the others.
+    for (n, example) in examples.iter().enumerate() {
+        cluster.ok(1, &["policy", "check", "-f", &cluster.file("example.hujson", example)]);
+        browser.press("Insert example").await;
+        browser.click(&format!("[name=example][value='{n}']")).await;
+        browser.click("dialog[open] button.main").await;
+        browser.hides("Insert an example", PAGE_TIMEOUT).await;
+    }
+    shows(browser, "This policy can be saved.").await;
+    let policy = text(browser).await;
+    for expected in ["// The wiki", r#""tag:server": [],"#, r#""exitNode": ["tag:exit"]"#, "// CI runners can deploy."]
+    {
+        assert!(policy.contains(expected), "{expected} is missing from {policy}");
+    }
+    browser.press("Insert example").await;
+    shows(browser, "The policy already contains this rule").await;
+    browser.press("Cancel").await;
+}
