@@ -27,8 +27,14 @@ CMD ["serve"]
 
 FROM runtime AS prebuilt
 COPY target/release/quorumscale /usr/local/bin/quorumscale
+RUN if grep -qF 'This console was built without its npm packages.' /usr/local/bin/quorumscale; then \
+      echo "the binary lacks the console's policy editor: install Node.js and npm, and build it again" >&2; exit 1; \
+    fi
 
 FROM rust:1.95-bookworm AS build
+# Node.js builds the console's policy editor.
+COPY --from=node:22-bookworm-slim /usr/local /opt/node
+ENV PATH=$PATH:/opt/node/bin QUORUMSCALE_CONSOLE_BUNDLE=required
 WORKDIR /src
 COPY . .
 # The build context does not include .git, so the commit has to be passed in.

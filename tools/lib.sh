@@ -75,15 +75,18 @@ apt_install() {
     die "apt-get could not install: $*"
 }
 
-# Installs the console's formatter, linters and accessibility checker in tests/console/node_modules.
-install_console_checks() {
-  local checks=$root/tests/console
+# npm_install DIRECTORY: installs the locked packages in DIRECTORY/node_modules, unless they are up to date.
+npm_install() {
+  local directory=$root/$1
   have npm || apt_install nodejs npm
-  ! cmp -s "$checks/package-lock.json" "$checks/node_modules/.installed" || return 0
-  say "installing the console's linters"
-  npm ci --prefix "$checks" --ignore-scripts --no-audit --no-fund >&2 || die "npm could not install the packages in tests/console"
-  cp "$checks/package-lock.json" "$checks/node_modules/.installed"
+  ! cmp -s "$directory/package-lock.json" "$directory/node_modules/.installed" || return 0
+  say "installing the npm packages of $1"
+  npm ci --prefix "$directory" --ignore-scripts --no-audit --no-fund >&2 || die "npm could not install the packages in $1"
+  cp "$directory/package-lock.json" "$directory/node_modules/.installed"
 }
+
+# Installs the console's formatter, linters and accessibility checker.
+install_console_checks() { npm_install tests/console; }
 
 # wait_for_exit PID: waits until a terminating process has released its files. Its command line disappears earlier than
 # its database lock, which would keep the next process from starting.

@@ -9,6 +9,9 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 server=${QUORUMSCALE_BINARY:-$binary}
 host_server=${QUORUMSCALE_HOST_BINARY:-$server}
 [ -x "$server" ] || die "$server does not exist: run \"make build\" first"
+# src/console/build/bundle.rs embeds this text in place of the bundle.
+! grep -qaF 'This console was built without its npm packages.' "$server" ||
+  die "$server lacks the console's policy editor: install Node.js 18 or later with npm, and build it again"
 [ "$(uname -m)" = aarch64 ] && host_architecture=arm64 || host_architecture=amd64
 architecture=${ARCHITECTURE:-$host_architecture}
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$root/Cargo.toml" | head -n 1)

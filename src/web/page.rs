@@ -161,12 +161,12 @@ fn policy(style: &str, script: &str, has_form: bool) -> HeaderValue {
 }
 
 const STYLE: &str = r#"
-:root{--ink:#1d2733;--soft:#5a6878;--paper:#f4f6f9;--card:#fff;--line:#d9e0e8;--accent:#1f5fae;--code:#eef2f7}
-@media (prefers-color-scheme:dark){:root{--ink:#e7edf4;--soft:#9dacbc;--paper:#10161d;--card:#18212b;--line:#2c3947;--accent:#7db4f5;--code:#0f171f}}
+:root{--ink:#181a22;--soft:#5b6070;--paper:#f7f7fa;--card:#fff;--line:#e5e6ec;--accent:#4547c9;--code:#f2f3f6}
+@media (prefers-color-scheme:dark){:root{--ink:#ebecf1;--soft:#a2a6b4;--paper:#121318;--card:#181a20;--line:#292c36;--accent:#a4a9ff;--code:#1c1e25}}
 *{box-sizing:border-box}
 body{margin:0;min-height:100vh;min-height:100dvh;background:var(--paper);color:var(--ink);font:1.0625rem/1.55 system-ui,-apple-system,"Segoe UI",Roboto,sans-serif;-webkit-text-size-adjust:100%}
 main{max-width:42rem;margin:0 auto;padding:1.25rem 1.25rem 3rem}
-header{color:var(--soft);font-weight:600;letter-spacing:.02em;margin-bottom:1.25rem}
+header{padding-left:2.2rem;background:url(/favicon.ico) left/contain no-repeat;font-weight:600;margin-bottom:1.25rem}
 h1{font-size:1.6rem;line-height:1.25;margin:0 0 1rem;overflow-wrap:anywhere}
 h2{font-size:1.1rem;margin:2rem 0 .5rem}
 p{margin:.75rem 0}

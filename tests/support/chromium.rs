@@ -2,6 +2,7 @@
 
 use super::http::{request, request_within};
 use super::process::Process;
+use super::wait::eventually_some;
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -11,13 +12,14 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+const ELEMENT_TIMEOUT: Duration = Duration::from_secs(30);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A browser window. The browser and its driver exit on drop.
 pub struct Chromium {
     session: String,
     process: Process,
-    _dir: TempDir,
+    dir: TempDir,
 }
 
 impl Chromium {
@@ -41,14 +43,21 @@ impl Chromium {
             "--window-size=390,844",
             &format!("--user-data-dir={}", dir.path().join("profile").display()),
         ];
+        let preferences = json!({
+            "download.default_directory": dir.path().join("downloads"),
+            "profile.default_content_setting_values.automatic_downloads": 1,
+        });
         let capabilities = json!({ "capabilities": { "alwaysMatch": {
-            "browserName": "chrome", "goog:chromeOptions": { "args": arguments },
+            "browserName": "chrome", "goog:chromeOptions": { "args": arguments, "prefs": preferences },
         } } });
-        let mut browser = Chromium { session: format!("{driver}/session"), process, _dir: dir };
+        let mut browser = Chromium { session: format!("{driver}/session"), process, dir };
         let created = browser.command("POST", "", capabilities).await;
         let id =
             created["sessionId"].as_str().unwrap_or_else(|| panic!("failed to create a WebDriver session: {created}"));
         browser.session = format!("{driver}/session/{id}");
+        let clipboard = json!({ "permissions": ["clipboardReadWrite", "clipboardSanitizedWrite"] });
+        browser.devtools("Browser.grantPermissions", clipboard).await;
+        browser.devtools("Emulation.setFocusEmulationEnabled", json!({ "enabled": true })).await;
         browser
     }
 
@@ -90,40 +99,119 @@ impl Chromium {
         text.as_str().unwrap_or_default().to_owned()
     }
 
-    /// Waits for a button or link that starts with this text, and clicks the first match.
-    pub async fn press(&self, text: &str) {
-        let script = format!(
-            "const all = [...document.querySelectorAll('dialog[open] button, dialog[open] a')]
-             .concat([...document.querySelectorAll('button, a')]);
-             const one = all.find((e) => e.textContent.trim().startsWith({text:?}));
-             one?.click(); return Boolean(one)"
-        );
-        let deadline = Instant::now() + Duration::from_secs(20);
-        while self.run(&script).await != true {
-            assert!(Instant::now() < deadline, "found no {text:?} to click: {}", self.text().await);
+    /// Repeats a script until it returns true.
+    async fn retry(&self, script: &str, target: &str) {
+        let deadline = Instant::now() + ELEMENT_TIMEOUT;
+        while self.run(script).await != true {
+            assert!(Instant::now() < deadline, "found no usable {target:?}: {}", self.text().await);
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
 
-    /// Sets the value of the first matching field and fires an `input` event, as typing would.
+    /// Waits for a button or link whose text or label starts with this text, and clicks it. An open menu or dialog
+    /// takes precedence over the page, and an exact match over a prefix.
+    pub async fn press(&self, text: &str) {
+        let script = format!(
+            "const find = (scope, test) => [...scope?.querySelectorAll('button, a') ?? []].find((e) =>
+               !e.closest('[hidden]') && !e.disabled && [e.textContent.trim(), e.ariaLabel ?? ''].some(test));
+             const exact = (name) => name === {text:?}, prefix = (name) => name.startsWith({text:?});
+             const top = [...document.querySelectorAll('dialog[open], [role=menu]')].at(-1);
+             const one = find(top, exact) ?? find(top, prefix) ?? find(document.querySelector('main'), exact)
+               ?? find(document, prefix);
+             if (!one || one.ariaBusy) return false;
+             one.click(); return true"
+        );
+        self.retry(&script, text).await;
+    }
+
+    /// Waits for an enabled element that matches the selector, and clicks it.
+    pub async fn click(&self, selector: &str) {
+        let script = format!(
+            "const one = document.querySelector({selector:?});
+             if (!one || one.disabled || one.ariaBusy) return false;
+             one.dispatchEvent(new MouseEvent('click', {{bubbles: true, cancelable: true}})); return true"
+        );
+        self.retry(&script, selector).await;
+    }
+
+    /// Opens the menu with this label, and clicks one of its items.
+    pub async fn choose(&self, menu: &str, item: &str) {
+        self.click(&format!("[aria-haspopup][aria-label={menu:?}]")).await;
+        self.press(item).await;
+    }
+
+    /// Waits for a field, sets its value and fires the events that typing would. A checkbox takes `true` or `false`.
     pub async fn fill(&self, selector: &str, text: &str) {
         let script = format!(
-            "const field = document.querySelector({selector:?}); field.value = {};
-             field.dispatchEvent(new Event('input', {{bubbles: true}}))",
+            "const field = document.querySelector({selector:?}), text = {};
+             if (!field) return false;
+             if (field.type === 'checkbox') field.checked = text === 'true'; else field.value = text;
+             for (const type of ['input', 'change']) field.dispatchEvent(new Event(type, {{bubbles: true}}));
+             return true",
             json!(text)
         );
-        self.run(&script).await;
+        self.retry(&script, selector).await;
+    }
+
+    /// Types into the focused element.
+    pub async fn type_text(&self, text: &str) {
+        self.send_keys(text.chars().flat_map(|key| [("keyDown", key), ("keyUp", key)]).collect()).await;
+    }
+
+    /// Presses a key or a combination, such as `Enter` or `Control+k`.
+    pub async fn key(&self, combination: &str) {
+        let keys: Vec<_> = combination.split('+').map(key_code).collect();
+        let releases = keys.iter().rev().map(|key| ("keyUp", *key));
+        self.send_keys(keys.iter().map(|key| ("keyDown", *key)).chain(releases).collect()).await;
+    }
+
+    async fn send_keys(&self, events: Vec<(&str, char)>) {
+        let actions: Vec<_> = events.iter().map(|(kind, key)| json!({ "type": kind, "value": key })).collect();
+        let keyboard = json!({ "type": "key", "id": "keyboard", "actions": actions });
+        self.command("POST", "/actions", json!({ "actions": [keyboard] })).await;
+    }
+
+    /// Waits for a download whose name has this ending, removes the file and returns its contents.
+    pub async fn downloaded(&self, ending: &str) -> Vec<u8> {
+        eventually_some(&format!("a download named *{ending}"), ELEMENT_TIMEOUT, || {
+            let mut files = std::fs::read_dir(self.dir.path().join("downloads")).ok()?.flatten();
+            let path = files.find(|file| file.file_name().to_string_lossy().ends_with(ending))?.path();
+            // Chromium reserves the name with an empty file.
+            let bytes = std::fs::read(&path).ok().filter(|bytes| !bytes.is_empty())?;
+            std::fs::remove_file(path).ok().map(|()| bytes)
+        })
+        .await
+    }
+
+    pub async fn clipboard(&self) -> String {
+        self.run("return navigator.clipboard.readText()").await.as_str().expect("text").to_owned()
+    }
+
+    /// Fails all requests whose URL matches a pattern with `*` wildcards.
+    pub async fn block(&self, pattern: &str) {
+        self.devtools("Network.enable", json!({})).await;
+        self.devtools("Network.setBlockedURLs", json!({ "urls": [pattern] })).await;
+    }
+
+    async fn devtools(&self, command: &str, parameters: Value) {
+        self.command("POST", "/goog/cdp/execute", json!({ "cmd": command, "params": parameters })).await;
+    }
+
+    /// Waits until the page no longer contains this text.
+    pub async fn hides(&self, text: &str, timeout: Duration) {
+        self.until(&format!("!document.body.innerText.includes({})", json!(text)), timeout).await;
     }
 
     pub async fn resize(&self, width: u32, height: u32) {
-        self.command("POST", "/window/rect", json!({ "width": width, "height": height })).await;
+        // A window cannot be as narrow as a phone, so this emulates the size.
+        let screen = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+        self.devtools("Emulation.setDeviceMetricsOverride", screen).await;
     }
 
     /// Emulates a system color scheme of `light` or `dark`.
     pub async fn color_scheme(&self, scheme: &str) {
         let media = json!({ "features": [{ "name": "prefers-color-scheme", "value": scheme }] });
-        let command = json!({ "cmd": "Emulation.setEmulatedMedia", "params": media });
-        self.command("POST", "/goog/cdp/execute", command).await;
+        self.devtools("Emulation.setEmulatedMedia", media).await;
     }
 
     /// Returns a PNG screenshot of the window.
@@ -165,5 +253,25 @@ impl Drop for Chromium {
         if let Err(error) = self.close() {
             eprintln!("failed to close Chromium, which may still be running: {error}");
         }
+    }
+}
+
+/// Returns the character that WebDriver uses for a key.
+fn key_code(name: &str) -> char {
+    match name {
+        "Backspace" => '\u{e003}',
+        "Tab" => '\u{e004}',
+        "Enter" => '\u{e006}',
+        "Shift" => '\u{e008}',
+        "Control" => '\u{e009}',
+        "Escape" => '\u{e00c}',
+        "Space" => '\u{e00d}',
+        "End" => '\u{e010}',
+        "Home" => '\u{e011}',
+        "ArrowLeft" => '\u{e012}',
+        "ArrowUp" => '\u{e013}',
+        "ArrowRight" => '\u{e014}',
+        "ArrowDown" => '\u{e015}',
+        _ => name.parse().unwrap_or_else(|_| panic!("unknown key {name:?}")),
     }
 }

@@ -1,40 +1,28 @@
 // The application shell: the session, navigation and connection status.
 
-import { ApiError, request, get, onChange, roleName, watch } from "./api.js";
-import { check, isReadable, monitor, onCheck } from "./connection.js";
-import { badge, button, h, notify, setReadOnly, show } from "./dom.js";
-import { banner, readOnlyReason, remember, updateBanner } from "./replicas.js";
-import { rememberPage, resume, signIn } from "./signin.js";
-import { unknownStatus } from "./status.js";
+import { ApiError, request, get, onChange, roleName, watch } from "./core/api.js";
+import { check, isReadable, monitor, onCheck } from "./core/connection.js";
+import { banner, readOnlyReason, remember, updateBanner } from "./core/replicas.js";
+import { pathSegments } from "./core/url.js";
+import { unknownStatus } from "./pages/cluster/status.js";
+import { routesFor } from "./shell/routes.js";
+import { markCurrent, renderSidebar, showPending, sidebar } from "./shell/sidebar.js";
+import { rememberPage, resume, signIn } from "./shell/signin.js";
+import { isOutdated } from "./shell/upgrade.js";
+import { button, setReadOnly } from "./ui/buttons.js";
+import { h, show } from "./ui/dom.js";
+import { errorText } from "./ui/format.js";
+import { callout, pageHeader } from "./ui/layout.js";
+import { notify } from "./ui/toast.js";
 
 /** @typedef {import("./types").App} App */
 /** @typedef {import("./types").Session} Session */
 
-/** The path, title and module of each page. Modules are loaded on demand. */
-const PAGES = /** @type {const} */ ([
-  ["", "Overview", () => import("./overview.js")],
-  ["machines", "Machines", () => import("./machines.js")],
-  ["services", "Services", () => import("./services.js")],
-  ["approve", "Approve", () => import("./approve.js")],
-  ["add", "Add a machine", () => import("./add.js")],
-  ["policy", "Access policy", () => import("./policy.js")],
-  ["users", "Users", () => import("./users.js")],
-  ["keys", "Keys", () => import("./keys.js")],
-  ["network", "DNS and relays", () => import("./network.js")],
-  ["cluster", "Cluster", () => import("./cluster.js")],
-  ["settings", "Settings", () => import("./settings.js")],
-  ["webhooks", "Webhooks", () => import("./webhooks.js")],
-  ["audit", "Audit log", () => import("./audit.js")],
-]);
-
-/** The pages that members can open. */
-const MEMBER_PAGES = ["machines", "add", "approve", "keys"];
-
 /** How often the cluster status is polled while the page is visible. */
 const POLL_INTERVAL = 15000;
+/** Machines change constantly in a large tailnet, so their changes cause at most one poll in this time. */
+const CHANGE_INTERVAL = 3000;
 
-const header = h("header");
-const menu = h("nav", { id: "menu", "aria-label": "Pages" });
 const content = h("main", { id: "content", tabindex: "-1" });
 
 /** @type {(() => void)[]} */
@@ -47,13 +35,8 @@ let navigationId = 0;
 let isSignedIn = false;
 /** Whether the page failed to load during an outage and should be reloaded afterward. */
 let isWaiting = false;
-/** Whether a module failed to load during an outage. Browsers only retry the import after a full page reload. */
+/** Whether a module failed to load. Browsers only retry the import after a full page reload. */
 let mustReload = false;
-
-/** Returns the pages that the current session can open. */
-function pages() {
-  return session?.role === "member" ? PAGES.filter(([path]) => MEMBER_PAGES.includes(path)) : PAGES;
-}
 
 async function start() {
   const link = /^#signin=(.+)$/.exec(location.hash);
@@ -63,7 +46,7 @@ async function start() {
     try {
       await request("POST", "/console/signin", { key: link[1] });
     } catch (error) {
-      return signedOut(error instanceof Error ? error.message : String(error));
+      return signedOut(errorText(error));
     }
   }
   session = null;
@@ -95,7 +78,7 @@ async function applySession(current) {
   if (current.id === session?.id) notify(`Your role is now ${roleName(current.role)}.`);
   session = current;
   resume();
-  renderShell();
+  renderShell(current);
   void watch();
   pollCluster().catch(() => {});
   await open();
@@ -110,97 +93,63 @@ function signedOut(problem) {
   return signIn(problem, start);
 }
 
-function renderShell() {
-  const links = pages().map(([path, name]) =>
-    h("a", { href: `#/${path}` }, session?.role === "member" && path === "machines" ? "My machines" : name),
-  );
-  show(menu, links);
-  const toggle = h(
-    "button",
-    { type: "button", id: "toggle", "aria-expanded": "false", "aria-controls": "menu" },
-    "Menu",
-  );
-  toggle.addEventListener("click", () => {
-    toggle.setAttribute("aria-expanded", String(menu.classList.toggle("open")));
-  });
-  menu.onclick = () => {
-    menu.classList.remove("open");
-    toggle.setAttribute("aria-expanded", "false");
-  };
-  const signOut = button("Sign out", async () => {
+/** @param {Session} current */
+function renderShell(current) {
+  renderSidebar(current, async () => {
     await request("DELETE", "/console/session");
     await signedOut("");
   });
-  show(
-    header,
-    h("strong", {}, "Quorumscale"),
-    toggle,
-    h("span", { class: "who" }, session?.owner),
-    session?.role !== "admin" && badge(session?.isOutage ? "read-only" : roleName(session?.role ?? "")),
-    signOut,
-  );
   // Keep dialogs open when the session changes.
   if (content.isConnected) return;
-  show(
-    document.body,
-    h(
-      "a",
-      {
-        class: "skip",
-        href: "#content",
-        onclick: (/** @type {Event} */ event) => {
-          event.preventDefault();
-          content.focus();
-        },
-      },
-      "Skip to content",
-    ),
-    header,
-    menu,
-    banner,
-    content,
-  );
+  const skip = h("a", { class: "skip", href: "#content" }, "Skip to content");
+  skip.addEventListener("click", (event) => {
+    event.preventDefault();
+    content.focus();
+  });
+  show(document.body, skip, sidebar, banner, content);
 }
 
+/** Opens the page that the URL names, or the session's home page. */
 async function open() {
   if (!session) return;
   runCleanUps();
   navigationId += 1;
   isWaiting = false;
+  const [name, ...path] = pathSegments();
+  const routes = routesFor(session);
+  const route = routes.find((candidate) => candidate.path === name) ?? routes[0];
+  if (!route) return;
+  document.title = `${route.title} - Quorumscale`;
+  markCurrent(route.path);
+  if (!isReadable()) showOutage();
+  else if (mustReload) location.reload();
+  else await render(route, session, route.path === name ? path : []);
+}
+
+/**
+ * @param {import("./shell/routes.js").Route} route
+ * @param {Session} current
+ * @param {string[]} path
+ */
+async function render(route, current, path) {
   const sequence = navigationId;
-  const [name, ...path] = location.hash.replace(/^#\/?/, "").split("/").map(decodeURIComponent);
-  const [route, title, load] = pages().find(([page]) => page === name) ?? pages()[0] ?? PAGES[0];
-  document.title = `${title} - Quorumscale`;
-  for (const link of document.querySelectorAll("#menu a")) {
-    const isCurrent = link.getAttribute("href") === `#/${route}`;
-    if (isCurrent) link.setAttribute("aria-current", "page");
-    else link.removeAttribute("aria-current");
-  }
-  if (!isReadable()) {
-    showOutage();
-    return;
-  }
-  if (mustReload) {
-    location.reload();
-    return;
-  }
   show(content, h("p", { class: "loading", role: "status" }, "Loading…"));
   /** @type {(() => void)[]} */
   const pageCleanUps = [];
   /** @type {App} */
   const app = {
     // In an outage session, the admin controls are visible but disabled.
-    canWrite: session.role === "admin" || Boolean(session.isOutage),
-    canChangeNetwork: ["admin", "network-admin"].includes(session.role) || Boolean(session.isOutage),
-    isMember: session.role === "member",
-    session,
-    path: route === name ? path : [],
-    onLeave: (cleanUp) => {
-      pageCleanUps.push(cleanUp);
-    },
+    canWrite: current.role === "admin" || Boolean(current.isOutage),
+    canChangeNetwork: ["admin", "network-admin"].includes(current.role) || Boolean(current.isOutage),
+    isMember: current.role === "member",
+    session: current,
+    path,
+    onLeave: (cleanUp) => pageCleanUps.push(cleanUp),
   };
   try {
-    const page = await (await load()).default(app);
+    const module = await route.load();
+    if (sequence !== navigationId) return;
+    const page = await module.default(app);
     if (sequence !== navigationId) {
       pageCleanUps.forEach((cleanUp) => cleanUp());
       return;
@@ -212,13 +161,26 @@ async function open() {
     content.querySelector(".target")?.scrollIntoView({ block: "center" });
   } catch (error) {
     pageCleanUps.forEach((cleanUp) => cleanUp());
-    if (!(error instanceof ApiError) || error.isTemporary) await check().catch(() => {});
-    mustReload ||= !(error instanceof ApiError) && !isReadable();
-    if (sequence !== navigationId) return;
-    if (isReadable()) fail(error, open);
-    else showOutage();
-    isWaiting ||= error instanceof ApiError && error.isTemporary;
+    await recover(error, sequence);
   }
+}
+
+/**
+ * Handles a page that failed to load.
+ * @param {unknown} error
+ * @param {number} sequence The navigation that failed.
+ */
+async function recover(error, sequence) {
+  const isRequest = error instanceof ApiError;
+  if (!isRequest || error.isTemporary) await check().catch(() => {});
+  mustReload ||= !isRequest;
+  // The first page never reloads automatically, which could loop while replicas run different releases.
+  const wasUpgraded = !isRequest && sequence > 1 && isReadable() && (await isOutdated());
+  if (sequence !== navigationId) return;
+  if (wasUpgraded) location.reload();
+  else if (isReadable()) fail(error, open);
+  else showOutage();
+  isWaiting ||= isRequest && error.isTemporary;
 }
 
 function runCleanUps() {
@@ -228,7 +190,9 @@ function runCleanUps() {
 /** Replaces the page with recovery instructions until it can be loaded again. */
 function showOutage() {
   isWaiting = true;
-  const title = h("h1", {}, content.isConnected ? "This page is unavailable" : "Quorumscale");
+  const title = content.isConnected
+    ? pageHeader({ title: "This page is unavailable" })
+    : h("h1", { class: "brand" }, "Quorumscale");
   if (session?.role === "member")
     show(
       content,
@@ -248,11 +212,10 @@ function showOutage() {
  * @param {() => unknown} retry
  */
 function fail(error, retry) {
-  const text = error instanceof Error ? error.message : String(error);
   const isStandalone = !content.isConnected;
   const children = [
-    h("h1", {}, "Something went wrong"),
-    h("p", { role: "alert" }, text),
+    pageHeader({ title: "Something went wrong" }),
+    callout("bad", "", h("p", { role: "alert" }, errorText(error))),
     button("Try again", retry, { class: "main" }),
   ];
   if (isStandalone) show(document.body, h("main", { class: "alone" }, children));
@@ -276,15 +239,22 @@ async function pollCluster() {
   if (!session || session.role === "member" || !isReadable()) return;
   const { pending, urls } = await get("/cluster");
   remember(urls);
-  const link = document.querySelector('#menu a[href="#/approve"]');
-  if (link) show(link, "Approve", pending > 0 && h("span", { class: "count" }, pending));
+  showPending(pending);
 }
 setInterval(() => {
   if (!document.hidden) pollCluster().catch(() => {});
 }, POLL_INTERVAL);
 
-onChange((change) => {
-  if (change.kinds.includes("login") || change.kinds.includes("service")) pollCluster().catch(() => {});
+let hasNodeChanges = false;
+onChange(({ kinds }) => {
+  if (kinds.includes("login") || kinds.includes("service")) pollCluster().catch(() => {});
+  else hasNodeChanges ||= kinds.includes("node");
 });
+setInterval(() => {
+  if (!hasNodeChanges || document.hidden) return;
+  hasNodeChanges = false;
+  pollCluster().catch(() => {});
+}, CHANGE_INTERVAL);
+
 monitor(() => isSignedIn);
 void start();

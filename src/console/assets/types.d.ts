@@ -92,13 +92,6 @@ export interface Peers {
   peers: { id: string; name: string; inbound: OpenPorts[]; outbound: OpenPorts[] }[];
 }
 
-export interface Device {
-  os: string;
-  clientVersion: string;
-  hostname: string;
-  isEphemeral: boolean;
-}
-
 export interface Pending {
   authId: string;
   kind: "login" | "ssh";
@@ -148,6 +141,7 @@ export interface ClusterStatus {
   certificate_end: string | null;
   nodes: number;
   nodes_online: number;
+  has_policy: boolean;
   pending: number;
   urls: { id: number; url: string }[];
 }
@@ -315,28 +309,6 @@ export interface AccessExplanation {
   rules: { rule: Place }[];
   nearMisses: { rule: Place; why: string }[];
   notes: string[];
-}
-
-export interface PolicyTests {
-  passed: number;
-  failed: number;
-  tests: { line: number; source: string; expected: string; what: string; passed: boolean; fault: string }[];
-}
-
-export interface PolicyComparison {
-  changes: { change: "lost" | "gained"; text: string }[];
-  more: number;
-  losingMachines: number;
-  gainingMachines: number;
-  complete: boolean;
-}
-
-export interface PolicyVersion {
-  version: string;
-  author: string;
-  updatedAt: string;
-  summary: string;
-  inForce: boolean;
 }
 
 /** The context that is passed to every page. */

@@ -1,0 +1,241 @@
+// A client for the REST API and its stream of changes.
+
+/** A failed request, with the server's error message. */
+export class ApiError extends Error {
+  /**
+   * @param {number} status The HTTP status, or 0 if the server did not respond.
+   * @param {string} message
+   */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+    /** Whether the same request can succeed later. */
+    this.isTemporary = status === 0 || status === 503;
+  }
+}
+
+/** Returns a random idempotency key, which makes a write safe to retry on another replica. */
+function idempotencyKey() {
+  return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+const ATTEMPTS = 4;
+
+const TIMEOUT = 20000;
+/** A replica can take up to six seconds to detect that it has no quorum. */
+const PROBE_TIMEOUT = 8000;
+
+const NO_RESPONSE = "The server is not responding. The console reconnects automatically and keeps your input.";
+
+/** Matches a line that starts with a private key in the format of WireGuard, PEM or Tailscale. */
+const PRIVATE_KEY = /^[\ufeff#; \t]*((private|preshared)key[ \t]*=[ \t]*\S|privkey:|-----begin.*private key)/im;
+
+/**
+ * Returns true if a key file was pasted into a policy, a setting or any other field.
+ * @param {unknown} value
+ * @returns {boolean}
+ */
+function hasPrivateKey(value) {
+  if (typeof value === "string") return PRIVATE_KEY.test(value);
+  if (typeof value !== "object" || value === null) return false;
+  // The output of "wg genkey" has no label.
+  const isBareKey = "policy" in value && /^\s*[\da-z+/]{43}=\s*$/i.test(String(value.policy));
+  return isBareKey || Object.values(value).some(hasPrivateKey);
+}
+
+/**
+ * Sends a request and retries temporary failures, because the browser may reach another replica behind the same name.
+ * Every attempt of a write uses the same idempotency key.
+ * @param {string} method
+ * @param {string} path Relative to `/api/v1`, unless it starts with `/api/`.
+ * @param {unknown} [body]
+ * @returns {Promise<any>}
+ */
+export async function request(method, path, body) {
+  if (hasPrivateKey(body)) throw new ApiError(400, "The input contains a private key, so it was not sent.");
+  /** @type {Record<string, string>} */
+  const headers = {};
+  if (body !== undefined) headers["Content-Type"] = "application/json";
+  if (method !== "GET") headers["Idempotency-Key"] = idempotencyKey();
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return (
+        await send(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) }, TIMEOUT)
+      ).data;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      if (error.status === 401) document.dispatchEvent(new CustomEvent("signed-out"));
+      if (error.isTemporary) document.dispatchEvent(new CustomEvent("request-failed"));
+      if (!error.isTemporary || attempt === ATTEMPTS) throw error;
+    }
+    await new Promise((resolve) => {
+      setTimeout(resolve, 400 * attempt);
+    });
+  }
+}
+
+/**
+ * Returns the session, and the age of the replica's data if it has no quorum.
+ * @returns {Promise<{ session: import("../types").Session, staleSeconds: number | null }>}
+ */
+export async function probeSession() {
+  const { data, headers } = await send("/console/session", {}, PROBE_TIMEOUT);
+  const age = headers.get("X-Quorumscale-Stale-Age");
+  return { session: data, staleSeconds: age === null ? null : Number(age) };
+}
+
+/**
+ * @param {string} path
+ * @param {RequestInit} init
+ * @param {number} timeout
+ */
+async function send(path, init, timeout) {
+  const noResponse = () => {
+    throw new ApiError(0, NO_RESPONSE);
+  };
+  const url = path.startsWith("/api/") ? path : `/api/v1${path}`;
+  const response = await fetch(url, { ...init, cache: "no-store", signal: AbortSignal.timeout(timeout) }).catch(
+    noResponse,
+  );
+  const text = await response.text().catch(noResponse);
+  const data = parseJson(text);
+  if (response.ok && data !== null) return { data, headers: response.headers };
+  throw toApiError(response, text);
+}
+
+/**
+ * @param {string} text
+ * @returns {any} `null` if the text is not valid JSON.
+ */
+function parseJson(text) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * @param {Response} response
+ * @param {string} text
+ */
+function toApiError(response, text) {
+  const data = parseJson(text);
+  // A load balancer returns its own error page when no replica is healthy.
+  if (data === null && [502, 503, 504].includes(response.status)) return new ApiError(0, NO_RESPONSE);
+  return new ApiError(
+    response.status,
+    data?.message || data?.detail || text.trim() || `The server responded with status ${response.status}.`,
+  );
+}
+
+/**
+ * Downloads a file that the server generates.
+ * @param {string} path
+ * @param {unknown} body
+ */
+export async function download(path, body) {
+  const response = await fetch(`/api/v1${path}`, {
+    method: "POST",
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify(body),
+  });
+  if (!response.ok) throw toApiError(response, await response.text());
+  return response.blob();
+}
+
+/** @param {string} path */
+export const get = (path) => request("GET", path);
+
+/** @typedef {{ index: string, kinds: string[], nodes: string[] | null }} ChangeEvent */
+
+/** @type {Set<(event: ChangeEvent) => void>} */
+const listeners = new Set();
+
+/**
+ * Calls `listener` for each change, until the returned function is called.
+ * @param {(event: ChangeEvent) => void} listener
+ * @returns {() => void}
+ */
+export function onChange(listener) {
+  listeners.add(listener);
+  return () => {
+    listeners.delete(listener);
+  };
+}
+
+/** The index of the synthetic event that represents missed changes. */
+const MISSED = "0";
+
+/** Reloads the page's data, because it may have missed changes. */
+export function resync() {
+  emit({ index: MISSED, kinds: ["cluster", "login", "node", "policy", "service", "settings", "user"], nodes: null });
+}
+
+/**
+ * Calls `reload` after an interruption. Pages that follow changes with `onChange` do not need this.
+ * @param {() => Promise<unknown>} reload
+ */
+export function onResync(reload) {
+  return onChange((change) => {
+    if (change.index === MISSED) reload().catch(() => {});
+  });
+}
+
+/** If no event arrives within this time, the replica is considered down even if the connection is still open. */
+const IDLE_TIMEOUT = 25000;
+
+let isWatching = false;
+
+/** Subscribes to changes, and reconnects whenever the stream is interrupted. */
+export async function watch() {
+  if (isWatching) return;
+  isWatching = true;
+  for (let delay = 500; ; delay = Math.min(delay * 2, 4000)) {
+    const abort = new AbortController();
+    let timer = setTimeout(() => abort.abort(), IDLE_TIMEOUT);
+    try {
+      const response = await fetch("/api/v1/events", { signal: abort.signal, cache: "no-store" });
+      if (response.status === 401) {
+        isWatching = false;
+        document.dispatchEvent(new CustomEvent("signed-out"));
+        return;
+      }
+      if (!response.ok || !response.body) throw new ApiError(response.status, "Could not open the event stream.");
+      resync();
+      delay = 250;
+      let text = "";
+      const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+      for (;;) {
+        const { done, value } = await reader.read();
+        if (done) break;
+        clearTimeout(timer);
+        timer = setTimeout(() => abort.abort(), IDLE_TIMEOUT);
+        text += value;
+        const events = text.split("\n\n");
+        text = events.pop() ?? "";
+        for (const event of events) {
+          const change = JSON.parse(event.slice("data: ".length));
+          if (change.kinds.length) emit(change);
+        }
+      }
+    } catch {
+      document.dispatchEvent(new CustomEvent("request-failed"));
+    }
+    clearTimeout(timer);
+    await new Promise((resolve) => {
+      setTimeout(resolve, delay);
+    });
+  }
+}
+
+/** @param {ChangeEvent} change */
+function emit(change) {
+  for (const listener of listeners) listener(change);
+}
+
+/**
+ * Returns the display name for an API key's or session's role. The API reports an auditor as `read-only`.
+ * @param {string} role
+ */
+export const roleName = (role) => (role === "read-only" ? "auditor" : role);

@@ -1,0 +1,120 @@
+// The pages of the console, in the order of the sidebar. Their modules are loaded on demand.
+
+/**
+ * @typedef {object} Route
+ * @property {string} path
+ * @property {string} title
+ * @property {import("../ui/types").IconName} icon
+ * @property {() => Promise<{ default: import("../types").Page }>} load
+ * @property {string} [group] The heading that precedes this page in the sidebar.
+ * @property {string} keywords Other terms that the search finds this page by.
+ */
+
+/** @type {Route[]} */
+const ROUTES = [
+  {
+    path: "",
+    title: "Overview",
+    icon: "overview",
+    keywords: "home dashboard health",
+    load: () => import("../pages/overview/overview.js"),
+  },
+  {
+    path: "approve",
+    title: "Approve",
+    icon: "inbox",
+    keywords: "inbox pending approvals logins routes ssh",
+    load: () => import("../pages/approve/approve.js"),
+  },
+  {
+    group: "Network",
+    path: "machines",
+    title: "Machines",
+    icon: "machine",
+    keywords: "devices exit nodes subnets",
+    load: () => import("../pages/machines/machines.js"),
+  },
+  {
+    path: "add",
+    title: "Add a machine",
+    icon: "plus",
+    keywords: "install connect wireguard",
+    load: () => import("../pages/add/add.js"),
+  },
+  {
+    path: "services",
+    title: "Services",
+    icon: "service",
+    keywords: "hosts",
+    load: () => import("../pages/services/services.js"),
+  },
+  {
+    path: "network",
+    title: "DNS and relays",
+    icon: "globe",
+    keywords: "magicdns records nameservers derp addresses",
+    load: () => import("../pages/network/network.js"),
+  },
+  {
+    group: "Access",
+    path: "policy",
+    title: "Access policy",
+    icon: "shield",
+    keywords: "acls grants rules tags groups ssh",
+    load: () => import("../pages/policy/policy.js"),
+  },
+  {
+    path: "users",
+    title: "Users",
+    icon: "users",
+    keywords: "people roles",
+    load: () => import("../pages/users/users.js"),
+  },
+  {
+    path: "keys",
+    title: "Keys",
+    icon: "key",
+    keywords: "preauth api oauth tokens sessions",
+    load: () => import("../pages/keys/keys.js"),
+  },
+  {
+    group: "System",
+    path: "cluster",
+    title: "Cluster",
+    icon: "cluster",
+    keywords: "replicas leader backups invite events",
+    load: () => import("../pages/cluster/cluster.js"),
+  },
+  {
+    path: "settings",
+    title: "Settings",
+    icon: "settings",
+    keywords: "configuration",
+    load: () => import("../pages/settings/settings.js"),
+  },
+  {
+    path: "webhooks",
+    title: "Webhooks",
+    icon: "webhook",
+    keywords: "notifications",
+    load: () => import("../pages/webhooks/webhooks.js"),
+  },
+  {
+    path: "audit",
+    title: "Audit log",
+    icon: "log",
+    keywords: "history changes streaming",
+    load: () => import("../pages/audit/audit.js"),
+  },
+];
+
+const MEMBER_ROUTES = ["machines", "approve", "add", "keys"]
+  .flatMap((path) => ROUTES.filter((route) => route.path === path))
+  .map((route) => ({ ...route, group: undefined, title: route.path === "machines" ? "My machines" : route.title }));
+
+/**
+ * Returns the pages that a session can open, starting with its home page.
+ * @param {import("../types").Session} session
+ * @returns {Route[]}
+ */
+export const routesFor = (session) => (session.role === "member" ? MEMBER_ROUTES : ROUTES);

@@ -1,0 +1,76 @@
+// The sidebar, which becomes a top bar with a menu on phones.
+
+import { roleName } from "../core/api.js";
+import { avatar, badge } from "../ui/badges.js";
+import { iconButton } from "../ui/buttons.js";
+import { h, show } from "../ui/dom.js";
+import { number } from "../ui/format.js";
+import { icon } from "../ui/icons.js";
+import { routesFor } from "./routes.js";
+import { searchButton } from "./search.js";
+import { consoleSources } from "./sources.js";
+import { themeSwitch } from "./theme.js";
+
+export const sidebar = h("header", { class: "sidebar" });
+const pending = h("span", { class: "count" });
+
+/**
+ * @param {import("../types").Session} session
+ * @param {() => unknown} signOut
+ */
+export function renderSidebar(session, signOut) {
+  const role = session.isOutage ? "read-only" : roleName(session.role);
+  const links = routesFor(session).map((route) => [
+    route.group && h("p", {}, route.group),
+    h("a", { href: `#/${route.path}` }, icon(route.icon), route.title, route.path === "approve" && pending),
+  ]);
+  const manual = h("a", { href: "/console/manual/", target: "_blank" }, icon("book"), "Manual");
+  const who = h(
+    "div",
+    { class: "who" },
+    h("div", { class: "truncate", title: session.owner }, session.owner),
+    h("small", {}, role),
+  );
+  const scope = session.role === "member" ? "your machines, keys" : "machines, users, keys, settings";
+  showPending(0);
+  show(
+    sidebar,
+    h("a", { class: "brand", href: "#/" }, "Quorumscale"),
+    role !== "admin" && badge(role),
+    searchButton(`Search ${scope} and the manual`, () => consoleSources(session)),
+    menuToggle(),
+    h("nav", { id: "menu", "aria-label": "Pages", onclick: closeMenu }, links),
+    h(
+      "div",
+      { class: "sidebar-footer" },
+      h("div", {}, manual, themeSwitch()),
+      h("div", {}, avatar(session.owner), who, iconButton("sign-out", "Sign out", signOut)),
+    ),
+  );
+}
+
+/** Creates the button that opens the menu on a phone. */
+export function menuToggle() {
+  const flip = () => {
+    toggle.ariaExpanded = String(toggle.ariaExpanded !== "true");
+  };
+  const toggle = iconButton("menu", "Menu", flip, { id: "toggle", "aria-expanded": "false", "aria-controls": "menu" });
+  return toggle;
+}
+
+/** @param {string | undefined} path */
+export function markCurrent(path) {
+  closeMenu();
+  for (const link of sidebar.querySelectorAll("#menu a"))
+    link.ariaCurrent = link.getAttribute("href") === `#/${path}` ? "page" : null;
+}
+
+/** @param {number} requests The number of pending approvals. */
+export function showPending(requests) {
+  pending.hidden = !requests;
+  pending.textContent = requests ? number(requests) : "";
+}
+
+function closeMenu() {
+  sidebar.querySelector("#toggle")?.setAttribute("aria-expanded", "false");
+}

@@ -1,0 +1,115 @@
+// The sign-in page.
+
+import { request, get } from "../core/api.js";
+import { linkButton, whileBusy } from "../ui/buttons.js";
+import { copyable } from "../ui/copy.js";
+import { h, show } from "../ui/dom.js";
+import { errorText } from "../ui/format.js";
+import { callout, card, help, manualLink } from "../ui/layout.js";
+import { themeSwitch } from "./theme.js";
+
+/** The storage key of the page to return to after signing in, even in another tab or through the identity provider. */
+const RETURN_PAGE_KEY = "wanted-page";
+/** Matches the lifetime of a pending login, which the page may refer to. */
+const RETURN_PAGE_TTL = 15 * 60 * 1000;
+
+const QUORUM_INTERVAL = 3000;
+
+/** Remembers the requested page. */
+export function rememberPage() {
+  if (location.hash.length > 2 && !location.hash.startsWith("#signin=")) {
+    localStorage.setItem(RETURN_PAGE_KEY, JSON.stringify({ hash: location.hash, at: Date.now() }));
+  }
+}
+
+/** Returns to the remembered page, unless the URL names another one. */
+export function resume() {
+  const text = localStorage.getItem(RETURN_PAGE_KEY);
+  localStorage.removeItem(RETURN_PAGE_KEY);
+  if (!text || location.hash.length > 2) return;
+  const { hash, at } = JSON.parse(text);
+  if (Date.now() - at < RETURN_PAGE_TTL) history.replaceState(null, "", location.pathname + hash);
+}
+
+/**
+ * @param {string} problem
+ * @param {() => Promise<void>} start
+ */
+export async function signIn(problem, start) {
+  rememberPage();
+  const form = keyForm(problem, start);
+  const provider = h("div");
+  const outage = outageNotice();
+  const isApproving = /^#\/approve(\/|$)/.test(location.hash);
+  const panel = card(
+    { class: "sign-in" },
+    h("h1", {}, "Sign in"),
+    help(isApproving ? "Sign in to approve the machine." : `Manage your tailnet at ${location.host}.`),
+    provider,
+    form,
+    divider(),
+    help("Run this on a server and open the link that it prints:"),
+    copyable("quorumscale console"),
+  );
+  const footer = h(
+    "div",
+    { class: "actions" },
+    manualLink("guides/console#sign-in", "Help with signing in"),
+    themeSwitch(),
+  );
+  document.title = "Quorumscale";
+  show(
+    document.body,
+    h("main", { class: "alone" }, h("div", { class: "brand" }, "Quorumscale"), outage, panel, footer),
+  );
+  // Older releases have neither this endpoint nor single sign-on for the console.
+  const methods = await get("/console/signin").catch(() => ({ provider: false }));
+  outage.hidden = methods.quorum !== false;
+  if (methods.provider) {
+    show(provider, linkButton("Sign in with single sign-on", "/console/login", { class: "main" }), divider());
+    form.querySelector("button")?.classList.remove("main");
+  } else {
+    form.querySelector("input")?.focus();
+  }
+}
+
+const divider = () => h("div", { class: "sign-in-or" }, "or");
+
+/**
+ * @param {string} problem
+ * @param {() => Promise<void>} start
+ */
+function keyForm(problem, start) {
+  const key = h("input", { id: "key", type: "password", autocomplete: "current-password", required: true });
+  const message = h("p", { class: "problem", role: "alert" }, problem);
+  const submit = h("button", { class: "main" }, "Sign in");
+  const form = h("form", {}, h("div", { class: "field" }, h("label", { for: "key" }, "API key"), key), message, submit);
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    whileBusy(submit, () => request("POST", "/console/signin", { key: key.value }).then(start)).catch((error) => {
+      message.textContent = errorText(error);
+      key.select();
+    });
+  });
+  return form;
+}
+
+/** Creates a notice that is visible while the cluster has no quorum. */
+function outageNotice() {
+  const text =
+    "API keys and single sign-on do not work until a majority of the replicas is running. For a read-only session, run this on a surviving replica and open the link:";
+  const notice = h(
+    "div",
+    { role: "status", hidden: true },
+    callout("bad", "No quorum", h("p", {}, text), copyable("quorumscale console")),
+  );
+  const timer = setInterval(async () => {
+    if (!notice.isConnected) {
+      clearInterval(timer);
+      return;
+    }
+    const methods = await get("/console/signin").catch(() => null);
+    if (methods) notice.hidden = methods.quorum !== false;
+  }, QUORUM_INTERVAL);
+  return notice;
+}
