@@ -62,6 +62,8 @@ fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayM
     let is_suspended = matches!(node.owner, Owner::User(id) if state.user(id).is_some_and(|user| user.suspended));
     let (title, text) = if is_suspended {
         ("Account disabled", "An administrator disabled your account. Ask them to enable it again.".into())
+    } else if node.rejected {
+        ("Device rejected", "An administrator rejected this device. Contact them if you need access.".into())
     } else if node.awaits_approval {
         (
             "Approval pending",
@@ -85,10 +87,12 @@ fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayM
 
 fn unapproved_routes(policy: &PolicyView, node: &Node) -> Option<DisplayMessage> {
     // Skip auto-approved routes, which the leader is about to approve.
-    let is_pending = |route: &IpNet| !node.approved_routes.contains(route) && !policy.approves(node, *route);
+    let is_unapproved = |route: &IpNet| {
+        node.rejected_routes.contains(route) || !node.approved_routes.contains(route) && !policy.approves(node, *route)
+    };
     let name = |route: IpNet| if route.prefix_len() == 0 { "exit node".into() } else { route.to_string() };
     let names: BTreeSet<String> =
-        node.hostinfo.routable_ips.iter().map(IpNet::trunc).filter(is_pending).map(name).collect();
+        node.hostinfo.routable_ips.iter().map(IpNet::trunc).filter(is_unapproved).map(name).collect();
     let more = match names.len() {
         0 => return None,
         1..=SHOWN_ROUTES => String::new(),

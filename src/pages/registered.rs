@@ -18,6 +18,8 @@ pub fn page(options: &Options, id: NodeId, heading: &str) -> Page {
         NodeAccess::Granted => titled(heading).text(&format!(
             "The machine has joined the network as {name} and will connect automatically. You can close this page."
         )),
+        NodeAccess::AwaitingApproval if node.rejected => titled("Machine rejected")
+            .text(&format!("An administrator rejected the machine {name}. Contact them if you need access.")),
         NodeAccess::AwaitingApproval => awaiting_approval(options, node),
         NodeAccess::Expired => titled("Login expired").text(&format!(
             "The machine was registered as {name}, but has since logged out or expired. Run \"tailscale up\" on it to \

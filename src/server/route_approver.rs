@@ -2,7 +2,8 @@
 //! for the whole cluster.
 //!
 //! The leader checks a node when its advertised routes or its owner change, and checks all nodes after a policy change
-//! or an election. If an administrator revokes an approval, it stays revoked until the node is next checked.
+//! or an election. If an administrator revokes an approval, it stays revoked until the node is next checked. A rejected
+//! route is never approved automatically.
 
 use ipnet::IpNet;
 use quorumscale_cluster::{Cluster, FeedEvent, RequestContext, Unavailable, WriteError};
@@ -111,15 +112,13 @@ impl From<Unavailable> for NotApproved {
     }
 }
 
-/// Returns the node's advertised routes that the policy auto-approves and that have not been approved yet.
+/// Returns the node's pending routes that the policy auto-approves.
 fn missing(policies: &CompiledPolicies, view: &State, node: &Node) -> BTreeSet<IpNet> {
     if node.hostinfo.routable_ips.is_empty() {
         return BTreeSet::new();
     }
     let policy = policies.in_force(view);
-    let announced = node.hostinfo.routable_ips.iter().map(IpNet::trunc);
-    let new = announced.filter(|route| !node.approved_routes.contains(route));
-    new.filter(|route| policy.approves(node, *route)).collect()
+    node.pending_routes().filter(|route| policy.approves(node, *route)).collect()
 }
 
 #[cfg(test)]

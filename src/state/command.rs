@@ -263,6 +263,15 @@ pub enum Command {
         id: NodeId,
         approved: bool,
     },
+    /// Rejects a node that is waiting for device approval. It stays registered, and can be approved later.
+    RejectNode {
+        id: NodeId,
+    },
+    /// Transfers a personal or tagged node to a user.
+    SetNodeOwner {
+        id: NodeId,
+        user: UserId,
+    },
     RenameNode {
         id: NodeId,
         given_name: String,
@@ -286,6 +295,12 @@ pub enum Command {
     SetApprovedRoutes {
         id: NodeId,
         routes: BTreeSet<IpNet>,
+    },
+    /// Approves or rejects some of the routes that a node advertises.
+    DecideRoutes {
+        id: NodeId,
+        routes: BTreeSet<IpNet>,
+        approve: bool,
     },
     /// Adds the routes that the policy's `autoApprovers` allow for this owner. Rejected as stale if the policy or the
     /// owner has changed.

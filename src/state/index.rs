@@ -43,6 +43,7 @@ pub(super) struct Indexes {
 
     pub expired_node: OrdSet<NodeId>,
     pub node_awaiting_approval: OrdSet<NodeId>,
+    pub approvals: approval::ApprovalIndex,
     pub ephemeral_nodes: usize,
 
     /// Upcoming node key expiries.
@@ -164,6 +165,7 @@ pub(super) fn nodes(ix: &mut Indexes, &id: &NodeId, old: Option<&Node>, new: Opt
     move_member(&mut ix.expired_node, old.and_then(expired), new.and_then(expired));
     let awaiting = |node: &Node| node.awaits_approval.then_some(id);
     move_member(&mut ix.node_awaiting_approval, old.and_then(awaiting), new.and_then(awaiting));
+    approval::reindex(&mut ix.approvals, old, new);
     let ephemeral = |node: Option<&Node>| usize::from(node.is_some_and(|node| node.ephemeral));
     ix.ephemeral_nodes = ix.ephemeral_nodes + ephemeral(new) - ephemeral(old);
 

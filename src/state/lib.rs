@@ -13,6 +13,7 @@
 //! | `table`, `index` | one map per kind of record with one stored row per record, and the derived indexes |
 //! | `view` | [`State`] and its queries |
 //! | `node_access` | whether a node has access, and where device approval and key expiry are enforced |
+//! | `approval` | the nodes, routes and service hosts that are pending or rejected |
 //! | `service/` | Tailscale Services, their hosts, and the choice of a host for each client |
 //! | `role`, `user_access` | roles, and the groups from an identity provider |
 
@@ -21,6 +22,7 @@
 mod acme_challenge;
 mod addresses;
 mod apply;
+mod approval;
 mod audit;
 mod audit_range;
 mod authority;
@@ -76,6 +78,7 @@ pub use apply::{
     INVITATION_KEPT, LOGINS_BOUND, LOGINS_PER_SOURCE_BOUND, LONGEST_LOGIN, MAX_LOGINS, MAX_LOGINS_PER_SOURCE,
     MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS, REVOKED_KEPT,
 };
+pub use approval::Unapproved;
 pub use audit::{Actor, AdminAction, AuditRecord, Origin};
 pub use authority::{Authority, Root};
 pub use bookkeeping::LEADER_TICK_INTERVAL;

@@ -276,6 +276,12 @@ pub struct Node {
     /// Whether an admin turned key expiry off or on, if `expiry` does not show it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expiry_switch: Option<super::ExpirySwitch>,
+    /// Whether an admin rejected the node. Set only while `awaits_approval` is, which denies the access.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rejected: bool,
+    /// The routes that an admin rejected, which the policy cannot approve. None of them is in `approved_routes`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub rejected_routes: BTreeSet<IpNet>,
 }
 
 impl Node {

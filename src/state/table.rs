@@ -162,6 +162,7 @@ tables! {
     65 OnlineSince online_since: ByKey<NodeId, u64>, service::index::online_since, write_set::none;
     66 ClientUpdateTable client_updates: ByKey<NodeId, client_update::ClientUpdate>, index::none, write_set::none;
     67 PodReplicas pod_replicas: ByKey<u64, PodReplica>, index::none, write_set::none;
+    68 AuthKeyUses auth_key_uses: ByKey<AuthKeyId, u64>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

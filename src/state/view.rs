@@ -411,6 +411,17 @@ impl State {
         self.pre_auth_key(*self.indexes.auth_key_by_prefix.get(prefix)?)
     }
 
+    /// Returns how many nodes have logged in with an auth key, including deleted ones. Returns `None` for a reusable key
+    /// that was imported or is older than format 10, because its earlier uses are unknown.
+    pub fn auth_key_uses(&self, key: &PreAuthKey) -> Option<u64> {
+        if key.reusable { self.tables.auth_key_uses.get(&key.id).map(|uses| **uses) } else { Some(key.used.into()) }
+    }
+
+    /// Returns the number of existing nodes whose last login used an auth key.
+    pub fn auth_key_node_count(&self, id: AuthKeyId) -> usize {
+        members(&self.indexes.node_of_auth_key, id).count()
+    }
+
     /// Returns all API keys, sorted by ID.
     pub fn api_keys(&self) -> impl Iterator<Item = &Arc<ApiKey>> + '_ {
         self.tables.api_keys.values()

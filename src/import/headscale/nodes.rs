@@ -103,6 +103,8 @@ impl Reader<'_> {
             never_approved: false,
             expiry_set_by_admin: false,
             expiry_switch: None,
+            rejected: false,
+            rejected_routes: Default::default(),
             wireguard: None,
         }))
     }

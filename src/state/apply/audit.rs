@@ -155,6 +155,20 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
         Command::SetNodeApproval { id, approved } => {
             event(if *approved { "node.approve" } else { "node.unapprove" }, node_name(txn.before(), *id), "")
         }
+        Command::RejectNode { id } => {
+            txn.before().node(*id).filter(|node| !node.rejected)?;
+            event("node.reject", node_name(txn, *id), "")
+        }
+        Command::SetNodeOwner { id, user } => {
+            let old = txn.before().node(*id).filter(|node| node.owner != Owner::User(*user))?;
+            let detail = format!("now of {}; before {}", user_name(txn, *user), describe_owner(txn, &old.owner));
+            event("node.owner", node_name(txn, *id), detail)
+        }
+        Command::DecideRoutes { id, routes, approve } => {
+            txn.node(*id).filter(|node| txn.before().node(*id) != Some(node))?;
+            let action = if *approve { "node.routes.approve" } else { "node.routes.reject" };
+            event(action, node_name(txn, *id), joined(routes))
+        }
         Command::RenameNode { id, given_name } => {
             event("node.rename", node_name(txn.before(), *id), format!("now {given_name}"))
         }

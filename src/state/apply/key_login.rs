@@ -20,6 +20,7 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
     let is_new_node_key = holder.is_none();
     let active = holder.filter(|node| !node.is_expired(txn.now()));
     let key = match (valid_key(txn, prefix, hash), &active) {
+        (Ok(key), Some(node)) if was_transferred(txn, node, &key) => return keep_node(txn, node, &machine),
         (Ok(key), _) => key,
         (Err(_), Some(node)) => return keep_node(txn, node, &machine),
         (Err(Refused::AuthKeyUsed), None) if is_new_node_key => return retry(txn, prefix, hash, registration),
@@ -62,6 +63,13 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
         login_retry::allow(txn, node.id, &key);
     }
     Ok(Done::Node(node.id))
+}
+
+/// Returns true if an admin gave the node to another user after it logged in with this key. A container presents its
+/// key on every start, which must neither fail nor undo the transfer.
+fn was_transferred(state: &State, node: &Node, key: &PreAuthKey) -> bool {
+    let has_other_user = matches!(node.owner, Owner::User(_)) && node.owner != key.owner;
+    state.has_strict_access() && node.auth_key == Some(key.id) && has_other_user
 }
 
 /// Repeats the login that consumed a key. The node gets the new node key, but the auth key's options are not applied

@@ -1,6 +1,6 @@
 //! Applies changes to auth keys and API keys.
 
-use super::super::table::{ApiKeys, PreAuthKeys};
+use super::super::table::{ApiKeys, AuthKeyUses, PreAuthKeys};
 use super::super::view::members;
 use super::super::*;
 use super::transaction::Transaction;
@@ -60,8 +60,19 @@ pub(super) fn create_pre_auth_key(
     if key.note.disposable {
         super::disposable_keys::check_room(txn)?;
     }
+    // Replicas that run 0.2.0 don't count uses, and would diverge.
+    if txn.has_strict_access() && key.reusable {
+        txn.put::<AuthKeyUses>(key.id, 0);
+    }
     txn.put::<PreAuthKeys>(key.id, key.clone());
     Ok(Done::PreAuthKey(key))
+}
+
+/// Counts a node's first login with a reusable key, if the key's uses have been counted since its creation.
+pub(super) fn count_use(txn: &mut Transaction, id: AuthKeyId) {
+    if let Some(uses) = txn.tables.auth_key_uses.get(&id).map(|uses| **uses) {
+        txn.put::<AuthKeyUses>(id, uses + 1);
+    }
 }
 
 /// Expires a key now. An already expired key keeps its expiration time.
@@ -90,6 +101,7 @@ pub(super) fn delete_pre_auth_key(txn: &mut Transaction, id: AuthKeyId) -> Outco
     for node in nodes {
         txn.edit_node(node, |node| node.auth_key = None)?;
     }
+    txn.delete::<AuthKeyUses>(&id);
     txn.delete::<PreAuthKeys>(&id);
     Ok(Done::Nothing)
 }

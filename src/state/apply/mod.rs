@@ -28,6 +28,7 @@ mod login;
 mod login_retry;
 mod nodes;
 mod oauth;
+mod owner;
 mod policy;
 mod posture;
 mod provider;
@@ -153,11 +154,14 @@ fn run(txn: &mut Transaction, command: &Command) -> Outcome {
         Command::EnableNodeExpiry { id } => nodes::enable_expiry(txn, *id),
         Command::ResetNodeName { id } => nodes::reset_name(txn, *id),
         Command::SetNodeApproval { id, approved } => nodes::set_approval(txn, *id, *approved),
+        Command::RejectNode { id } => nodes::reject(txn, *id),
+        Command::SetNodeOwner { id, user } => owner::set(txn, *id, *user),
         Command::RenameNode { id, given_name } => nodes::rename(txn, *id, given_name),
         Command::SetTags { id, tags, policy_version } => nodes::set_tags(txn, *id, tags, *policy_version),
         Command::EditPostureAttributes { edit } => posture::edit(txn, edit),
         Command::RecordClientUpdate { id, from_version } => client_update::record(txn, *id, from_version),
         Command::SetApprovedRoutes { id, routes } => routes::set_approved(txn, *id, routes),
+        Command::DecideRoutes { id, routes, approve } => routes::decide(txn, *id, routes, *approve),
         Command::ApproveRoutes { id, owner, routes, policy_version } => {
             routes::approve(txn, *id, owner, routes, *policy_version)
         }

@@ -86,7 +86,23 @@ fn set_expiry(txn: &mut Transaction, id: NodeId, expiry: Expiry) -> Outcome {
 }
 
 pub(super) fn set_approval(txn: &mut Transaction, id: NodeId, approved: bool) -> Outcome {
-    txn.edit_node(id, |node| (node.awaits_approval, node.never_approved) = (!approved, false))?;
+    txn.edit_node(id, |node| {
+        (node.awaits_approval, node.never_approved) = (!approved, false);
+        node.rejected &= !approved;
+    })?;
+    Ok(Done::Node(id))
+}
+
+/// Rejects a waiting node. As after a revocation, a pre-approved key can no longer approve its machine.
+pub(super) fn reject(txn: &mut Transaction, id: NodeId) -> Outcome {
+    let node = txn.node(id).ok_or(Refused::NodeNotFound)?;
+    if !node.awaits_approval {
+        return Err(Refused::Conflict(format!(
+            "{} is already approved: to revoke its access, run \"quorumscale nodes approve -i {id} --revoke\"",
+            node.given_name
+        )));
+    }
+    txn.edit_node(id, |node| (node.rejected, node.never_approved) = (true, false))?;
     Ok(Done::Node(id))
 }
 

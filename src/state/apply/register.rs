@@ -164,6 +164,8 @@ pub(super) fn create(
         never_approved,
         expiry_set_by_admin: false,
         expiry_switch: None,
+        rejected: false,
+        rejected_routes: Default::default(),
         owner: options.owner,
         given_name: txn.choose_name(&names::sanitize(&machine.hostinfo.hostname)),
         renamed: false,
@@ -186,6 +188,9 @@ pub(super) fn create(
         wireguard: None,
     };
     txn.put::<Nodes>(id, node);
+    if let Some(key) = options.auth_key {
+        super::keys::count_use(txn, key);
+    }
     Ok(id)
 }
 
@@ -208,6 +213,9 @@ pub(super) fn renew(
     };
     let never_approved = awaits_approval && txn.has_strict_access() && !is_revoked(txn, &old.machine_key);
     login_retry::end(txn, id);
+    if let Some(key) = options.auth_key.filter(|key| old.auth_key != Some(*key)) {
+        super::keys::count_use(txn, key);
+    }
     if changes_owner {
         super::posture::clear(txn, id);
         super::service_hosts::revoke_approvals(txn, id);
@@ -228,6 +236,7 @@ pub(super) fn renew(
         node.expiry_switch.take_if(|switch| matches!(switch, ExpirySwitch::Disabled { .. }));
         node.never_approved = never_approved;
         node.awaits_approval = awaits_approval;
+        node.rejected &= awaits_approval;
         if changes_owner {
             node.approved_routes.clear();
         }

@@ -7,18 +7,46 @@ use super::transaction::Transaction;
 use ipnet::IpNet;
 use std::collections::BTreeSet;
 
-/// Replaces a node's approved routes. As in Headscale, the two exit routes are always approved together.
+/// The number of a node's rejections above which those of routes that it no longer advertises are dropped.
+const MAX_REJECTIONS: usize = 1000;
+
+/// Replaces a node's approved routes, which are then no longer rejected.
 pub(super) fn set_approved(txn: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>) -> Outcome {
-    let mut approved: BTreeSet<IpNet> = routes.iter().map(IpNet::trunc).collect();
-    if approved.iter().any(is_exit) {
-        approved.insert(IpNet::V4(Default::default()));
-        approved.insert(IpNet::V6(Default::default()));
-    }
-    txn.edit_node(id, |node| node.approved_routes = approved)?;
+    let approved = normalize(routes);
+    txn.edit_node(id, |node| {
+        node.rejected_routes.retain(|route| !approved.contains(route));
+        node.approved_routes = approved;
+    })?;
     Ok(Done::Node(id))
 }
 
-/// Adds routes that the policy approved automatically. See [`Command::ApproveRoutes`].
+/// Approves or rejects advertised routes. A rejection outlasts the advertisement, so that a client cannot undo it.
+pub(super) fn decide(txn: &mut Transaction, id: NodeId, routes: &BTreeSet<IpNet>, approve: bool) -> Outcome {
+    let (node, routes) = (txn.node(id).cloned().ok_or(Refused::NodeNotFound)?, normalize(routes));
+    node.check_advertised(&routes)?;
+    if approve {
+        return set_approved(txn, id, &(&node.approved_routes | &routes));
+    }
+    txn.edit_node(id, |node| {
+        node.approved_routes.retain(|route| !routes.contains(route));
+        node.rejected_routes.extend(routes);
+        if node.rejected_routes.len() > MAX_REJECTIONS {
+            node.rejected_routes = &node.rejected_routes & &normalize(&node.hostinfo.routable_ips);
+        }
+    })?;
+    Ok(Done::Node(id))
+}
+
+/// Clears the routes' host bits. As in Headscale, either exit route implies the other.
+pub(crate) fn normalize<'r>(routes: impl IntoIterator<Item = &'r IpNet>) -> BTreeSet<IpNet> {
+    let mut routes: BTreeSet<IpNet> = routes.into_iter().map(IpNet::trunc).collect();
+    if routes.iter().any(is_exit) {
+        routes.extend([IpNet::V4(Default::default()), IpNet::V6(Default::default())]);
+    }
+    routes
+}
+
+/// Adds routes that the policy approved automatically, except rejected ones. See [`Command::ApproveRoutes`].
 pub(super) fn approve(
     txn: &mut Transaction,
     id: NodeId,
@@ -30,7 +58,7 @@ pub(super) fn approve(
     if policy_version != txn.policy_version() || node.owner != *owner {
         return Err(Refused::Stale);
     }
-    let all: BTreeSet<IpNet> = node.approved_routes.union(routes).copied().collect();
+    let all = &node.approved_routes | &(&normalize(routes) - &node.rejected_routes);
     set_approved(txn, id, &all)
 }
 

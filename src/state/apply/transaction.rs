@@ -298,6 +298,7 @@ impl<'a> Transaction<'a> {
             key: (old.node_key, old.expiry, old.expired) != (new.node_key, new.expiry, new.expired),
             record: !same_record(self, old, new)
                 || (old.awaits_approval, before.is_authorized(old)) != (new.awaits_approval, self.is_authorized(new))
+                || (old.rejected, &old.rejected_routes) != (new.rejected, &new.rejected_routes)
                 || self.login_deadline_changed(new)
                 || routes::effective_routes(old) != routes::effective_routes(new)
                 || before.primary_routes(id) != self.primary_routes(id),

@@ -89,6 +89,7 @@ impl Command {
             // Nodes
             Self::SetNodeExpiry { expiry: Expiry::Never | Expiry::Now | Expiry::At(_), .. } => 1,
             Self::EnableNodeExpiry { .. } | Self::ResetNodeName { .. } => 10,
+            Self::RejectNode { .. } | Self::SetNodeOwner { .. } | Self::DecideRoutes { .. } => 10,
             Self::RenameNode { .. } | Self::DeleteNode { .. } | Self::BackfillIps { .. } => 1,
             Self::SetNodeApproval { .. } | Self::PutWireguardPeers { .. } => 9,
             Self::SetNodeAddresses { .. } | Self::ReserveAddresses { .. } | Self::ReleaseAddresses { .. } => 9,

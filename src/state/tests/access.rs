@@ -18,7 +18,7 @@ fn before_and_after_upgrade<T>(scenario: impl Fn(&mut World) -> T) -> [T; 2] {
     })
 }
 
-fn key(prefix: &str, owner: Owner, preapproved: bool, creator: Option<UserId>) -> Command {
+pub(super) fn key(prefix: &str, owner: Owner, preapproved: bool, creator: Option<UserId>) -> Command {
     let (prefix, hash, note) = (prefix.to_owned(), SecretHash::of(prefix), KeyNote { creator, ..KeyNote::default() });
     Command::CreatePreAuthKey {
         prefix,

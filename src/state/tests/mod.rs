@@ -13,17 +13,20 @@ mod federation;
 mod import;
 mod invitation;
 mod key_logins;
+mod key_uses;
 mod keys;
 mod log_stream;
 mod login;
 mod login_retry;
 mod node_defaults;
 mod nodes;
+mod owner;
 mod policy;
 mod posture;
 mod properties;
 mod provider;
 mod register;
+mod rejections;
 mod routes;
 mod service_routing;
 mod services;
@@ -145,6 +148,14 @@ impl World {
         let refused = self.run(command).expect_err(name);
         assert_eq!(self.changes, [], "a refused {name} changed something");
         refused
+    }
+
+    /// Runs an admin's command, and returns the action and detail of its audit log entry, if it has one.
+    pub fn audited(&mut self, command: Command) -> Option<String> {
+        let proposal = Proposal { origin: Some(Origin::new("root", "socket")), ..self.proposal(command) };
+        self.apply(&proposal).expect("the command should succeed");
+        let entry = self.state.audit().next().filter(|entry| entry.id == self.state.index())?;
+        Some(format!("{}: {}", entry.action, entry.detail))
     }
 
     /// Creates an auth key whose secret is the same as its prefix.

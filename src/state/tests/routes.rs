@@ -3,26 +3,26 @@
 use super::*;
 use ipnet::IpNet;
 
-fn nets(routes: &[&str]) -> Vec<IpNet> {
+pub(super) fn nets(routes: &[&str]) -> Vec<IpNet> {
     routes.iter().map(|route| route.parse().expect("a route")).collect()
 }
 
 impl World {
     /// Registers node `n` with these routes advertised and approved.
-    fn router(&mut self, n: u8, routes: &[&str]) -> NodeId {
+    pub fn router(&mut self, n: u8, routes: &[&str]) -> NodeId {
         let id = self.node(n);
         self.announce(id, routes);
         self.approve(id, routes);
         id
     }
 
-    fn announce(&mut self, id: NodeId, routes: &[&str]) {
+    pub fn announce(&mut self, id: NodeId, routes: &[&str]) {
         let hostinfo = Hostinfo { routable_ips: nets(routes), ..self.get(id).hostinfo.clone() };
         let update = NodeUpdate { hostinfo: Some(hostinfo), ..self.update(id) };
         self.report(vec![ClientReport::Update(update)]);
     }
 
-    fn approve(&mut self, id: NodeId, routes: &[&str]) {
+    pub fn approve(&mut self, id: NodeId, routes: &[&str]) {
         self.ok(Command::SetApprovedRoutes { id, routes: nets(routes).into_iter().collect() });
     }
 

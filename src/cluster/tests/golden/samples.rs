@@ -4,6 +4,7 @@
 #![allow(clippy::needless_update)]
 
 mod cluster_wide;
+mod decisions;
 mod identity;
 mod log_stream;
 mod posture;
@@ -46,6 +47,7 @@ pub fn log() -> Vec<Proposal> {
     .flatten();
     let mut commands: Vec<Command> = std::iter::successors(Some(first()), after).chain(since_format_10).collect();
     commands.extend(services::commands(commands.len() as u64 + 1));
+    commands.extend(decisions::commands());
     for command in commands {
         let sequence = log.len() as u64 + 1;
         let time = BEGIN + Duration::from_secs(sequence);
@@ -281,6 +283,8 @@ fn import() -> Import {
             never_approved: false,
             expiry_set_by_admin: false,
             expiry_switch: None,
+            rejected: false,
+            rejected_routes: Default::default(),
             wireguard: None,
         }],
         policy: Some("{}".into()),
@@ -594,6 +598,9 @@ fn after(command: &Command) -> Option<Command> {
         | Command::DeleteUserWithNodes { .. }
         | Command::EnableNodeExpiry { .. }
         | Command::ResetNodeName { .. }
+        | Command::RejectNode { .. }
+        | Command::SetNodeOwner { .. }
+        | Command::DecideRoutes { .. }
         | Command::UpdateOauthClient { .. }
         | Command::EditFederatedIdentity { .. }
         | Command::PutIdTokenKey { .. }
