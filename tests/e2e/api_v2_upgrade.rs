@@ -1,4 +1,4 @@
-//! The writes that API v2 gained after 0.2.0 wait for the last replica's upgrade, and their data survives a restore.
+//! The writes that the API gained after 0.2.0 wait for the last replica's upgrade, and their data survives a restore.
 
 use crate::support::{Cluster, Machine, Reply, Settings, eventually, request};
 use crate::webhooks::receiver::Receiver;
@@ -11,7 +11,9 @@ const COLLECTOR_TOKEN: &str = "collector-token-0123";
 const COLLECTOR_AUTHORIZATION: &str = "Basic dXNlcjpjb2xsZWN0b3ItdG9rZW4tMDEyMw==";
 
 /// The reads that show the effects of [`Tailnet::new_writes`].
-const READS: [&str; 11] = [
+const READS: [&str; 13] = [
+    "/api/v1/inbox?rejected=true",
+    "/api/v1/preauthkey/search",
     "/tailnet/-/acl",
     "/tailnet/-/devices",
     "/tailnet/-/dns/configuration",
@@ -25,7 +27,7 @@ const READS: [&str; 11] = [
     "/users/3",
 ];
 
-/// A cluster with data that 0.2.0 can create: three users, a renamed node and an OAuth client.
+/// A cluster with data that 0.2.0 can create: three users, a renamed node, an unapproved router and an OAuth client.
 struct Tailnet {
     cluster: Cluster,
     api_key: String,
@@ -47,6 +49,11 @@ impl Tailnet {
         }
         super::policy::join(&cluster, &Machine::new("laptop"), &cluster.cli(1, "preauthkeys create --user 1")).await;
         cluster.cli(1, "nodes rename --identifier 1 desk");
+        let login = format!("hskey-authreq-{}", "0".repeat(24));
+        let routes = "--route 10.1.0.0/16,10.2.0.0/16,10.3.0.0/16,10.4.0.0/16";
+        cluster.cli(1, &format!("debug create-node --user alice --name router --key {login} {routes}"));
+        cluster.cli(1, &format!("auth register --user alice --auth-id {login}"));
+        cluster.cli(1, "nodes approve --identifier 2 --revoke");
         let oauth_client = cluster.json(1, &["oauth-clients", "create", "--scope", "policy_file"]);
 
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -89,6 +96,9 @@ impl Tailnet {
             ("POST", "/device/1/name", json!({"name": ""})),
             ("POST", "/device/1/attributes/custom:tier", json!({"value": "gold", "expiry": "2099-01-01T00:00:00Z"})),
             ("PATCH", "/tailnet/-/device-attributes", json!({"nodes": {"1": {"custom:score": {"value": 80}}}})),
+            ("POST", "/api/v1/node/2/user", json!({"user": "2"})),
+            ("POST", "/api/v1/node/2/reject", json!({})),
+            ("POST", "/api/v1/node/2/routes/reject", json!({"routes": ["10.4.0.0/16"]})),
             ("POST", "/users/2/suspend", json!({})),
             ("POST", "/users/3/delete", json!({})),
             ("PUT", client.as_str(), json!({"keyType": "client", "scopes": ["dns"], "description": "updated"})),
@@ -102,7 +112,8 @@ impl Tailnet {
 
     /// Sends a request, and retries it during an election.
     async fn call(&self, replica: u64, method: &str, path: &str, body: &Value) -> Reply {
-        let (url, bearer) = (format!("{}/api/v2{path}", self.cluster.url(replica)), format!("Bearer {}", self.api_key));
+        let root = if path.starts_with("/api/") { "" } else { "/api/v2" };
+        let (url, bearer) = (format!("{}{root}{path}", self.cluster.url(replica)), format!("Bearer {}", self.api_key));
         let idempotency_key = rand::random::<u64>().to_string();
         let headers = [("authorization", bearer.as_str()), ("idempotency-key", idempotency_key.as_str())];
         let body = if body.is_null() { String::new() } else { body.to_string() };
@@ -168,6 +179,15 @@ impl Tailnet {
         assert_eq!(keys.status, 503, "{}", keys.body);
     }
 
+    /// Registers a node with a new reusable key, and returns the key's use count.
+    async fn use_new_key(&self, name: &str) -> Value {
+        let key = self.cluster.cli(1, &format!("preauthkeys create --user 1 --reusable --description {name}"));
+        super::policy::join(&self.cluster, &Machine::new(name), &key).await;
+        let found = self.call(1, "GET", "/api/v1/preauthkey/search", &Value::Null).await.json();
+        assert_eq!(found["keys"][0]["description"], name);
+        found["keys"][0]["uses"].clone()
+    }
+
     async fn id_token_keys(&self, replica: u64) -> Reply {
         let url = format!("{}/.well-known/jwks.json", self.cluster.url(replica));
         request("GET", &url, &[], b"").await.expect("a response")
@@ -198,12 +218,17 @@ async fn rolling_upgrade_defers_new_writes() {
             let reply = tailnet.call(1, "POST", &format!("/device/1/{operation}"), &body).await;
             assert_eq!(reply.status, 200, "{operation}: {}", reply.body);
         }
+        let routes = json!({"routes": [format!("10.{leader}.0.0/16")]});
+        let reply = tailnet.call(1, "POST", "/api/v1/node/2/routes/approve", &routes).await;
+        assert_eq!(reply.json()["node"]["approvedRoutes"].as_array().map(Vec::len), Some(leader), "{}", reply.body);
+        assert_eq!(tailnet.use_new_key(&format!("mixed-{leader}")).await, Value::Null);
         tailnet.cluster.cli(1, "cluster verify");
     }
 
     tailnet.cluster.upgrade(3).await;
     let is_accepted = || tailnet.cluster.run(1, &["settings", "set", "devices.approval", "false"]).status.success();
     eventually("all replicas support the new commands", TIMEOUT, is_accepted).await;
+    assert_eq!(tailnet.use_new_key("upgraded").await, 1);
     tailnet.apply_new_writes(1).await;
     assert_eq!(tailnet.read_all(3).await, tailnet.read_all(1).await);
     tailnet.delivers_events(3).await;
@@ -214,6 +239,7 @@ async fn rolling_upgrade_defers_new_writes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn restore_keeps_new_data() {
     let mut tailnet = Tailnet::start(1, None).await;
+    assert_eq!(tailnet.use_new_key("counted").await, 1);
     tailnet.apply_new_writes(1).await;
     let before = tailnet.read_all(1).await;
 

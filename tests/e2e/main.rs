@@ -34,6 +34,7 @@ mod log_stream;
 mod membership;
 mod metrics;
 mod multi_region;
+mod node_owner;
 mod oauth;
 mod oidc;
 mod oidc_browser;

@@ -3,4 +3,5 @@
 pub mod apikeys;
 pub mod id_tokens;
 pub mod preauthkeys;
+pub mod search;
 pub mod secret;

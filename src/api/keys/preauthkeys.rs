@@ -34,6 +34,8 @@ pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/preauthkey", "listPreAuthKeys", "Lists auth keys", list)
             .description("`user` is a user ID or name. Members see only their own keys."),
+        Operation::get("/preauthkey/search", "searchPreAuthKeys", "Searches auth keys", super::search::search)
+            .description("Includes each key's description and use count. Members see only their own keys."),
         Operation::post("/preauthkey", "createPreAuthKey", "Creates an auth key", create).description(
             "The full key is returned only in this response. Nodes that register with it get its tags, or belong to \
              its user if it has no tags.",
@@ -79,6 +81,9 @@ struct CreateKey {
     /// The tags to assign to the key's nodes.
     #[schemars(with = "Vec<formats::Tag>")]
     acl_tags: Vec<String>,
+    /// A single line that describes the key's purpose.
+    #[schemars(regex(pattern = r"^[^\x00-\x1f\x7f-\x9f]*$"), length(max = KeyNote::MAX_DESCRIPTION))]
+    description: String,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -109,6 +114,7 @@ async fn create(
     Body(body): Body<CreateKey>,
 ) -> Result<Json<PreAuthKeyAnswer>, ApiError> {
     const ACTION: &str = "creating pre-auth key";
+    check_description(&body.description)?;
     let is_valid = |view: &View| principal.member().is_none() && owner(view, ACTION, &body).is_ok();
     let view = options.cluster.view_for_write(is_valid).await?;
     let (owner, mut creator) = match principal.member() {
@@ -131,7 +137,7 @@ async fn create(
             reusable: body.reusable,
             ephemeral: body.ephemeral,
             expiration: Some(key.expiration(body.expiration, DEFAULT_LIFETIME)),
-            note: KeyNote { creator, ..KeyNote::default() },
+            note: KeyNote { creator, description: body.description.clone(), ..KeyNote::default() },
             preapproved: body.preapproved,
         };
         match NewKey::create(&options.cluster, KEY_START, ctx.clone(), command).await {
@@ -148,6 +154,15 @@ async fn create(
         Ok((_, other)) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(ApiError::write(ACTION, error)),
     }
+}
+
+/// Validates the description of an auth key, an OAuth client or a federated identity.
+pub(crate) fn check_description(text: &str) -> Result<(), ApiError> {
+    const MAX: usize = KeyNote::MAX_DESCRIPTION;
+    if text.chars().count() <= MAX && !text.contains(char::is_control) {
+        return Ok(());
+    }
+    Err(ApiError::bad_request(format!("the description must be a single line of at most {MAX} characters")))
 }
 
 /// Returns the owner of the key's nodes (its tags, or else its user) and the key's creator. A user given along with

@@ -9,7 +9,7 @@ use crate::rest::operation::Operation;
 use crate::rest::problem::{ApiError, unexpected};
 use crate::rest::query::Query;
 use crate::rest::render;
-use crate::rest::request::{RequestAuthor, WriteContext};
+use crate::rest::request::{RequestAuthor, WriteContext, id};
 use crate::{Options, types};
 use axum::Json;
 use axum::extract::State;
@@ -58,6 +58,9 @@ struct Register {
     /// The name of the user to register the node for.
     #[schemars(length(min = 1))]
     user: String,
+    /// The user's ID, which selects one of several users with that name.
+    #[schemars(with = "formats::IdOrEmpty")]
+    user_id: String,
     /// The last path segment of the node's login URL.
     #[schemars(with = "formats::AuthId", length(min = 1))]
     auth_id: String,
@@ -89,7 +92,8 @@ async fn auth_register(
     ctx: WriteContext,
     Body(body): Body<Register>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
-    register(&options, &principal, ctx, &body.user, &body.auth_id).await
+    let user_id = if body.user_id.is_empty() { None } else { Some(id("invalid user id", &body.user_id)?) };
+    register(&options, &principal, ctx, &body.user, user_id, &body.auth_id).await
 }
 
 /// Handles the legacy endpoint, which takes query parameters. The registration page shows this form.
@@ -99,7 +103,7 @@ async fn node_register(
     ctx: WriteContext,
     Query(login): Query<RegisterByKey>,
 ) -> Result<Json<NodeAnswer>, ApiError> {
-    register(&options, &principal, ctx, &login.user, &login.key).await
+    register(&options, &principal, ctx, &login.user, None, &login.key).await
 }
 
 async fn register(
@@ -107,18 +111,14 @@ async fn register(
     principal: &Principal,
     ctx: WriteContext,
     user: &str,
+    user_id: Option<UserId>,
     auth_id: &str,
 ) -> Result<Json<NodeAnswer>, ApiError> {
     const ACTION: &str = "registering node";
     let auth_id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
     let seed = crate::keys::secret::seed(&options.cluster, "registration", &ctx);
     let decide = |view: &Arc<View>| {
-        let named =
-            || view.user_by_name(user).ok_or_else(|| ApiError::refused("looking up user", &Refused::UserNotFound));
-        let user = match principal.member() {
-            Some(member) => members::require_self(view, member, user)?,
-            None => named()?.id,
-        };
+        let user = find_user(view, principal, user, user_id)?;
         let login = view.login(&auth_id).ok_or_else(|| ApiError::refused(ACTION, &Refused::LoginNotFound))?;
         if principal.member().is_some() && !login.hostinfo.request_tags.is_empty() {
             return Err(members::tags_refused());
@@ -143,6 +143,19 @@ async fn register(
         Ok(other) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(ApiError::write(ACTION, error)),
     }
+}
+
+/// Returns the user to register a node for. Users from an identity provider can share a name.
+fn find_user(view: &View, principal: &Principal, name: &str, id: Option<UserId>) -> Result<UserId, ApiError> {
+    if let Some(member) = principal.member() {
+        members::require_self(view, member, &id.unwrap_or(member).to_string())?;
+        return members::require_self(view, member, name);
+    }
+    let user = match id {
+        Some(id) => view.user(id).filter(|user| user.name == name),
+        None => view.user_by_name(name),
+    };
+    user.map(|user| user.id).ok_or_else(|| ApiError::refused("looking up user", &Refused::UserNotFound))
 }
 
 /// Returns the owner of a new node: the tags that it requested, or else the user. The user must own every requested

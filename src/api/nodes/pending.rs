@@ -1,23 +1,30 @@
-//! Lists the logins and SSH sessions that are awaiting approval.
+//! Lists the logins and SSH sessions that are awaiting approval, and reports the decision about one.
 
+use super::NodeJson;
 use crate::auth::{Permission, Principal};
 use crate::rest::formats;
 use crate::rest::operation::Operation;
 use crate::rest::problem::ApiError;
 use crate::rest::query::Query;
+use crate::rest::render;
 use crate::rest::request::ReadState;
 use crate::types;
 use axum::Json;
-use quorumscale_state::{AuthId, LoginDecision, NodeId, SshVerdict, State as View, Time};
+use quorumscale_state::{
+    AuthId, LoginDecision, NodeId, Owner, PendingLogin, SshCheck, SshVerdict, State as View, Time,
+};
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
-/// Returns the list operation. An auth ID is enough to open a login page, so listing requires permission to register
+/// Returns the operations. An auth ID is enough to open a login page, so each requires permission to register
 /// nodes.
 pub fn operations() -> Vec<Operation> {
     vec![
         Operation::get("/auth", "listPendingAuth", "Lists pending logins and SSH sessions", list)
             .description("Members see only the login that `authId` identifies.")
+            .needs(Permission::RegisterNodes),
+        Operation::get("/auth/status", "getAuthStatus", "Shows the decision about a login or SSH session", status)
+            .description("The decision is available until the login or session would have expired.")
             .needs(Permission::RegisterNodes),
     ]
 }
@@ -41,8 +48,69 @@ async fn list(
     let sees_all = principal.member().is_none();
     let is_wanted = |id: &AuthId| wanted.as_ref().map_or(sees_all, |wanted| wanted == id);
     let now = Time::now().max(view.clock());
-    let logins = view.logins().filter(|login| login.verdict == LoginDecision::Waiting && now < login.deadline);
-    let logins = logins.filter(|login| is_wanted(&login.id)).map(|login| types::PendingAuth {
+    let logins = view.pending_logins(now).filter(|login| is_wanted(&login.id)).map(|login| render_login(login));
+    // Members approve an SSH session by reauthenticating with the identity provider at the URL that it prints.
+    let checks = view.pending_ssh_checks(now).filter(|check| sees_all && is_wanted(&check.id));
+    let mut pending: Vec<types::PendingAuth> = logins.chain(checks.map(|check| render_check(&view, check))).collect();
+    pending.sort_by(|a, b| (&a.created_at, &a.auth_id).cmp(&(&b.created_at, &b.auth_id)));
+    Ok(Json(types::PendingAuthList { pending }))
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+struct Selector {
+    /// The last path segment of the login URL.
+    #[schemars(with = "formats::AuthId", length(min = 1))]
+    auth_id: String,
+}
+
+/// A login or an SSH session, and the decision about it.
+#[derive(JsonSchema, Serialize)]
+struct AuthStatus {
+    auth: types::PendingAuth,
+    /// The node that the login registered, if it still exists and the caller may view it.
+    node: Option<NodeJson>,
+    status: AuthDecision,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum AuthDecision {
+    Pending,
+    Approved,
+    Rejected,
+}
+
+async fn status(
+    principal: Principal,
+    Query(Selector { auth_id }): Query<Selector>,
+    ReadState(view): ReadState,
+) -> Result<Json<AuthStatus>, ApiError> {
+    let id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;
+    let (now, member) = (Time::now().max(view.clock()), principal.member());
+    if let Some(check) = view.ssh_check(&id).filter(|check| member.is_none() && now < check.deadline) {
+        let status = match check.verdict {
+            SshVerdict::Waiting => AuthDecision::Pending,
+            SshVerdict::Approved => AuthDecision::Approved,
+            SshVerdict::Rejected => AuthDecision::Rejected,
+        };
+        return Ok(Json(AuthStatus { auth: render_check(&view, check), node: None, status }));
+    }
+    let missing = || ApiError::not_found(format!("login {id} has expired or does not exist: log in again on the node"));
+    let login = view.login(&id).filter(|login| now < login.deadline).ok_or_else(missing)?;
+    let (status, node) = match login.verdict {
+        LoginDecision::Waiting => (AuthDecision::Pending, None),
+        LoginDecision::Registered(node) => (AuthDecision::Approved, view.node(node)),
+        LoginDecision::Approved => (AuthDecision::Approved, None),
+        LoginDecision::Rejected => (AuthDecision::Rejected, None),
+    };
+    let node = node.filter(|node| member.is_none_or(|member| node.owner == Owner::User(member)));
+    Ok(Json(AuthStatus { auth: render_login(login), node: node.map(|node| render::node(&view, node).into()), status }))
+}
+
+/// Converts a login.
+pub fn render_login(login: &PendingLogin) -> types::PendingAuth {
+    types::PendingAuth {
         auth_id: login.id.to_string(),
         kind: "login".into(),
         name: login.hostinfo.hostname.clone(),
@@ -53,22 +121,21 @@ async fn list(
         created_at: login.created.to_string(),
         expiration: login.deadline.to_string(),
         ..types::PendingAuth::default()
-    });
-    let checks = view.ssh_checks().filter(|check| check.verdict == SshVerdict::Waiting && now < check.deadline);
-    // Members approve an SSH session by reauthenticating with the identity provider at the URL that it prints.
-    let checks = checks.filter(|check| sees_all && is_wanted(&check.id)).map(|check| types::PendingAuth {
+    }
+}
+
+/// Converts an SSH check.
+pub fn render_check(view: &View, check: &SshCheck) -> types::PendingAuth {
+    types::PendingAuth {
         auth_id: check.id.to_string(),
         kind: "ssh".into(),
-        name: node_name(&view, check.source),
-        destination: node_name(&view, check.destination),
+        name: node_name(view, check.source),
+        destination: node_name(view, check.destination),
         local_user: check.local_user.clone(),
         created_at: check.created.to_string(),
         expiration: check.deadline.to_string(),
         ..types::PendingAuth::default()
-    });
-    let mut pending: Vec<types::PendingAuth> = logins.chain(checks).collect();
-    pending.sort_by(|a, b| a.created_at.cmp(&b.created_at));
-    Ok(Json(types::PendingAuthList { pending }))
+    }
 }
 
 fn node_name(view: &View, id: NodeId) -> String {

@@ -25,11 +25,10 @@ use crate::types::Empty;
 use axum::Json;
 use axum::extract::{Path, State};
 use edit::{Definition, Mode};
-use quorumscale_state::{HostDecision, ServiceEdit, ServiceName, ServicePorts, ServiceSpec, State as View};
+use quorumscale_state::{HostDecision, ServiceEdit, ServiceName, ServicePorts, ServiceSpec};
 use render::Renderer;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use types::{Service, ServiceList};
@@ -57,12 +56,6 @@ pub fn operations() -> Vec<Operation> {
             reset,
         ),
     ]
-}
-
-/// Returns the number of nodes that are waiting for approval as a host of at least one service.
-pub fn waiting_host_count(view: &View) -> usize {
-    let nodes = view.services().flat_map(|service| render::waiting_hosts(view, &service.name));
-    nodes.collect::<BTreeSet<_>>().len()
 }
 
 #[derive(Default, Deserialize, JsonSchema)]

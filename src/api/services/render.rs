@@ -207,7 +207,7 @@ fn host_state(host: state::ServiceHost) -> HostState {
 }
 
 /// Returns the nodes that advertise a service, and have been neither approved nor rejected.
-pub fn waiting_hosts<'v>(view: &'v View, name: &'v ServiceName) -> impl Iterator<Item = NodeId> + 'v {
+fn waiting_hosts<'v>(view: &'v View, name: &'v ServiceName) -> impl Iterator<Item = NodeId> + 'v {
     view.service_advertisers(name).filter(move |node| view.host_approval(name, *node).is_none())
 }
 

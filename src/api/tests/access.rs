@@ -54,7 +54,7 @@ fn every_operation_names_a_permission() {
 
 #[tokio::test]
 async fn auditor_key_reads_everything_but_secrets() {
-    const SECRETS: [&str; 2] = ["getBackup", "listPendingAuth"];
+    const SECRETS: [&str; 3] = ["getAuthStatus", "getBackup", "listPendingAuth"];
     let network = Network::new().await;
     let before = network.world.cluster.view().state_hash().clone();
     for Operation { method, path, id, .. } in operations() {
@@ -84,10 +84,10 @@ fn network_admins_change_only_the_network() {
     };
     let mut ids: Vec<_> = operations().into_iter().filter(allowed).map(|operation| operation.id).collect();
     ids.sort_unstable();
-    let expected = "addDnsRecord addNameserver approveServiceHost changeSettings createService deleteService \
-                    rebalanceService rejectServiceHost releaseAddresses removeDnsRecords removeNameservers \
-                    reserveAddresses resetServiceHost rollBackPolicy setApprovedRoutes setBaseDomain setNodeAddresses \
-                    setPolicy updateService";
+    let expected = "addDnsRecord addNameserver approveRoutes approveServiceHost changeSettings createService \
+                    deleteService rebalanceService rejectRoutes rejectServiceHost releaseAddresses removeDnsRecords \
+                    removeNameservers reserveAddresses resetServiceHost rollBackPolicy setApprovedRoutes \
+                    setBaseDomain setNodeAddresses setPolicy updateService";
     assert_eq!(ids.join(" "), expected);
 }
 

@@ -9,23 +9,26 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 17] = [
+const OPEN: [&str; 20] = [
     "authRegister",
     "createPreAuthKey",
     "deleteNode",
     "expireNode",
     "expirePreAuthKey",
+    "getAuthStatus",
     "getConsoleSession",
     "getNode",
     "getNodeClientUpdate",
     "getNodeConnection",
     "getNodeHealth",
+    "listInbox",
     "listNodes",
     "listPendingAuth",
     "listPreAuthKeys",
     "listUsers",
     "renameNode",
     "resetNodeName",
+    "searchPreAuthKeys",
     "signOut",
 ];
 

@@ -18,7 +18,7 @@ async fn tagged_node(world: &World, name: &str) -> NodeId {
     world.join(name, Owner::Tags(["tag:k8s".parse().unwrap()].into())).await
 }
 
-async fn advertise(world: &World, node: NodeId, port: &str, active: bool) {
+pub(super) async fn advertise(world: &World, node: NodeId, port: &str, active: bool) {
     let service = AdvertisedService { ports: vec![port.parse().unwrap()], active };
     let advertisement = Advertisement { hash: "1".into(), services: [("svc:web".parse().unwrap(), service)].into() };
     world.cluster.write(Command::EditServices { edit: ServiceEdit::Advertise { node, advertisement } }).await.unwrap();
@@ -123,7 +123,7 @@ async fn hosts_without_clients_have_a_reason_and_a_next_step() {
     };
     let waiting = async || {
         let listed = world.ok("GET", "/services?pending=true", Value::Null).await["services"].take();
-        (listed.as_array().unwrap().len(), crate::services::waiting_host_count(&world.cluster.view()))
+        (listed.as_array().unwrap().len(), world.ok("GET", "/inbox", Value::Null).await["total"].as_u64().unwrap())
     };
     let decide =
         async |decision: &str| world.ok("POST", &format!("/services/web/hosts/1/{decision}"), Value::Null).await;

@@ -2,7 +2,6 @@
 
 use super::key::{AUTH, CLIENT, FEDERATED};
 use crate::rest::problem::ApiError;
-use quorumscale_state::KeyNote;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -71,11 +70,7 @@ impl KeyRequest {
 
     /// Validates the description, which all key types have.
     pub fn check_description(&self) -> Result<(), ApiError> {
-        const MAX: usize = KeyNote::MAX_DESCRIPTION;
-        if self.description.chars().count() <= MAX && !self.description.contains(char::is_control) {
-            return Ok(());
-        }
-        Err(ApiError::bad_request(format!("the description must be a single line of at most {MAX} characters")))
+        crate::preauthkeys::check_description(&self.description)
     }
 
     /// Checks that this request is a valid update for a key of this type.

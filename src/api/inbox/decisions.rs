@@ -1,0 +1,97 @@
+//! Rejects nodes, and approves or rejects individual routes.
+
+use crate::auth::Permission;
+use crate::nodes::{NodeAnswer, node_id, routes, write};
+use crate::rest::body::{Body, OptionalBody};
+use crate::rest::formats;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::WriteContext;
+use crate::{Options, types};
+use axum::Json;
+use axum::extract::{Path, State};
+use ipnet::IpNet;
+use quorumscale_cluster::{Unavailable, WriteError};
+use quorumscale_state::{Command, Refused};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The maximum number of routes in a request, which is the size of the inbox's largest page.
+const MAX_ROUTES: usize = 1000;
+
+/// Returns the operations that decide a node's requests.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::post("/node/{nodeId}/reject", "rejectNode", "Rejects a node that is awaiting approval", reject_node)
+            .description("The node stays registered without access, and can be approved later.")
+            .needs(Permission::ManageNodes),
+        Operation::post("/node/{nodeId}/routes/approve", "approveRoutes", "Approves advertised routes", approve_routes)
+            .description("The node's other routes are unchanged.")
+            .needs(Permission::ManageRoutes),
+        Operation::post("/node/{nodeId}/routes/reject", "rejectRoutes", "Rejects advertised routes", reject_routes)
+            .description("Revokes any approval, and overrides `autoApprovers` until an admin approves the route.")
+            .needs(Permission::ManageRoutes),
+    ]
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct DecidedRoutes {
+    /// Routes that the node advertises. Either of 0.0.0.0/0 and ::/0 implies the other.
+    #[schemars(with = "Vec<formats::Prefix>", length(min = 1, max = MAX_ROUTES))]
+    routes: Vec<String>,
+}
+
+impl DecidedRoutes {
+    fn parse(&self) -> Result<BTreeSet<IpNet>, ApiError> {
+        let count = self.routes.len();
+        if !(1..=MAX_ROUTES).contains(&count) {
+            return Err(ApiError::bad_request(format!("expected 1 to {MAX_ROUTES} routes, got {count}")));
+        }
+        routes::parse(&self.routes).map_err(|error| ApiError::bad_request("parsing route").because(error))
+    }
+}
+
+async fn reject_node(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(node): Path<String>,
+    _: OptionalBody<types::Empty>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let id = node_id(&node)?;
+    write(&options, ctx, "rejecting node", id, Command::RejectNode { id }).await
+}
+
+async fn reject_routes(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(node): Path<String>,
+    Body(body): Body<DecidedRoutes>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    let (id, routes) = (node_id(&node)?, body.parse()?);
+    write(&options, ctx, "rejecting routes", id, Command::DecideRoutes { id, routes, approve: false }).await
+}
+
+async fn approve_routes(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    Path(node): Path<String>,
+    Body(body): Body<DecidedRoutes>,
+) -> Result<Json<NodeAnswer>, ApiError> {
+    const ACTION: &str = "approving routes";
+    let (id, routes) = (node_id(&node)?, body.parse()?);
+    let command = Command::DecideRoutes { id, routes: routes.clone(), approve: true };
+    match options.cluster.write_once(ctx.0.clone(), command).await {
+        Ok(_) => NodeAnswer::of(&options.cluster.view(), id),
+        // Approvals must keep working during a rolling upgrade, when only the whole set can be replaced.
+        Err(WriteError::Unavailable(Unavailable::Mixed { .. })) => {
+            let view = options.cluster.linearizable().await?;
+            let node = view.node(id).ok_or_else(|| ApiError::write_node(ACTION, id, Refused::NodeNotFound.into()))?;
+            node.check_advertised(&routes).map_err(|refused| ApiError::refused(ACTION, &refused))?;
+            let routes = &node.approved_routes | &routes;
+            write(&options, ctx, ACTION, id, Command::SetApprovedRoutes { id, routes }).await
+        }
+        Err(error) => Err(ApiError::write_node(ACTION, id, error)),
+    }
+}

@@ -1,0 +1,74 @@
+//! The inbox: one list of the logins, SSH checks, devices, routes and service hosts that need approval.
+
+mod decisions;
+mod requests;
+pub mod types;
+
+use crate::auth::{Permission, Principal};
+use crate::rest::formats;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::query::{Query, page_size};
+use crate::rest::request::{ReadState, id, invalid_param};
+use axum::Json;
+use quorumscale_state::{State, Unapproved};
+use requests::Requests;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use types::{Inbox, InboxKind};
+
+/// Returns the operations that list and decide requests.
+pub fn operations() -> Vec<Operation> {
+    let list = Operation::get("/inbox", "listInbox", "Lists pending or rejected requests for approval", list)
+        .description("Only admins see logins and SSH checks. Members see only their own unapproved nodes.")
+        .needs(Permission::ReadNodes);
+    std::iter::once(list).chain(decisions::operations()).collect()
+}
+
+/// Returns the number of pending requests in the caller's inbox.
+pub fn pending_count(view: &State, principal: &Principal) -> usize {
+    Requests::new(view, principal, Unapproved::Pending).total()
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Filter {
+    /// Filters by kind: login, ssh, device, route, exit-node or service-host.
+    #[schemars(regex(pattern = "^(login|ssh|device|route|exit-node|service-host)?$"))]
+    kind: String,
+    /// Lists the rejected requests that can still be approved, instead of the pending ones.
+    rejected: bool,
+    /// The number of requests to skip.
+    #[schemars(with = "formats::IdOrEmpty")]
+    offset: String,
+    /// The maximum number of requests, from 1 to 1000. The default is 100.
+    #[schemars(with = "formats::Limit")]
+    limit: String,
+}
+
+async fn list(
+    principal: Principal,
+    Query(filter): Query<Filter>,
+    ReadState(view): ReadState,
+) -> Result<Json<Inbox>, ApiError> {
+    let is_wanted = |kind: InboxKind| filter.kind.is_empty() || filter.kind == kind.name();
+    if !InboxKind::ALL.into_iter().any(is_wanted) {
+        return Err(invalid_param("kind", "login, ssh, device, route, exit-node or service-host", &filter.kind));
+    }
+    let limit = page_size(&filter.limit)?;
+    let offset: usize = if filter.offset.is_empty() { 0 } else { id("invalid offset", &filter.offset)? };
+    let [pending, rejected] =
+        [Unapproved::Pending, Unapproved::Rejected].map(|status| Requests::new(&view, &principal, status));
+    let mut inbox = Inbox { pending: pending.total(), rejected: rejected.total(), ..Inbox::default() };
+    let requests = if filter.rejected { rejected } else { pending };
+    for kind in InboxKind::ALL {
+        let count = requests.count(kind);
+        inbox.counts.insert(kind.name().into(), count);
+        if is_wanted(kind) {
+            let (skip, room) = (offset.saturating_sub(inbox.total), limit - inbox.items.len());
+            inbox.items.extend(requests.page(kind, skip, room.min(count.saturating_sub(skip))));
+            inbox.total += count;
+        }
+    }
+    Ok(Json(inbox))
+}
