@@ -88,8 +88,11 @@ async fn printed_admin_url_leads_to_approval() {
     browser.shows("API key", TIMEOUT).await;
     browser.fill("#key", &cluster.cli(1, "apikeys create")).await;
     browser.press("Sign in").await;
-    browser.shows("awaiting approval", TIMEOUT).await;
-    browser.press("Grant access").await;
+    browser.press("Reject the machine web").await;
+    browser.shows("No pending approvals", TIMEOUT).await;
+    assert!(cluster.cli(1, "nodes get -i 1").contains("An administrator rejected this device"));
+    browser.press("Rejected").await;
+    browser.press("Approve the machine web").await;
     eventually("tailscale up returns", TIMEOUT, || up.exit_status().is_some()).await;
     assert!(up.exit_status().is_some_and(|status| status.success()), "{}", up.output());
 }

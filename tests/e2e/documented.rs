@@ -155,6 +155,8 @@ async fn node_guides() {
     cluster.create_user(1, "alice");
     for path in [
         "docs/guides/device-approval.md",
+        "docs/guides/approvals.md",
+        "docs/guides/keys.md",
         "docs/guides/addresses.md",
         "docs/guides/client-messages.md",
         "docs/guides/groups-and-roles.md",
@@ -437,6 +439,26 @@ async fn api_guide() {
     Page::open("docs/reference/api.md").with(&cluster).finish().await;
 }
 
+/// Registers Alice's node `gateway`, which advertises these routes.
+fn add_gateway(cluster: &Cluster, routes: &str) {
+    let auth_id = format!("hskey-authreq-{}", "0".repeat(24));
+    cluster.cli(1, &format!("debug create-node --name gateway --user alice --key {auth_id} --route {routes}"));
+    cluster.cli(1, &format!("auth register --user alice --auth-id {auth_id}"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn command_line_guide() {
+    let cluster = Cluster::start(1).await;
+    for name in ["alice", "bob"] {
+        cluster.create_user(1, name);
+    }
+    add_gateway(&cluster, "10.1.0.0/16,10.2.0.0/16");
+    cluster.cli(1, "nodes approve-routes -i gateway -r 10.1.0.0/16");
+    let mut page = Page::open("docs/guides/command-line.md");
+    page.at(&cluster, 1);
+    page.finish().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn command_reference() {
     let mut cluster = Cluster::start(3).await;
@@ -473,6 +495,7 @@ async fn command_reference() {
     }
     // Alice is user 3, after carol and bob.
     let server = machines(&cluster, "3").await;
+    add_gateway(&cluster, "10.0.0.0/8,0.0.0.0/0");
     page.run_until("quorumscale auth register").await;
     let pending = Machine::new("waits").register(cluster.address(1), &server_key(&cluster.url(1)).await, "").await;
     page.fill("KEY", pending.expect("a response").auth_url().rsplit('/').next().expect("an auth ID"));

@@ -87,9 +87,9 @@ async fn console_manages_identities() {
     cluster.set_policy(1, r#"{"tagOwners": {"tag:ci": []}}"#);
     cluster.cli(1, "id-tokens rotate-key --force");
     browser.visit(cluster.cli(1, "console").lines().next().expect("a link")).await;
-    browser.shows("Replicas", PAGE_TIMEOUT).await;
-    browser.visit(&format!("{}/console/#/keys", cluster.url(1))).await;
-    browser.shows("There are no federated identities", PAGE_TIMEOUT).await;
+    browser.shows("Overview", PAGE_TIMEOUT).await;
+    browser.visit(&format!("{}/console/#/keys/federated", cluster.url(1))).await;
+    browser.shows("No federated identities", PAGE_TIMEOUT).await;
     browser.press("Create a federated identity").await;
     for (name, value) in
         [("issuer", "https://ci.example.com"), ("subject", "<b>*"), ("rules", r#"{"ref": "main"}"#), ("tags", "tag:ci")]
@@ -98,13 +98,26 @@ async fn console_manages_identities() {
     }
     browser.press("Create").await;
     browser.shows("sub: <b>*", PAGE_TIMEOUT).await;
+    browser.press("Actions for federated identity").await;
     browser.press("Edit").await;
     browser.fill("#field-subject", "repo:web").await;
     browser.press("Save").await;
     browser.shows("sub: repo:web", PAGE_TIMEOUT).await;
     let identity = &cluster.json(1, &["federated-identities", "list"])[0];
     assert_eq!((&identity["customClaimRules"], &identity["tags"]), (&json!({"ref": "main"}), &json!(["tag:ci"])));
-    browser.shows(cluster.json(1, &["id-tokens", "show"])["key"]["id"].as_str().expect("a key"), PAGE_TIMEOUT).await;
+    browser.press("Actions for federated identity").await;
+    browser.press("Delete").await;
+    browser.press("Delete").await;
+    browser.shows("No federated identities", PAGE_TIMEOUT).await;
+
+    let signing_key = || cluster.json(1, &["id-tokens", "show"])["key"]["id"].as_str().expect("a key").to_owned();
+    let old = signing_key();
+    browser.press("ID tokens").await;
+    browser.shows(&old, PAGE_TIMEOUT).await;
+    browser.press("Rotate the signing key").await;
+    browser.press("Rotate").await;
+    browser.hides(&old, PAGE_TIMEOUT).await;
+    browser.shows(&signing_key(), PAGE_TIMEOUT).await;
 }
 
 /// Returns a replica's discovery document and key set.

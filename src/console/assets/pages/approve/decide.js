@@ -1,0 +1,134 @@
+// Approves and rejects requests.
+
+import { ApiError, request } from "../../core/api.js";
+import { button } from "../../ui/buttons.js";
+import { dialog } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
+import { form } from "../../ui/form.js";
+import { count, errorText } from "../../ui/format.js";
+import { notify } from "../../ui/toast.js";
+import { KINDS, subject } from "./items.js";
+import { ownerChoice } from "./owner.js";
+
+/** @typedef {import("./types").Decision} Decision */
+/** @typedef {import("./types").InboxItem} InboxItem */
+/** @typedef {import("../../types").Machine} Machine */
+/** @typedef {import("../../types").User} User */
+
+const DONE = { approve: "Approved", reject: "Rejected" };
+
+/**
+ * @param {import("../../types").App} app
+ * @param {InboxItem} item
+ */
+export const canDecide = (app, item) => (item.auth || item.kind === "device" ? app.canWrite : app.canChangeNetwork);
+
+/**
+ * Applies a decision and reports the result. Asks first if there are several requests or several possible owners.
+ * @param {InboxItem[]} items
+ * @param {Decision} decision
+ */
+export async function decide(items, decision) {
+  const only = items.length === 1 ? items[0] : undefined;
+  const logins = items.filter((item) => item.kind === "login");
+  const label = only ? ownerLabel(only.tags) : "Owner of the new machines";
+  const choice = decision === "approve" && logins.length ? await ownerChoice(label) : undefined;
+  if (only && (!choice || choice.users.length === 1)) return notify(await send(only, decision, choice?.users[0]));
+  const verb = decision === "approve" ? "Approve" : "Reject";
+  const closed = new AbortController();
+  const result = await form(
+    only ? `${verb} ${subject(only)}` : `${verb} ${count(items.length, "request")}?`,
+    choice?.fields ?? [],
+    choice?.users.length === 0 ? "Create the user and approve" : verb,
+    async (values) => {
+      const owner = await choice?.resolve(values);
+      return only ? send(only, decision, owner) : sendAll(items, decision, closed.signal, owner);
+    },
+    { description: !only && summary(items), danger: decision === "reject" },
+  );
+  closed.abort();
+  if (typeof result === "string") notify(result);
+  if (Array.isArray(result)) await report(items.length, decision, result);
+}
+
+/** @param {string[]} requestedTags */
+export const ownerLabel = (requestedTags) => (requestedTags.length ? "Owner of the requested tags" : "Machine owner");
+
+/**
+ * Approves a login.
+ * @param {string} authId
+ * @param {User} [owner] Omitted by members, who approve their own machines.
+ * @returns {Promise<Machine>}
+ */
+export async function register(authId, owner) {
+  return (await request("POST", "/auth/register", { authId, user: owner?.name ?? "", userId: owner?.id })).node;
+}
+
+/** @param {Machine} node */
+export function joinedText({ givenName, tags, user, ipAddresses }) {
+  return `${givenName} has joined as ${tags.join(", ") || user?.name}, with the address ${ipAddresses[0]}.`;
+}
+
+/**
+ * Sends one decision, and returns a sentence about its result.
+ * @param {InboxItem} item
+ * @param {Decision} decision
+ * @param {User} [owner]
+ */
+async function send(item, decision, owner) {
+  const { kind, auth, nodeId, route, service } = item;
+  if (auth && kind === "login" && decision === "approve") return joinedText(await register(auth.authId, owner));
+  if (auth) await request("POST", `/auth/${decision}`, { authId: auth.authId });
+  else if (route) await request("POST", `/node/${nodeId}/routes/${decision}`, { routes: [route] });
+  else if (service) await request("POST", `/services/${service}/hosts/${nodeId}/${decision}`, {});
+  else await request("POST", `/node/${nodeId}/${decision}`, {});
+  return `${DONE[decision]} ${subject(item)}.`;
+}
+
+/**
+ * Sends each decision, and returns a message for each failure. Stops sending when the cluster is unavailable.
+ * @param {InboxItem[]} items
+ * @param {Decision} decision
+ * @param {AbortSignal} canceled
+ * @param {User} [owner]
+ */
+async function sendAll(items, decision, canceled, owner) {
+  const failures = [];
+  for (const [n, item] of items.entries()) {
+    if (canceled.aborted) {
+      notify(`Canceled. ${DONE[decision]} ${n - failures.length} of ${count(items.length, "request")}.`);
+      break;
+    }
+    try {
+      await send(item, decision, owner);
+    } catch (error) {
+      failures.push(`Could not ${decision} ${subject(item)}: ${errorText(error)}`);
+      if (error instanceof ApiError && error.isTemporary) {
+        return [...failures, ...items.slice(n + 1).map((skipped) => `Skipped ${subject(skipped)}.`)];
+      }
+    }
+  }
+  return failures;
+}
+
+/** @param {InboxItem[]} items */
+function summary(items) {
+  const parts = Object.entries(KINDS).flatMap(([kind, { label }]) => {
+    const { length } = items.filter((item) => item.kind === kind);
+    return length ? [count(length, kind === "ssh" ? label : label.toLowerCase())] : [];
+  });
+  return `You selected ${new Intl.ListFormat("en").format(parts)}.`;
+}
+
+/**
+ * @param {number} total
+ * @param {Decision} decision
+ * @param {string[]} failures
+ */
+function report(total, decision, failures) {
+  if (!failures.length) return notify(`${DONE[decision]} ${count(total, "request")}.`);
+  return dialog(`${DONE[decision]} ${total - failures.length} of ${count(total, "request")}`, (close) => [
+    failures.map((failure) => h("p", { class: "wrap" }, failure)),
+    h("div", { class: "actions" }, button("Close", close, { class: "main" })),
+  ]);
+}

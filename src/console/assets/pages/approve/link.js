@@ -1,0 +1,138 @@
+// The page that a login URL leads to: one login or SSH session, before and after the decision.
+
+import { ApiError, get, request } from "../../core/api.js";
+import { badges, tagBadge } from "../../ui/badges.js";
+import { linkButton, markAsWrite, whileBusy, writeButton } from "../../ui/buttons.js";
+import { h, show } from "../../ui/dom.js";
+import { fieldGroup } from "../../ui/form.js";
+import { errorText, relativeTime } from "../../ui/format.js";
+import { callout, card, definitions, pageHeader } from "../../ui/layout.js";
+import { osName, shortVersion } from "../machines/labels.js";
+import { joinedText, ownerLabel, register } from "./decide.js";
+import { follow } from "./follow.js";
+import { ownerChoice } from "./owner.js";
+
+/** @typedef {import("../../types").App} App */
+/** @typedef {import("../../types").Pending} Pending */
+/** @typedef {import("./types").AuthStatus} AuthStatus */
+
+/**
+ * @param {App} app
+ * @param {string} id
+ */
+export async function linkPage(app, id) {
+  const header = pageHeader({ title: "Approve", back: { label: "All requests", href: "#/approve" } });
+  const [details, result] = [h("div"), h("div", { role: "status" })];
+  const page = h("div", { class: "inbox-link" }, header, result);
+  if (app.session.isOutage || !(app.canWrite || app.isMember)) {
+    show(result, noPermission(app));
+    return page;
+  }
+  const first = await loadStatus(id);
+  const question = first?.status === "pending" ? await requestCard(app, first.auth, details, () => refresh()) : null;
+  let isDecided = false;
+  /** @param {AuthStatus | null} current */
+  const render = (current) => {
+    if (current?.status === "pending") return show(details, facts(current.auth));
+    question?.remove();
+    // The server deletes a login at its deadline, which must not turn a success into "expired".
+    if (current || !isDecided) show(result, current ? outcome(current) : unknownLogin());
+    isDecided = true;
+  };
+  /** @type {() => Promise<void>} */
+  const refresh = follow(app, () => loadStatus(id), render);
+  if (question) page.append(question);
+  render(first);
+  return page;
+}
+
+/**
+ * @param {string} id
+ * @returns {Promise<AuthStatus | null>}
+ */
+function loadStatus(id) {
+  return get(`/auth/status?authId=${encodeURIComponent(id)}`).catch((error) => {
+    if (error instanceof ApiError && [400, 404].includes(error.status)) return null;
+    throw error;
+  });
+}
+
+/**
+ * @param {App} app
+ * @param {Pending} auth
+ * @param {HTMLElement} details
+ * @param {() => Promise<void>} refresh
+ */
+async function requestCard(app, { authId, kind, name, destination, tags }, details, refresh) {
+  const isLogin = kind === "login";
+  const choice = isLogin && app.canWrite ? await ownerChoice(ownerLabel(tags)) : undefined;
+  const group = fieldGroup(choice?.fields ?? []);
+  const problem = h("p", { class: "problem", role: "alert" });
+  const allow = markAsWrite(h("button", { class: "main" }, app.isMember ? "Approve my machine" : "Approve"));
+  const reject = app.canWrite && writeButton("Reject", () => request("POST", "/auth/reject", { authId }).then(refresh));
+  const approve = async () => {
+    if (isLogin) await register(authId, await choice?.resolve(group.values()));
+    else await request("POST", "/auth/approve", { authId });
+    await refresh();
+  };
+  const controls = h("form", {}, choice && group.element, problem, h("div", { class: "actions" }, allow, reject));
+  controls.addEventListener("submit", (event) => {
+    event.preventDefault();
+    whileBusy(allow, approve).catch((error) => show(problem, errorText(error)));
+  });
+  const title = isLogin ? `Add ${name || "this machine"} to the tailnet?` : `Allow SSH from ${name} to ${destination}?`;
+  const description = "Approve only a request that you started or expect.";
+  return card({ title, description, manual: "guides/approvals#approve-a-login-from-its-link" }, details, controls);
+}
+
+/** @param {Pending} auth */
+function facts({ os, clientVersion, address, tags, localUser, createdAt, expiration }) {
+  return definitions([
+    os && ["Operating system", osName(os)],
+    clientVersion && ["Client version", shortVersion(clientVersion)],
+    address && ["Source address", address],
+    tags.length > 0 && ["Requested tags", badges(tags.map((tag) => tagBadge(tag)))],
+    localUser && ["SSH user", localUser],
+    ["Requested", relativeTime(createdAt)],
+    ["Expires", relativeTime(expiration)],
+  ]);
+}
+
+/** @param {AuthStatus} decided */
+function outcome({ auth, status, node }) {
+  const noun = auth.kind === "login" ? "Login" : "SSH session";
+  const name = auth.name || "The machine";
+  if (status === "rejected")
+    return callout("info", `${noun} rejected`, `${name} did not get access. It can send a new request.`);
+  if (!node) return callout("good", `${noun} approved`, "You can close this page.");
+  return [
+    node.awaitsApproval
+      ? callout(
+          "warn",
+          "Needs device approval",
+          `${node.givenName} has logged in, and connects once an admin approves it.`,
+        )
+      : callout("good", "Login approved", joinedText(node)),
+    h("div", { class: "actions" }, linkButton("View the machine", `#/machines/${node.id}`, { class: "main" })),
+  ];
+}
+
+function unknownLogin() {
+  return callout(
+    "warn",
+    "This link is no longer valid",
+    "If the machine is not connected, log in again on it to get a new link.",
+  );
+}
+
+/** @param {App} app */
+function noPermission(app) {
+  if (app.session.isOutage) return callout("info", "", "An outage session cannot view pending logins.");
+  return callout(
+    "info",
+    "Only admins can approve machines",
+    "To sign in as an admin, run ",
+    h("code", {}, "quorumscale console"),
+    ".",
+  );
+}

@@ -1,0 +1,95 @@
+// The scopes, tags and actions that OAuth clients and federated identities have in common.
+
+import { get, request } from "../../core/api.js";
+import { badge, badges, tagBadge } from "../../ui/badges.js";
+import { copyValue } from "../../ui/copy.js";
+import { menu } from "../../ui/menu.js";
+import { cell } from "../../ui/table.js";
+import { confirmedItem, descriptionField, splitList, tagsField } from "./shared.js";
+
+/** @typedef {import("../../types").OauthClient & { created: string }} Client */
+
+export const KEYS = "/api/v2/tailnet/-/keys";
+
+/** The API accepts any scope for compatibility with Tailscale's tools, but only these have an effect. */
+const SCOPES = [
+  "auth_keys",
+  "oauth_keys",
+  "federated_keys",
+  "devices:core",
+  "devices:routes",
+  "devices:posture_attributes",
+  "dns",
+  "policy_file",
+  "feature_settings",
+  "services",
+  "users",
+  "webhooks",
+  "log_streaming",
+  "logs:configuration",
+  "all",
+];
+
+/** @param {"client" | "federated"} type */
+export async function loadClients(type) {
+  /** @type {{ keys: Client[] }} */
+  const { keys } = await get(KEYS);
+  return keys.filter((key) => key.keyType === type).sort((a, b) => Date.parse(b.created) - Date.parse(a.created));
+}
+
+/** @param {Client} client */
+export const nameCell = ({ id, description }) => (description ? cell(description, copyValue(id)) : copyValue(id));
+
+/** @param {Client} client */
+export const accessCells = ({ scopes, tags }) => [
+  badges(scopes?.map((scope) => badge(scope))),
+  badges(tags?.map((tag) => tagBadge(tag))),
+];
+
+/**
+ * @param {string} noun
+ * @param {Client} client
+ * @param {() => unknown} edit
+ * @param {import("./shared.js").Reload} reload
+ */
+export function clientMenu(noun, { id }, edit, reload) {
+  const [name, text] = [`${noun} ${id}`, "Its tokens will stop working immediately."];
+  return menu(`Actions for ${name}`, [
+    { label: "Edit", icon: "edit", writes: true, action: edit },
+    confirmedItem({ verb: "Delete", name, text }, () => request("DELETE", `${KEYS}/${id}`), reload),
+  ]);
+}
+
+/**
+ * @param {Client | undefined} current
+ * @param {string} defaultScopes
+ * @returns {Promise<import("../../ui/types").Field[]>}
+ */
+export async function accessFields(current, defaultScopes) {
+  const tags = await tagsField("The tags that it may assign. Required for auth_keys and devices:core.");
+  return [
+    descriptionField(current?.description),
+    {
+      name: "scopes",
+      label: "Scopes, separated by spaces",
+      value: current?.scopes?.join(" ") ?? defaultScopes,
+      required: true,
+      hint: `${SCOPES.join(", ")}. Append :read for read-only access.`,
+    },
+    { ...tags, value: current?.tags?.join(",") },
+  ];
+}
+
+/**
+ * Converts the values of the fields to a request. An unknown scope is an error, unless the client already has it.
+ * @param {Record<string, string>} values
+ * @param {Client} [current]
+ */
+export function accessOf(values, current) {
+  const scopes = splitList(values.scopes);
+  const unknown = scopes.find(
+    (scope) => !SCOPES.includes(scope.replace(/:read$/, "")) && !current?.scopes?.includes(scope),
+  );
+  if (unknown) throw new Error(`${unknown} is not a scope. Use one from the list below the field.`);
+  return { description: values.description, scopes, tags: splitList(values.tags) };
+}
