@@ -1,5 +1,6 @@
 //! The command tree. Value names follow the type names in the help output of cobra, the library that Headscale uses.
 
+use super::output::Format;
 use super::{
     addresses, apikeys, audit, auth, check, cluster, completion, console, debug, dns, generate, import, join, nodes,
     oauth_clients, policy, preauthkeys, server, settings, setup, users,
@@ -25,9 +26,9 @@ pub(super) struct Globals {
     /// Configuration file (default: config.yaml in /etc/quorumscale, /etc/headscale, ~/.headscale or .)
     #[arg(short, long, global = true, value_name = "string")]
     pub(super) config: Option<PathBuf>,
-    /// Output format: 'json', 'json-line' or 'yaml' (default: human-readable text)
-    #[arg(short, long, global = true, value_name = "string")]
-    pub(super) output: Option<String>,
+    /// Output format: 'text', 'json', 'json-line' or 'yaml' (default: text)
+    #[arg(short, long, global = true, value_name = "string", value_parser = Format::named)]
+    pub(super) output: Option<Format>,
     /// Do not ask for confirmation
     #[arg(long, global = true, alias = "yes")]
     pub(super) force: bool,
@@ -100,7 +101,7 @@ pub(super) enum Command {
     /// Manage services, which have their own name and addresses and fail over between hosts
     #[command(visible_aliases = ["service", "svc"])]
     Services(super::services::Group),
-    /// Approve or reject pending logins
+    /// List, approve or reject pending logins and SSH checks
     Auth(auth::Group),
     /// Manage the access policy
     Policy(policy::Group),

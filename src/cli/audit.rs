@@ -2,13 +2,20 @@
 
 mod stream;
 
+use super::client::with_query;
 use super::context::Context;
 use super::error::Error;
-use super::go_format;
+use super::identifier::{self, Identifier};
 use super::table::Table;
+use super::{go_format, nodes, users};
 use clap::{Args, Subcommand};
-use quorumscale_api::types::AuditList;
+use jiff::Timestamp;
+use quorumscale_api::types::AuditRecord;
 use quorumscale_config::duration;
+use serde::Deserialize;
+use std::time::Duration;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -20,7 +27,7 @@ pub(super) struct Group {
 enum Command {
     /// List audit log entries, newest first
     #[command(visible_aliases = ["ls", "show"])]
-    List(Filter),
+    List(Box<Filter>),
     /// Stream the audit log to an HTTP collector or to S3
     Stream(stream::Group),
 }
@@ -42,12 +49,33 @@ struct Filter {
     /// Filter by part of the changed object's name
     #[arg(long, value_name = "string", default_value = "")]
     subject: String,
-    /// Show only entries newer than this duration, such as 30m, 24h or 90d
+    /// Filter by text in any column
+    #[arg(short, long, value_name = "string", value_parser = go_format::non_blank)]
+    search: Option<String>,
+    /// Show only entries about this node; use the ID for a deleted node
+    #[arg(long, value_name = "node", value_parser = identifier::parse)]
+    node: Option<Identifier>,
+    /// Show only entries about or by this user; use the ID for a deleted user
+    #[arg(short, long, value_name = "user", value_parser = identifier::parse)]
+    user: Option<Identifier>,
+    /// Show only entries newer than a duration such as 24h or 90d, or from a UTC date or an RFC 3339 time on
     #[arg(long, value_name = "string", default_value = "")]
     since: String,
+    /// Show only entries older than a duration or an RFC 3339 time, or up to and including a UTC date
+    #[arg(long, value_name = "string", default_value = "")]
+    until: String,
     /// Show only entries with a lower ID; pass the last ID shown to get the next page
     #[arg(long, value_name = "uint", default_value = "0", value_parser = go_format::uint)]
     before: u64,
+}
+
+/// A list of entries, and the filters that the server confirms. Release 0.2.0 ignores these two.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Response {
+    records: Vec<AuditRecord>,
+    q: Option<String>,
+    resource: Option<String>,
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
@@ -58,8 +86,13 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 }
 
 async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
-    let path = format!("/api/v1/audit?{}", filter.query()?);
-    let response: AuditList = context.client()?.get("reading the audit log", &path).await?;
+    let response: Response = context.client()?.get("reading the audit log", &filter.path(context).await?).await?;
+    if filter.search.is_some() && response.q.is_none() {
+        return Err(Error::needs_upgrade("--search"));
+    }
+    if (filter.node.is_some() || filter.user.is_some()) && response.resource.is_none() {
+        return Err(Error::needs_upgrade("--node or --user"));
+    }
     let mut table = Table::new(&["ID", "Time", "Who", "From", "Action", "Subject", "Detail"]);
     for record in &response.records {
         table.row(vec![
@@ -76,27 +109,50 @@ async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
 }
 
 impl Filter {
-    fn query(&self) -> Result<String, Error> {
-        let since = match self.since.as_str() {
-            "" => String::new(),
-            text => ago(text)?,
+    async fn path(&self, context: &Context<'_>) -> Result<String, Error> {
+        let (since, until) = (time("--since", &self.since, Duration::ZERO)?, time("--until", &self.until, DAY)?);
+        if since.zip(until).is_some_and(|(since, until)| since > until) {
+            let Self { since, until, .. } = self;
+            return Err(Error::message(format!("--since {since:?} is later than --until {until:?}: swap them")));
+        }
+        let [since, until] = [since, until].map(|time| time.map(|time| time.to_string()).unwrap_or_default());
+        let resource = match (&self.node, &self.user) {
+            (None, None) => String::new(),
+            (Some(node), None) => format!("node:{}", nodes::id_of(context, node).await?),
+            (None, Some(user)) => format!("user:{}", users::id_of(context, user).await?),
+            _ => return Err(Error::message("--node cannot be combined with --user: use --by to filter by actor")),
         };
         let before = if self.before == 0 { String::new() } else { self.before.to_string() };
-        let (limit, parts) = (self.limit.to_string(), [&self.by, &self.from, &self.action, &self.subject]);
-        let names = ["by", "from", "action", "subject"].into_iter().zip(parts);
-        let all = [("limit", &limit)].into_iter().chain(names).chain([("since", &since), ("before", &before)]);
-        let non_empty = all.filter(|(_, value)| !value.is_empty());
-        Ok(non_empty
-            .map(|(name, value)| format!("{name}={}", super::client::segment(value)))
-            .collect::<Vec<_>>()
-            .join("&"))
+        let parameters: &[(&str, &str)] = &[
+            ("limit", &self.limit.to_string()),
+            ("by", &self.by),
+            ("from", &self.from),
+            ("action", &self.action),
+            ("subject", &self.subject),
+            ("q", self.search.as_deref().unwrap_or_default()),
+            ("resource", &resource),
+            ("since", &since),
+            ("until", &until),
+            ("before", &before),
+        ];
+        Ok(with_query("/api/v1/audit", parameters))
     }
 }
 
-/// Parses a duration and returns the time that long ago.
-fn ago(text: &str) -> Result<String, Error> {
-    let age = duration::prometheus(text).map_err(|error| Error::message(format!("invalid --since: {error}")))?;
-    let time = jiff::Timestamp::now().checked_sub(age);
-    let time = time.map_err(|_| Error::message(format!("invalid --since: {text:?} is too long")))?;
-    Ok(time.to_string())
+/// Parses an age, a time or a date. A date stands for `time_of_day` after its midnight in UTC.
+fn time(flag: &str, text: &str, time_of_day: Duration) -> Result<Option<Timestamp>, Error> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let date = || go_format::time(&format!("{text}T00:00:00Z")).ok()?.checked_add(time_of_day).ok();
+    if let Some(time) = go_format::time(text).ok().or_else(date) {
+        return Ok(Some(time));
+    }
+    let age = duration::prometheus(text).map_err(|error| {
+        Error::message(format!("invalid {flag}: {error}; use a value such as 24h, 2027-01-02 or 2027-01-02T03:04:05Z"))
+    })?;
+    Timestamp::now()
+        .checked_sub(age)
+        .map(Some)
+        .map_err(|_| Error::message(format!("invalid {flag}: {text:?} is too long")))
 }

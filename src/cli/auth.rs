@@ -1,4 +1,6 @@
-//! The `auth` commands, which approve or reject pending logins.
+//! The `auth` commands, which list, approve or reject pending logins and SSH checks.
+
+mod list;
 
 use super::context::Context;
 use super::error::Error;
@@ -16,11 +18,17 @@ pub(super) struct Group {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// List pending logins and SSH checks, oldest first
+    ///
+    /// Anyone who can reach the server can start a login under any name. Before you register a node, compare its auth ID
+    /// with the one that the client shows.
+    #[command(visible_alias = "ls")]
+    List,
     /// Register a pending node to a user
     Register(Register),
-    /// Approve a pending login
+    /// Approve a pending login or SSH check
     Approve(Selector),
-    /// Reject a pending login
+    /// Reject a pending login or SSH check
     Reject(Selector),
 }
 
@@ -48,6 +56,7 @@ pub(super) struct RegisteredNode {
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
+        Command::List => list::run(context).await,
         Command::Register(args) => {
             let body = json!({ "user": args.user, "authId": args.auth_id });
             let registered = context.client()?.post("registering node", "/api/v1/auth/register", &body).await;

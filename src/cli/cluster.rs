@@ -1,5 +1,6 @@
 //! The `cluster` commands, which manage the replicas.
 
+mod activity;
 mod backup_status;
 mod client_access;
 pub(super) mod encryption;
@@ -64,6 +65,10 @@ enum Command {
     ///
     /// Without a quorum, the list includes events that this replica has observed but could not replicate yet.
     Events(events::Events),
+    /// Show the recent history of nodes online, write latency and relay traffic
+    ///
+    /// Each chart is scaled from zero to its peak, and has dots where nothing was measured. Works without a quorum.
+    Activity(activity::Period),
     /// Verify that all replicas have the same data, in memory and on disk
     ///
     /// Exits with 0 only if every replica responded and their data is identical.
@@ -132,6 +137,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         Command::Status => status(context).await,
         Command::Members => members(context).await,
         Command::Events(args) => events::list(context, &args).await,
+        Command::Activity(period) => activity::show(context, &period).await,
         Command::Verify => verify(context).await,
         Command::Invite(args) => invitations::invite(context, &args).await,
         Command::Invitations => invitations::list(context).await,

@@ -76,6 +76,11 @@ impl Context<'_> {
         self.terminal.print(&text)
     }
 
+    /// Returns true if the result is text on a terminal. Any other output may be parsed, so its layout must not change.
+    pub(super) fn is_on_screen(&self) -> bool {
+        self.format == Format::Human && self.terminal.columns.is_some()
+    }
+
     /// Prints a line to standard error.
     pub(super) fn eprintln(&mut self, line: &str) {
         self.terminal.eprintln(line);

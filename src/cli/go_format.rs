@@ -1,7 +1,7 @@
 //! Parses flag values and formats times like Go's standard library, for compatibility with Headscale.
 
 use std::io;
-use std::num::{IntErrorKind, ParseIntError};
+use std::num::{IntErrorKind, NonZeroUsize, ParseIntError};
 
 /// Why a flag value could not be parsed.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -23,9 +23,19 @@ pub(super) fn uint(text: &str) -> Result<u64, ParseError> {
     text.parse().map_err(|error| number_error("a non-negative integer", &error))
 }
 
+/// Parses a number in a flag that must be at least 1.
+pub(super) fn positive(text: &str) -> Result<NonZeroUsize, ParseError> {
+    text.parse().map_err(|error| number_error("a positive integer", &error))
+}
+
 /// Parses a number in a flag.
 pub(super) fn int(text: &str) -> Result<i64, ParseError> {
     text.parse().map_err(|error| number_error("an integer", &error))
+}
+
+/// Parses a filter. A blank one, such as an unset variable in a script, would select everything.
+pub(super) fn non_blank(text: &str) -> Result<String, ParseError> {
+    if text.trim().is_empty() { Err(ParseError::Syntax("a value that is not blank")) } else { Ok(text.into()) }
 }
 
 /// Parses a boolean in a flag.

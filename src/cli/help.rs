@@ -1,7 +1,7 @@
 //! Formats help text in cobra's layout.
 
 use super::error::Error;
-use super::examples;
+use super::{examples, suggest};
 use clap::{Arg, ArgAction, Command};
 
 /// The width of a line on a terminal.
@@ -26,7 +26,10 @@ pub(super) fn of(root: &Command, path: &[&str], program: &str) -> Result<String,
     let globals: Vec<Arg> = root.get_arguments().cloned().collect();
     let (mut command, mut full) = (root, program.to_owned());
     for name in path {
-        let unknown = || Error::message(format!("unknown help topic {:?}", path.join(" ")));
+        let unknown = || {
+            let hint = suggest::subcommands(command, name).unwrap_or_default();
+            Error::message(format!("unknown help topic {:?}{hint}", path.join(" ")))
+        };
         command = command.find_subcommand(name).ok_or_else(unknown)?;
         full = format!("{full} {}", command.get_name());
     }

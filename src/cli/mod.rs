@@ -1,14 +1,15 @@
 //! The CLI: Headscale's commands, plus additional ones such as `cluster`.
 //!
 //! Commands communicate with a server only through the REST API (`client`), either over the admin socket or by URL with
-//! an API key. Names, flags, columns, results and exit codes match Headscale's, because scripts depend on them.
+//! an API key. Names, flags and piped output match Headscale's, because scripts depend on them.
 //! Messages use the name that the program was invoked as. Each command group has its own file, and all of them use
 //! `context::Context`.
 //!
 //! | File | Contents |
 //! |---|---|
-//! | `args.rs`, `parse.rs`, `help.rs`, `examples.rs` | the command tree, and help and errors in cobra's format |
+//! | `args.rs`, `parse.rs`, `help.rs`, `examples.rs`, `suggest.rs` | the command tree, and help and errors in cobra's format |
 //! | `context.rs`, `output.rs`, `legacy_json.rs`, `table.rs`, `yaml.rs`, `terminal.rs` | the output of commands |
+//! | `identifier.rs`, `nodes/lookup.rs`, `users/lookup.rs` | selecting a node or a user by ID or name |
 //! | `setup.rs`, `join.rs`, `machine/` | setting up a replica on this machine |
 //! | `client/` | the client for the REST API, and the choice of a server |
 //! | other files | one group of commands each |
@@ -33,6 +34,7 @@ mod generate;
 mod go_format;
 mod help;
 mod id_tokens;
+mod identifier;
 mod import;
 mod join;
 mod legacy_json;
@@ -45,10 +47,12 @@ mod parse;
 mod policy;
 mod preauthkeys;
 mod reference;
+mod relative_time;
 mod server;
 mod services;
 mod settings;
 mod setup;
+mod suggest;
 mod table;
 mod terminal;
 mod users;
@@ -89,12 +93,13 @@ pub fn run(args: impl IntoIterator<Item = OsString>, built: Built, serve: Serve)
 /// Like [`run`], but takes the streams and the environment as parameters.
 fn execute(args: Vec<OsString>, terminal: &mut Terminal, environment: Environment, serve: Serve) -> u8 {
     let program = parse::program(&args);
-    let format = output::Format::in_args(&args);
+    let mut format = output::Format::in_args(&args);
     let result = match parse::parse(&program, args) {
         Err(error) => Err(error),
         Ok(parse::Parsed::Help(text)) => terminal.print(&text),
         Ok(parse::Parsed::Command { cli, ignored }) => {
             let globals = cli.globals.clone();
+            format = globals.output.unwrap_or(output::Format::Human);
             let mut context = Context { program, globals, format, older_json: false, terminal, environment };
             for argument in ignored {
                 context.warn(&format!("the argument {argument:?} has no effect"));

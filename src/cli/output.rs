@@ -1,6 +1,7 @@
 //! The formats of results and errors.
 
 use super::error::Error;
+use super::suggest::UnknownWord;
 use super::yaml;
 use quorumscale_api::types::error_text::scrub;
 use serde::Serialize;
@@ -18,7 +19,7 @@ pub(super) enum Format {
 }
 
 impl Format {
-    /// Returns the requested format, even if the other arguments are invalid.
+    /// Returns the format in which to report arguments that cannot be parsed.
     pub(super) fn in_args(args: &[OsString]) -> Self {
         let mut format = Self::Human;
         let mut args = args.iter().skip(1).map(|arg| arg.to_string_lossy());
@@ -33,19 +34,21 @@ impl Format {
                 }
             };
             if let Some(value) = value {
-                format = Self::named(&value);
+                format = Self::named(&value).unwrap_or(Self::Human);
             }
         }
         format
     }
 
-    /// Returns the format with this name. As in Headscale, an unknown name means text.
-    fn named(name: &str) -> Self {
+    /// Returns the format with this name.
+    pub(super) fn named(name: &str) -> Result<Self, UnknownWord> {
         match name {
-            "json" => Self::Json,
-            "json-line" => Self::JsonLine,
-            "yaml" => Self::Yaml,
-            _ => Self::Human,
+            "json" => Ok(Self::Json),
+            "json-line" => Ok(Self::JsonLine),
+            "yaml" => Ok(Self::Yaml),
+            // Headscale prints text for any other name, so existing scripts request it in several ways.
+            "" | "text" | "table" | "human" => Ok(Self::Human),
+            _ => Err(UnknownWord::new(name, &["text", "json", "json-line", "yaml"])),
         }
     }
 }

@@ -1,12 +1,11 @@
 //! Parses arguments in the same way as cobra: a flag's value may start with a dash, the last occurrence of a flag wins,
-//! `--force=false` is allowed, and errors have cobra's wording.
+//! `--force=false` is allowed, and errors have cobra's wording. Unlike in cobra, an unknown subcommand is an error.
 
 use super::args::Cli;
 use super::error::Error;
-use super::{go_format, help};
+use super::{go_format, help, suggest};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, ArgMatches, Command, CommandFactory, FromArgMatches};
-use quorumscale_config::edit_distance;
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -127,14 +126,7 @@ fn explain(error: &clap::Error, command: &Command, words: &[String], program: &s
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand | ErrorKind::MissingSubcommand => {
             return Ok(Parsed::Help(help::of(command, &path(command, words), program)?));
         }
-        // An unknown subcommand prints the help of its group, unless cobra finds an unknown flag
-        // first.
-        ErrorKind::InvalidSubcommand if !path(command, words).is_empty() => match first_non_global_flag(command, words)
-        {
-            Some(flag) => unknown_flag(flag),
-            None => return Ok(Parsed::Help(help::of(command, &path(command, words), program)?)),
-        },
-        ErrorKind::InvalidSubcommand => unknown_command(&text(ContextKind::InvalidSubcommand), command, program),
+        ErrorKind::InvalidSubcommand => unknown_command(&text(ContextKind::InvalidSubcommand), command, words),
         ErrorKind::UnknownArgument => unknown_flag(&text(ContextKind::InvalidArg)),
         ErrorKind::ValueValidation => {
             let name = flag(&text(ContextKind::InvalidArg));
@@ -165,18 +157,14 @@ fn explain(error: &clap::Error, command: &Command, words: &[String], program: &s
     Err(Error::message(message))
 }
 
-fn unknown_command(name: &str, command: &Command, program: &str) -> String {
-    let typed = name.to_lowercase();
-    let is_similar = |known: &&str| edit_distance(&typed, known) <= 2 || known.starts_with(&typed);
-    let suggestions: String = command
-        .get_subcommands()
-        .filter(|sub| !sub.is_hide_set())
-        .map(Command::get_name)
-        .filter(is_similar)
-        .map(|name| format!("\t{name}\n"))
-        .collect();
-    let hint = if suggestions.is_empty() { String::new() } else { format!("\n\nDid you mean this?\n{suggestions}") };
-    format!("unknown command {name:?} for {program:?}{hint}")
+fn unknown_command(name: &str, root: &Command, words: &[String]) -> String {
+    let path = path(root, words);
+    let group = path.iter().try_fold(root, |group, name| group.find_subcommand(name)).unwrap_or(root);
+    let full_name = [&[root.get_name()], path.as_slice()].concat().join(" ");
+    // At the top level, the message is the same as Headscale's.
+    let see_help = || (!path.is_empty()).then(|| format!("; run \"{full_name} --help\" to see all commands"));
+    let hint = suggest::subcommands(group, name).or_else(see_help).unwrap_or_default();
+    format!("unknown command {name:?} for {full_name:?}{hint}")
 }
 
 fn unknown_flag(arg: &str) -> String {
@@ -222,33 +210,6 @@ fn path<'a>(command: &'a Command, words: &[String]) -> Vec<&'a str> {
         current = subcommand;
     }
     path
-}
-
-/// Returns the first flag that is not a global one.
-fn first_non_global_flag<'a>(root: &Command, words: &'a [String]) -> Option<&'a str> {
-    let mut words = words.iter().map(String::as_str).take_while(|word| *word != "--");
-    while let Some(word) = words.next() {
-        if word.starts_with('-') && !["-", "-h", "--help"].contains(&word) && !has_flag(root, word) {
-            return Some(word);
-        }
-        if takes_next_word(root, word) {
-            words.next();
-        }
-    }
-    None
-}
-
-/// Returns whether the command defines the flag in `word`, which may have a form such as `-o`, `-ojson`, `--output` or
-/// `--output=json`.
-fn has_flag(command: &Command, word: &str) -> bool {
-    let is_flag = |arg: &Arg| match word.strip_prefix("--") {
-        Some(long) => {
-            let long = long.split('=').next().unwrap_or(long);
-            arg.get_long() == Some(long) || arg.get_all_aliases().is_some_and(|aliases| aliases.contains(&long))
-        }
-        None => arg.get_short().is_some_and(|short| word[1..].starts_with(short)),
-    };
-    command.get_arguments().any(is_flag)
 }
 
 fn takes_next_word(command: &Command, flag: &str) -> bool {

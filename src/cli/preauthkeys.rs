@@ -1,9 +1,12 @@
 //! The `preauthkeys` commands.
 
+mod list;
+
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
-use super::table::{Cell, Table};
+use super::identifier::Identifier;
+use super::table::Cell;
 use super::users;
 use clap::{Args, Subcommand};
 use quorumscale_api::types::PreAuthKey;
@@ -21,7 +24,7 @@ pub(super) struct Group {
 enum Command {
     /// List auth keys
     #[command(visible_aliases = ["ls", "show"])]
-    List,
+    List(list::List),
     /// Create an auth key
     #[command(visible_aliases = ["c", "new"])]
     Create(Create),
@@ -35,6 +38,9 @@ enum Command {
 
 #[derive(Debug, Args)]
 struct Create {
+    /// Purpose of the key, up to 50 characters
+    #[arg(short, long, value_name = "string", default_value = "")]
+    description: String,
     /// Allow the key to register more than one node
     #[arg(long)]
     reusable: bool,
@@ -50,8 +56,8 @@ struct Create {
     /// Tags to assign to nodes registered with this key
     #[arg(long, value_name = "strings", value_parser = go_format::strings)]
     tags: Vec<Vec<String>>,
-    /// Name or ID of the user who owns nodes registered with this key
-    #[arg(short, long, value_name = "string", default_value = "")]
+    /// ID, name or email address of the user who owns nodes registered with this key
+    #[arg(short, long, value_name = "user", default_value = "")]
     user: String,
 }
 
@@ -68,15 +74,9 @@ struct KeyResponse {
     pre_auth_key: PreAuthKey,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct KeyList {
-    pre_auth_keys: Vec<PreAuthKey>,
-}
-
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     match group.command {
-        Command::List => list(context).await,
+        Command::List(args) => list::run(context, &args).await,
         Command::Create(args) => create(context, &args).await,
         Command::Expire(selector) => {
             let body = json!({ "id": selector.checked()?.to_string() });
@@ -98,37 +98,11 @@ impl Selector {
     }
 }
 
-async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let response: KeyList = context.client()?.get("listing auth keys", "/api/v1/preauthkey").await?;
-    let header = ["ID", "Key/Prefix", "Reusable", "Ephemeral", "Used", "Expiration", "Created", "Owner"];
-    let mut table = Table::new(&header);
-    for key in &response.pre_auth_keys {
-        table.row(vec![
-            key.id.as_str().into(),
-            key.key.as_str().into(),
-            key.reusable.to_string().into(),
-            key.ephemeral.to_string().into(),
-            key.used.to_string().into(),
-            expiration(key.expiration.as_deref()),
-            go_format::table_time(&key.created_at).into(),
-            owner(key),
-        ]);
-    }
-    context.show(table.render(context.terminal.color), &response.pre_auth_keys)
-}
-
 /// Formats an expiration time. Times in the past are red.
 pub(super) fn expiration(time: Option<&str>) -> Cell {
     let Some(time) = time else { return "-".into() };
     let is_future = time.parse::<jiff::Timestamp>().is_ok_and(|time| time > jiff::Timestamp::now());
     Cell::good(go_format::table_time(time), is_future)
-}
-
-fn owner(key: &PreAuthKey) -> Cell {
-    if !key.acl_tags.is_empty() {
-        return Cell::list(&key.acl_tags);
-    }
-    key.user.as_ref().map(|user| user.name.as_str()).filter(|name| !name.is_empty()).unwrap_or("-").into()
 }
 
 async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
@@ -142,11 +116,14 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
     match (args.user.as_str(), go_format::uint(&args.user)) {
         ("", _) | (_, Ok(0)) => {}
         (_, Ok(id)) => body["user"] = id.to_string().into(),
-        (name, Err(_)) => body["user"] = users::named(context, &client, name).await?.id.into(),
+        (name, Err(_)) => body["user"] = users::id_of(context, &Identifier::Name(name.into())).await?.into(),
     }
     // Older servers reject unknown fields.
     if args.preapproved {
         body["preapproved"] = true.into();
+    }
+    if !args.description.is_empty() {
+        body["description"] = args.description.as_str().into();
     }
     let response: KeyResponse = client.post("creating auth key", "/api/v1/preauthkey", &body).await?;
     let key = &response.pre_auth_key;

@@ -15,13 +15,14 @@ const HEAD: &str = "\
 `quorumscale generate reference DIRECTORY` generates this page and the [configuration reference](configuration.md). The same
 information is available from `quorumscale help COMMAND` and `man quorumscale-COMMAND`.
 
-Commands, flags, output and exit codes are compatible with Headscale, and you can also run the program as `headscale`. JSON
+Commands, flags and piped output are compatible with Headscale, and you can also run the program as `headscale`. JSON
 output uses the format of Headscale's development version (0.30). To get the format of Headscale's released versions,
 set `cli.json_as_of: 0.29`.
 
 Commands exit with 0 on success and 1 on any error, and print errors to standard error. Commands that ask for confirmation
 skip the prompt if you pass `--force`. In the flag tables, `int` and `uint` are integers. A `strings` flag takes a
-comma-separated list and can be repeated. A `stringArray` flag takes one value and can be repeated.
+comma-separated list and can be repeated. A `stringArray` flag takes one value and can be repeated. A `node` or `user` flag
+takes [an ID, a name or an address](../guides/command-line.md#select-a-node-or-a-user).
 ";
 
 #[derive(Debug, Args)]

@@ -5,7 +5,7 @@ mod show;
 use super::client::segment;
 use super::context::Context;
 use super::error::Error;
-use super::go_format;
+use super::nodes::NodeSelector;
 use clap::{Args, Subcommand};
 use quorumscale_api::types::{Service, ServiceList};
 use serde_json::{Value, json};
@@ -109,9 +109,8 @@ struct Fields {
 struct Host {
     #[command(flatten)]
     service: Selector,
-    /// Node ID
-    #[arg(short, long, value_name = "uint", required = true, value_parser = go_format::uint)]
-    identifier: u64,
+    #[command(flatten)]
+    node: NodeSelector,
 }
 
 impl Selector {
@@ -205,7 +204,7 @@ async fn decide(context: &mut Context<'_>, style: &show::Style, host: &Host, dec
         Decision::Reject => ("reject", "rejecting host", "rejected as a host of"),
         Decision::Reset => ("reset", "resetting host", "now follows autoApprovers for"),
     };
-    let id = host.identifier.to_string();
+    let id = host.node.id(context).await?.to_string();
     let path = host.service.path(&format!("/hosts/{id}/{operation}"));
     let service: Service = context.client()?.post(action, &path, &json!({})).await?;
     let mut lines = vec![format!("Node {id} {result} {}", service.name)];

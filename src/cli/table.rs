@@ -4,6 +4,10 @@
 //! Some values, such as names and descriptions, are untrusted. They are sanitized so that they can't break out of their
 //! line or column, or inject escape sequences.
 
+mod fit;
+
+pub(super) use fit::{Column, FittedTable, wrap};
+
 use unicode_width::UnicodeWidthStr;
 
 /// A table with a header.
@@ -94,7 +98,7 @@ fn padded(text: &str, columns: usize) -> String {
 }
 
 /// Replaces control characters and bidirectional formatting characters, which could manipulate the terminal.
-fn sanitize(text: &str) -> String {
+pub(super) fn sanitize(text: &str) -> String {
     let is_unsafe = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     text.replace(is_unsafe, "\u{fffd}")
 }

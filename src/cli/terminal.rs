@@ -10,6 +10,8 @@ pub(super) struct Terminal {
     pub(super) err: Box<dyn Write>,
     /// Whether `out` supports colors.
     pub(super) color: bool,
+    /// The width of `out`, or `None` if it is not a terminal.
+    pub(super) columns: Option<usize>,
     /// Whether a user is present to respond to text prompts.
     pub(super) is_interactive: bool,
 }
@@ -23,6 +25,7 @@ impl Terminal {
             out: Box::new(std::io::stdout()),
             err: Box::new(std::io::stderr()),
             color: !no_color && std::io::stdout().is_terminal(),
+            columns: std::io::stdout().is_terminal().then(columns),
             is_interactive: std::io::stdin().is_terminal() && std::io::stderr().is_terminal(),
         }
     }
@@ -59,4 +62,11 @@ impl Terminal {
         let answered = self.input.read_line(&mut answer).is_ok();
         answered && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes" | "sure")
     }
+}
+
+/// Returns the width of standard output. Serial consoles and some containers report a width of zero.
+fn columns() -> usize {
+    let requested = std::env::var("COLUMNS").ok().and_then(|text| text.parse::<u16>().ok());
+    let reported = rustix::termios::tcgetwinsize(std::io::stdout()).ok().map(|size| size.ws_col);
+    reported.into_iter().chain(requested).find(|columns| *columns > 0).unwrap_or(80).into()
 }

@@ -1,14 +1,21 @@
 //! The `users` commands.
 
-use super::client::{Client, segment};
+mod filter;
+mod lookup;
+
+pub(super) use lookup::{explain_unknown, id_of, preferred_id};
+
+use super::client::segment;
 use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::output::Format;
 use super::table::{Cell, Color, Table};
 use clap::{Args, Subcommand};
+use filter::Filter;
 use http::StatusCode;
 use jiff::Timestamp;
+use lookup::{Selector, find_one};
 use quorumscale_api::types::{ApiKey, User, UserRole, UserRoles};
 use quorumscale_state::Role;
 use serde::Deserialize;
@@ -67,31 +74,6 @@ struct Create {
     picture_url: String,
 }
 
-/// Filters for `users list`. Only the first one that is set applies.
-#[derive(Debug, Args)]
-struct Filter {
-    /// Filter by user ID
-    #[arg(short, long, value_name = "int", default_value = "-1", value_parser = go_format::int)]
-    identifier: i64,
-    /// Filter by user name
-    #[arg(short, long, value_name = "string", default_value = "")]
-    name: String,
-    /// Filter by email address
-    #[arg(short, long, value_name = "string", default_value = "")]
-    email: String,
-}
-
-/// Selects a user by ID or name. If both are set, they must identify the same user.
-#[derive(Debug, Args)]
-struct Selector {
-    /// User ID
-    #[arg(short, long, value_name = "int", default_value = "-1", value_parser = go_format::int)]
-    identifier: i64,
-    /// User name
-    #[arg(short, long, value_name = "string", default_value = "")]
-    name: String,
-}
-
 #[derive(Debug, Args)]
 struct Destroy {
     #[command(flatten)]
@@ -113,11 +95,6 @@ struct Rename {
 #[derive(Deserialize)]
 struct UserResponse {
     user: User,
-}
-
-#[derive(Deserialize)]
-struct UserList {
-    users: Vec<User>,
 }
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
@@ -143,16 +120,7 @@ async fn create(context: &mut Context<'_>, args: Create) -> Result<(), Error> {
 }
 
 async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
-    let query = if filter.identifier > 0 {
-        format!("?id={}", filter.identifier)
-    } else if !filter.name.is_empty() {
-        format!("?name={}", segment(&filter.name))
-    } else if !filter.email.is_empty() {
-        format!("?email={}", segment(&filter.email))
-    } else {
-        String::new()
-    };
-    let users = find(&context.client()?, &query).await?;
+    let users = filter.users(&context.client()?).await?;
     let mut table = Table::new(&["ID", "Name", "Username", "Email", "Created"]);
     for user in &users {
         table.row(vec![
@@ -268,68 +236,4 @@ async fn set_role(context: &mut Context<'_>, selector: &Selector, role: &str) ->
     let response: Value =
         client.put("setting the role", &format!("/api/v1/roles/{}", user.id), &json!({ "role": role })).await?;
     context.show(format!("User {} has the role {}", user.name, role_name(role)), &response)
-}
-
-async fn find(client: &Client, query: &str) -> Result<Vec<User>, Error> {
-    let response: UserList = client.get("listing users", &format!("/api/v1/user{query}")).await?;
-    Ok(response.users)
-}
-
-/// Returns the user with this name.
-pub(super) async fn named(context: &Context<'_>, client: &Client, name: &str) -> Result<User, Error> {
-    find_one(context, client, &Selector { identifier: -1, name: name.into() }).await
-}
-
-/// Replaces a 404 error with one that names the user, if no user has this name. For requests in which the server looks
-/// up the user, a 404 can also refer to something else, such as a pending login.
-pub(super) async fn explain_unknown<T>(
-    context: &Context<'_>,
-    name: &str,
-    stale: bool,
-    result: Result<T, Error>,
-) -> Result<T, Error> {
-    if !name.is_empty() && matches!(&result, Err(Error::Api(response)) if response.status == StatusCode::NOT_FOUND) {
-        let query = format!("?name={}{}", segment(name), if stale { "&stale=true" } else { "" });
-        if find(&context.client()?, &query).await.is_ok_and(|users| users.is_empty()) {
-            return Err(not_found(context, &format!("{name:?}")));
-        }
-    }
-    result
-}
-
-/// Returns the error for an unknown user ID or quoted name. Headscale's tests match "looking up user".
-fn not_found(context: &Context<'_>, user: &str) -> Error {
-    let program = context.invocation();
-    Error::message(format!("looking up user {user}: user not found; run \"{program} users list\" to see all users"))
-}
-
-/// Returns the user that the arguments identify.
-async fn find_one(context: &Context<'_>, client: &Client, selector: &Selector) -> Result<User, Error> {
-    let name = selector.name.as_str();
-    let (query, label) = match (selector.identifier, name) {
-        (id @ 1.., _) => (format!("?id={id}"), id.to_string()),
-        // A script whose ID lookup failed may pass 0, for which the API returns all users. If there were only one user,
-        // it would be selected by mistake.
-        (0, "") => return Err(not_found(context, "0")),
-        (_, "") => return Err(Error::message("--name or --identifier flag is required")),
-        (_, name) => (format!("?name={}", segment(name)), format!("{name:?}")),
-    };
-    let mut users = find(client, &query).await?;
-    let user = match (users.pop(), users.len()) {
-        (Some(user), 0) => user,
-        (Some(_), _) => {
-            let program = context.invocation();
-            return Err(Error::message(format!(
-                "multiple users match {label}; run \"{program} users list\" and specify the user by ID"
-            )));
-        }
-        (None, _) => return Err(not_found(context, &label)),
-    };
-    if !name.is_empty() && user.name != name {
-        let (id, other) = (&user.id, &user.name);
-        return Err(Error::message(format!(
-            "user {id} is named {other:?}, not {name:?}: use either --identifier or --name"
-        )));
-    }
-    Ok(user)
 }

@@ -1,5 +1,7 @@
 //! The CLI works against any replica and fails over when one is down.
 
+mod daily_tasks;
+
 use crate::support::Cluster;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -48,6 +50,8 @@ async fn invalid_commands_change_nothing() {
     cluster.create_user(1, "alice");
     let cases: &[(&[&str], &str)] = &[
         (&["users", "create", "alice"], "user already exists"),
+        (&["users", "create", "bob", "-o", "jsno"], "did you mean \"json\"?"),
+        (&["users", "craete", "bob"], "Did you mean this?\n\tcreate"),
         (&["users", "create", "bob@"], "bob@"),
         (&["users", "destroy", "--identifier", "99", "--force"], "looking up user 99: user not found"),
         (&["preauthkeys", "create"], "auth-key must be either tagged or owned by user"),

@@ -7,6 +7,7 @@
 mod connect;
 mod download;
 mod error;
+mod paging;
 mod private_keys;
 mod url;
 
@@ -24,7 +25,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 pub(super) use error::{ErrorResponse, RequestError};
-pub(super) use url::segment;
+pub(super) use paging::PAGE_SIZE;
+pub(super) use url::{segment, with_query};
 
 /// The size limit of a response, enough for about 50,000 nodes in JSON.
 const MAX_RESPONSE: usize = 64 << 20;

@@ -72,6 +72,13 @@ pub(in crate::cli) fn segment(text: &str) -> String {
     if !escaped.is_empty() && escaped.bytes().all(|b| b == b'.') { escaped.replace('.', "%2E") } else { escaped }
 }
 
+/// Appends the parameters that have a value to a path.
+pub(in crate::cli) fn with_query(path: &str, parameters: &[(&str, &str)]) -> String {
+    let present = parameters.iter().filter(|(_, value)| !value.is_empty());
+    let query: Vec<String> = present.map(|(name, value)| format!("{name}={}", segment(value))).collect();
+    if query.is_empty() { path.into() } else { format!("{path}?{}", query.join("&")) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,7 +5,8 @@ use super::table::table;
 use crate::cli::client::Client;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
-use crate::cli::go_format;
+use crate::cli::identifier::{self, Identifier};
+use crate::cli::{go_format, users};
 use clap::Args;
 use futures::{StreamExt, TryStreamExt};
 use quorumscale_api::types::PreAuthKey;
@@ -29,9 +30,9 @@ pub(super) struct Swarm {
     /// Reusable auth key, or @FILE with one single-use key per line
     #[arg(long, value_name = "string", default_value = "", hide_default_value = true)]
     auth_key: String,
-    /// ID of a user to create an ephemeral auth key for, instead of --auth-key
-    #[arg(short, long, value_name = "uint", default_value = "0", hide_default_value = true, value_parser = go_format::uint)]
-    user: u64,
+    /// User to create an ephemeral auth key for, instead of --auth-key
+    #[arg(short, long, value_name = "user", default_value = "0", value_parser = identifier::parse)]
+    user: Identifier,
     /// With --user, create a single-use key for each node
     #[arg(long)]
     single_use: bool,
@@ -140,7 +141,7 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
             if plan.is_fleet {
                 (created, plan.keys) = fleet::prepare(&client, nodes).await?;
             } else {
-                created = create_keys(&client, &args, nodes + SPARES).await?;
+                created = create_keys(context, &client, &args, nodes + SPARES).await?;
                 plan.keys = keys_of(&created);
             }
             Some((client, created))
@@ -224,12 +225,18 @@ fn given_keys(given: &str, nodes: usize) -> Result<AuthKeys, Error> {
     }
 }
 
-async fn create_keys(client: &Client, args: &Swarm, nodes: usize) -> Result<Vec<CreatedKey>, Error> {
-    if args.user == 0 {
+async fn create_keys(
+    context: &Context<'_>,
+    client: &Client,
+    args: &Swarm,
+    nodes: usize,
+) -> Result<Vec<CreatedKey>, Error> {
+    if args.user == Identifier::Id(0) {
         return Err(Error::message("either --auth-key or --user is required"));
     }
+    let user = users::id_of(context, &args.user).await?;
     let count = if args.single_use { nodes } else { 1 };
-    let make = |_| create_key(client, json!({ "user": args.user.to_string(), "reusable": !args.single_use }));
+    let make = |_| create_key(client, json!({ "user": user, "reusable": !args.single_use }));
     futures::stream::iter(0..count).map(make).buffer_unordered(KEY_CONCURRENCY).try_collect().await
 }
 

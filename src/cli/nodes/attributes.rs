@@ -1,6 +1,6 @@
 //! The `nodes attributes` commands.
 
-use super::Selector;
+use super::lookup::{NodeSelector, node_path};
 use crate::cli::client::{Client, segment};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
@@ -24,7 +24,7 @@ pub(super) struct Group {
 enum Command {
     /// List a node's posture attributes
     #[command(visible_alias = "ls")]
-    List(Selector),
+    List(NodeSelector),
     /// Set a custom posture attribute, replacing its value, expiry and comment
     Set(Set),
     /// Delete a custom posture attribute
@@ -33,7 +33,7 @@ enum Command {
         #[arg(value_name = "NAME")]
         name: String,
         #[command(flatten)]
-        selector: Selector,
+        selector: NodeSelector,
     },
 }
 
@@ -44,7 +44,7 @@ struct Set {
     #[arg(value_name = "VALUE", allow_negative_numbers = true)]
     value: String,
     #[command(flatten)]
-    selector: Selector,
+    selector: NodeSelector,
     /// Delete the attribute after a duration, such as 8h or 30d, or at an RFC 3339 time (default: never)
     #[arg(short, long, value_name = "string")]
     expiry: Option<String>,
@@ -61,12 +61,13 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     context.older_json = false;
     match group.command {
         Command::List(selector) => {
-            let attributes = list(&context.client()?, &selector).await?;
+            let attributes = list(&context.client()?, selector.id(context).await?).await?;
             context.show(table(&attributes).render(context.terminal.color), &attributes)
         }
         Command::Set(args) => set(context, &args).await,
         Command::Delete { name, selector } => {
-            let response: Value = context.client()?.delete("deleting attribute", &path(&selector, &name)?).await?;
+            let path = path(context, &selector, &name).await?;
+            let response: Value = context.client()?.delete("deleting attribute", &path).await?;
             context.show(format!("Attribute {name} deleted"), &response)
         }
     }
@@ -74,8 +75,8 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 
 /// Returns a node's custom attributes for `nodes get`. Replicas of earlier releases have none, and a caller that can
 /// view a node may lack the permission to view its attributes.
-pub(super) async fn custom(client: &Client, selector: &Selector) -> Result<Vec<NodeAttribute>, Error> {
-    match list(client, selector).await {
+pub(super) async fn custom(client: &Client, id: u64) -> Result<Vec<NodeAttribute>, Error> {
+    match list(client, id).await {
         Ok(all) => Ok(all.into_iter().filter(|attribute| attribute.name.starts_with(PostureName::PREFIX)).collect()),
         Err(Error::Api(response)) if [StatusCode::NOT_FOUND, StatusCode::FORBIDDEN].contains(&response.status) => {
             Ok(Vec::new())
@@ -86,13 +87,18 @@ pub(super) async fn custom(client: &Client, selector: &Selector) -> Result<Vec<N
 
 /// Describes an attribute on one line.
 pub(super) fn line(attribute: &NodeAttribute) -> String {
-    let NodeAttribute { name, value, expiry, ignored, .. } = attribute;
-    let until = expiry.as_ref().map(|expiry| format!(" until {}", go_format::table_time(expiry))).unwrap_or_default();
-    format!("Attribute {name} = {value}{until}{}", if *ignored { " (ignored by the policy)" } else { "" })
+    format!("Attribute {}", assignment(attribute))
 }
 
-async fn list(client: &Client, selector: &Selector) -> Result<Vec<NodeAttribute>, Error> {
-    let response: NodeAttributes = client.get("listing attributes", &selector.path("/attributes")).await?;
+/// Returns an attribute's name, value and expiry.
+pub(super) fn assignment(attribute: &NodeAttribute) -> String {
+    let NodeAttribute { name, value, expiry, ignored, .. } = attribute;
+    let until = expiry.as_ref().map(|expiry| format!(" until {}", go_format::table_time(expiry))).unwrap_or_default();
+    format!("{name} = {value}{until}{}", if *ignored { " (ignored by the policy)" } else { "" })
+}
+
+async fn list(client: &Client, id: u64) -> Result<Vec<NodeAttribute>, Error> {
+    let response: NodeAttributes = client.get("listing attributes", &node_path(id, "/attributes")).await?;
     Ok(response.attributes)
 }
 
@@ -100,8 +106,8 @@ async fn set(context: &mut Context<'_>, args: &Set) -> Result<(), Error> {
     let value = if args.string { json!(args.value) } else { typed(&args.value) };
     let expiry = args.expiry.as_deref().map(expiry).transpose()?;
     let body = json!({ "value": value, "expiry": expiry.map(|time| time.to_string()), "comment": args.comment });
-    let response: NodeAttributes =
-        context.client()?.put("setting attribute", &path(&args.selector, &args.name)?, &body).await?;
+    let path = path(context, &args.selector, &args.name).await?;
+    let response: NodeAttributes = context.client()?.put("setting attribute", &path, &body).await?;
     let stored = response.attributes.into_iter().find(|attribute| attribute.name == args.name);
     let stored = stored.ok_or_else(|| Error::message(format!("{} was set, but has already expired", args.name)))?;
     if !args.string && stored.value.is_string() && args.value.parse::<f64>().is_ok_and(f64::is_finite) {
@@ -113,9 +119,9 @@ async fn set(context: &mut Context<'_>, args: &Set) -> Result<(), Error> {
     context.show(line(&stored), &stored)
 }
 
-fn path(selector: &Selector, name: &str) -> Result<String, Error> {
+async fn path(context: &Context<'_>, selector: &NodeSelector, name: &str) -> Result<String, Error> {
     let name = name.parse::<PostureName>().map_err(|error| Error::message(error.to_string()))?;
-    Ok(selector.path(&format!("/attributes/{}", segment(name.as_str()))))
+    selector.path(context, &format!("/attributes/{}", segment(name.as_str()))).await
 }
 
 /// Infers the type of a value. Text such as `007` or `1.10` stays a string, because a number would lose digits.

@@ -1,12 +1,12 @@
-//! Formats nodes as tables.
+//! Formats nodes as Headscale's tables, which scripts parse.
 
-use crate::cli::go_format;
-use crate::cli::table::{Cell, Color, Table};
+use crate::cli::table::{Cell, Table};
+use crate::cli::{go_format, relative_time};
 use jiff::Timestamp;
 use quorumscale_api::types::Node;
 use quorumscale_tailcfg::{MachineKey, NodeKey};
 
-/// Returns the table of `nodes list`. `now` determines which nodes are expired.
+/// Returns the piped table of `nodes list`. `now` determines which nodes are expired.
 pub(super) fn nodes(nodes: &[Node], now: Timestamp) -> Table {
     let mut table = Table::new(&[
         "ID",
@@ -24,9 +24,7 @@ pub(super) fn nodes(nodes: &[Node], now: Timestamp) -> Table {
         "Expired",
     ]);
     for node in nodes {
-        let expiry = node.expiry.as_deref().and_then(|expiry| expiry.parse::<Timestamp>().ok());
-        // A time at or before the Unix epoch means no expiry.
-        let expiry = expiry.filter(|expiry| *expiry > Timestamp::UNIX_EPOCH);
+        let expiry = relative_time::parse(node.expiry.as_deref());
         let expired = expiry.is_some_and(|expiry| expiry < now);
         let expiry_text = expiry.map_or_else(|| "N/A".into(), |expiry| go_format::table_time(&expiry.to_string()));
         table.row(vec![
@@ -40,9 +38,9 @@ pub(super) fn nodes(nodes: &[Node], now: Timestamp) -> Table {
             Cell::list(&node.ip_addresses),
             node.pre_auth_key.as_ref().is_some_and(|key| key.ephemeral).to_string().into(),
             node.last_seen.as_deref().map(go_format::table_time).unwrap_or_default().into(),
-            if expired { Cell::good(expiry_text, false) } else { expiry_text.into() },
-            connected(node),
-            if expired || is_disabled(node) { Cell::good("yes", false) } else { Cell::good("no", true) },
+            expiry_text.into(),
+            connected(node).into(),
+            if expired || is_disabled(node) { "yes" } else { "no" }.into(),
         ]);
     }
     table
@@ -52,12 +50,13 @@ fn is_disabled(node: &Node) -> bool {
     node.user.as_ref().is_some_and(|user| user.disabled)
 }
 
-fn connected(node: &Node) -> Cell {
+fn connected(node: &Node) -> &'static str {
     match node {
-        _ if is_disabled(node) => Cell::good("user disabled", false),
-        Node { awaits_approval: true, .. } => Cell::colored("needs approval", Color::Yellow),
-        Node { wireguard: true, .. } => "wireguard".into(),
-        Node { online, .. } => Cell::good(if *online { "online" } else { "offline" }, *online),
+        _ if is_disabled(node) => "user disabled",
+        Node { awaits_approval: true, .. } => "needs approval",
+        Node { wireguard: true, .. } => "wireguard",
+        Node { online: true, .. } => "online",
+        _ => "offline",
     }
 }
 

@@ -28,7 +28,7 @@ pub(super) struct UpdateClient {
     /// Stop after a batch once more than this number of updates have failed (default: 0)
     #[arg(long, value_name = "uint", value_parser = go_format::uint)]
     max_failures: Option<u64>,
-    /// Time for each node to reconnect with a new version, or 0 to skip waiting (default: 10m, or 0 for a single ID)
+    /// Time for each node to reconnect with a new version, or 0 to skip waiting (default: 10m, or 0 for a single node)
     #[arg(long, value_name = "duration")]
     wait: Option<String>,
     /// Update nodes even if they have open Tailscale SSH sessions, which closes the sessions
@@ -62,7 +62,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &UpdateClient) -> Resul
     context.older_json = false;
     let pace = args.pace()?;
     let rollout = Rollout::new(context, pace, args.interrupt_ssh)?;
-    let mut report = Report::new(args.selection.nodes(&context.client()?).await?);
+    let mut report = Report::new(args.selection.nodes(context).await?);
     if let [node] = report.nodes.as_mut_slice()
         && args.selection.is_single_id()
         && pace.wait.is_zero()

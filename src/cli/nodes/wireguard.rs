@@ -98,9 +98,9 @@ impl Add {
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct PeerSettings {
-    masquerade_addresses: Vec<String>,
-    dns: Vec<String>,
-    jailed: bool,
+    pub masquerade_addresses: Vec<String>,
+    pub dns: Vec<String>,
+    pub jailed: bool,
 }
 
 impl PeerSettings {

@@ -2,6 +2,8 @@
 
 use super::super::context::Context;
 use super::super::error::Error;
+use super::super::identifier::Identifier;
+use super::super::nodes;
 use super::super::table::{Cell, Table};
 use super::read;
 use clap::Args;
@@ -58,12 +60,22 @@ pub(super) async fn test(context: &mut Context<'_>, args: TestArgs) -> Result<()
     if trials.failed == 0 { Ok(()) } else { Err(Error::Shown) }
 }
 
+/// Replaces a node's address with its ID. The server looks up the other forms.
+async fn name_or_id(context: &Context<'_>, node: &str) -> Result<String, Error> {
+    match node.parse::<std::net::IpAddr>() {
+        Ok(_) => Ok(nodes::id_of(context, &Identifier::Name(node.into())).await?.to_string()),
+        Err(_) => Ok(node.into()),
+    }
+}
+
 pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Result<(), Error> {
     let words: Vec<&str> = args.words.iter().map(String::as_str).collect();
     let (path, body) = match words.as_slice() {
         ["ssh", source, destination] => ("ssh", json!({ "source": source, "destination": destination })),
-        ["route", prefix, node] => ("route", json!({ "prefix": prefix, "node": node })),
-        ["service", service, node] => ("service", json!({ "service": service, "node": node })),
+        ["route", prefix, node] => ("route", json!({ "prefix": prefix, "node": name_or_id(context, node).await? })),
+        ["service", service, node] => {
+            ("service", json!({ "service": service, "node": name_or_id(context, node).await? }))
+        }
         ["tag", tag, user] => ("tag", json!({ "tag": tag, "user": user })),
         [source, destination] => {
             ("access", json!({ "source": source, "destination": destination, "protocol": args.proto }))

@@ -11,7 +11,9 @@ use std::net::IpAddr;
 
 const APPROVAL: &str = "devices.approval";
 const BACKUP_KEY: &str = "cluster.backup.key";
-const BACKUP_DESTINATIONS: [&str; 2] = ["cluster.backup.directory", "cluster.backup.s3.url"];
+const BACKUP_ENABLED: &str = "cluster.backup.enabled";
+/// The settings that turn on scheduled backups.
+const BACKUP_SWITCHES: [&str; 3] = [BACKUP_ENABLED, "cluster.backup.directory", "cluster.backup.s3.url"];
 
 /// How clients reached the cluster in the backup. Releases before 0.3.0 stored only `replicas`.
 #[derive(Debug, Default)]
@@ -117,13 +119,14 @@ pub(super) fn adjust_settings(settings: &mut InitialSettings, opened: &OpenedBac
     if state.requires_approval() && !is_stored(APPROVAL) {
         settings.set(APPROVAL, true);
     }
+    let is_off = state.setting_text(BACKUP_ENABLED).is_some_and(|value| value == "false");
     // The old replicas read the key from `cluster.backup.key_path`, which this machine doesn't have.
-    if BACKUP_DESTINATIONS.into_iter().any(is_stored) && !is_stored(BACKUP_KEY) {
+    if !is_off && BACKUP_SWITCHES.into_iter().any(is_stored) && !is_stored(BACKUP_KEY) {
         if let EncryptionKey::Key(key) = &opened.key {
             settings.set(BACKUP_KEY, hex::encode(**key));
             notes.push("Scheduled backups continue with the key from --key-file, which is now cluster.backup.key.");
         } else {
-            BACKUP_DESTINATIONS.into_iter().filter(|key| is_stored(key)).for_each(|key| settings.unset(key));
+            BACKUP_SWITCHES.into_iter().filter(|key| is_stored(key)).for_each(|key| settings.unset(key));
             notes.push(
                 "Warning: scheduled backups are off, because their key file was on the old replicas. Set \
                  cluster.backup.key and a destination with \"settings set\".",

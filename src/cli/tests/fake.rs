@@ -101,6 +101,11 @@ impl Fake {
         self.requests.lock().unwrap().clone()
     }
 
+    /// Returns the method and path of all requests so far.
+    pub(super) fn lines(&self) -> Vec<String> {
+        self.requests().into_iter().map(|request| request.line).collect()
+    }
+
     /// Returns the request, if there was exactly one.
     pub(super) fn only_request(&self) -> ReceivedRequest {
         let [request] = self.requests().try_into().expect("there should be exactly one request");

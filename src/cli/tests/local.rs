@@ -304,15 +304,12 @@ fn invalid_flags_are_reported() {
     let cases = [
         ("nodes list --nosuch", "unknown flag: --nosuch"),
         ("nodes list -x", "unknown shorthand flag: 'x' in -x"),
-        ("nodes move -i 3 -u 2", "unknown shorthand flag: 'i' in -i"),
-        ("users -o text rm --force -n carol", "unknown shorthand flag: 'n' in -n"),
-        ("nodes nosuch --yes=true --key=k", "unknown flag: --key"),
         ("nodes expire", "required flag(s) \"identifier\" not set"),
         ("auth register", "required flag(s) \"auth-id\", \"user\" not set"),
         ("debug create-node --name web", "required flag(s) \"key\", \"user\" not set"),
         ("policy set", "required flag(s) \"file\" not set"),
         ("preauthkeys expire --id alice", "invalid value \"alice\" for -i, --id: expected a non-negative integer"),
-        ("users list -i x", "invalid value \"x\" for -i, --identifier: expected an integer"),
+        ("users list -i=", "invalid value \"\" for -i, --identifier: expected an ID or a name"),
         ("preauthkeys create --reusable=perhaps", "invalid value \"perhaps\" for --reusable: expected true or false"),
         ("nodes tag -i 1 --tags tag:a\"", "invalid value \"tag:a\\\"\" for -t, --tags: unexpected quote at column 6"),
         ("users create", "missing parameters: specify the user's NAME"),
@@ -371,7 +368,7 @@ fn swarm_validates_flags_and_remote_targets() {
 }
 
 #[test]
-fn group_without_valid_command_prints_help() {
+fn group_without_command_prints_help() {
     let help = "\
 Manage nodes
 
@@ -389,11 +386,15 @@ Available Commands:
   backfillips      Assign missing IP addresses and remove those whose family has no prefix
   delete           Delete a node
   expire           Expire a node's key, or change when it expires
-  get              Show a node and its client's messages and health warnings
+  get              Describe a node, including its client, routes, connection and health
   list             List nodes
   list-routes      List advertised and approved routes
+  pending          List the logins, nodes, routes and service hosts that are waiting for approval
+  reject           Reject a node that is waiting for device approval
+  reject-routes    Reject advertised routes, or withdraw their approval
   rename           Rename a node
   set-ip           Change a node's IPv4 address, IPv6 address or both
+  set-owner        Transfer a node to another user
   tag              Replace a node's tags
   update-client    Update the Tailscale client on one node, or on many in batches
   wireguard-config Print the client keys and addresses to configure on a WireGuard peer
@@ -405,15 +406,12 @@ Global Flags:
       --api-key string   API key for --server
   -c, --config string    Configuration file (default: config.yaml in /etc/quorumscale, /etc/headscale, ~/.headscale or .)
       --force            Do not ask for confirmation
-  -o, --output string    Output format: 'json', 'json-line' or 'yaml' (default: human-readable text)
+  -o, --output string    Output format: 'text', 'json', 'json-line' or 'yaml' (default: text)
       --server urls      Comma-separated server URLs to use instead of the local socket, tried in order
 
 Use \"headscale nodes [command] --help\" for more information about a command.
 ";
-    for line in ["nodes", "nodes nosuch", "node", "nodes --help", "help nodes", "nodes -h"] {
-        assert_eq!(call(line).run(), prints(help), "{line}");
-    }
-    for line in ["nodes nosuch --yes -otext --config=none", "nodes nosuch -h -c none -- -i 3"] {
+    for line in ["nodes", "node", "nodes --help", "help nodes", "nodes -h"] {
         assert_eq!(call(line).run(), prints(help), "{line}");
     }
     for group in ["users", "preauthkeys", "apikeys", "auth", "policy", "cluster", "generate", "completion"] {
@@ -431,7 +429,7 @@ fn help_lists_flags_and_defaults() {
     assert_eq!(output.code, 0);
     assert!(output.out.contains("  headscale preauthkeys create [flags]\n"), "{}", output.out);
     assert!(output.out.contains("Aliases:\n  create, c, new\n"), "{}", output.out);
-    assert!(output.out.contains("  -e, --expiration string   How long"), "{}", output.out);
+    assert!(output.out.contains("  -e, --expiration string    How long"), "{}", output.out);
     assert!(output.out.contains("(default \"1h\")"), "{}", output.out);
     assert!(call("users create -h").run().out.contains("  headscale users create NAME [flags]\n"));
 }

@@ -5,10 +5,13 @@ mod errors;
 mod fake;
 mod files;
 mod local;
+mod names;
+mod nodes;
 mod oauth_clients;
 mod objects;
 mod servers;
 mod services;
+mod typos;
 
 use super::terminal::Terminal;
 use super::{Serve, execute};
@@ -32,13 +35,14 @@ struct Call {
     environment: Environment,
     input: String,
     color: bool,
+    columns: Option<usize>,
 }
 
 /// Prepares an invocation of the program as `headscale`. The arguments are separated by spaces.
 fn call(line: &str) -> Call {
     let args = std::iter::once("headscale").chain(line.split_whitespace()).map(String::from).collect();
     let environment = Environment { env: Default::default(), directories: Vec::new(), root: false, package: None };
-    Call { args, environment, input: String::new(), color: false }
+    Call { args, environment, input: String::new(), color: false, columns: None }
 }
 
 impl Call {
@@ -60,6 +64,11 @@ impl Call {
 
     fn with_input(mut self, input: &str) -> Self {
         self.input = input.into();
+        self
+    }
+
+    fn on_terminal(mut self, columns: usize) -> Self {
+        self.columns = Some(columns);
         self
     }
 
@@ -85,6 +94,7 @@ impl Call {
             out: Box::new(out.clone()),
             err: Box::new(err.clone()),
             color: self.color,
+            columns: self.columns,
         };
         let args = self.args.into_iter().map(Into::into).collect();
         let code = execute(args, &mut terminal, self.environment, serve);

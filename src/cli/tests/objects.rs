@@ -56,8 +56,9 @@ fn users_list_supports_every_format() {
     let yaml = "- createdat: 2026-11-24T07:48:59.289779731Z\n  displayname: Bob B\n  email: bob@example.com\n  id: \"2\"\n  \
                 name: bob\n  profilepicurl: \"\"\n  provider: \"\"\n  providerid: \"\"\n\n";
     assert_eq!(call("users list -i 2 -o yaml").at(&fake), prints(yaml));
-    let other = call("users list -i 2 -o xml").at(&fake);
-    assert!(other.out.starts_with("ID | Name"), "{other:?}");
+    for name in ["", "text", "table", "human"] {
+        assert_eq!(call("users list -o json -o").arg(name).at(&fake), call("users list").at(&fake), "{name:?}");
+    }
 }
 
 #[test]
@@ -78,7 +79,7 @@ fn users_create_sends_all_fields() {
 
 #[test]
 fn users_rename_accepts_id_or_name() {
-    for line in ["users rename -i 2 -r a/b", "users mv --name bob --new-name a/b"] {
+    for line in ["users rename -i 2 -r a/b", "users rename -i bob -r a/b", "users mv --name bob --new-name a/b"] {
         let fake = users();
         assert_eq!(call(line).at(&fake), prints("User renamed\n"), "{line}");
         assert_eq!(fake.requests()[1].line, "POST /api/v1/user/2/rename/a%2Fb", "{line}");
@@ -117,8 +118,11 @@ fn unknown_user_error_names_user_and_next_step() {
 #[test]
 fn ambiguous_user_is_not_modified() {
     let fake = users();
-    let ambiguous = "multiple users match \"both\"; run \"headscale users list\" and specify the user by ID";
-    assert_eq!(call("users destroy -n both --force").at(&fake), fails(ambiguous));
+    let ambiguous = "multiple users match \"both\"; specify the user by ID:\n  ID 1: alice (local)\n  \
+                     ID 2: bob <bob@example.com> (local)";
+    for line in ["users destroy -n both --force", "users disable -i both", "nodes set-owner -i 1 -u both"] {
+        assert_eq!(call(line).at(&fake), fails(ambiguous), "{line}");
+    }
     assert_eq!(call("users rename -i 99 -r x").at(&fake), user_not_found("99"));
     assert!(fake.requests().iter().all(|received| received.line.starts_with("GET")));
 }
@@ -349,8 +353,6 @@ ID | Hostname    | Name        | MachineKey | NodeKey | User           | Tags   
     assert_eq!(fake.requests().last().unwrap().line, "GET /api/v1/node?user=a%20b%26c");
     assert_eq!(call("nodes list --stale -u alice").at(&fake).code, 0);
     assert_eq!(fake.requests().last().unwrap().line, "GET /api/v1/node?user=alice&stale=true");
-    let colored_output = call("nodes list").in_color().at(&fake).out;
-    assert!(colored_output.contains("\x1b[92monline   \x1b[0m") && colored_output.contains("\x1b[91moffline  \x1b[0m"));
 }
 
 #[test]
@@ -384,7 +386,14 @@ ID | Hostname    | Approved   | Available  | Serving (Primary)
    |             | ::/0       |            |                  
 
 ";
-    let fake = Fake::responding(200, NODES);
+    let all: serde_json::Value = serde_json::from_str(NODES).unwrap();
+    let fake = Fake::new(move |received| match received.line.as_str() {
+        "GET /api/v1/node" => (200, NODES.into()),
+        "GET /api/v1/node/1" => (200, serde_json::json!({ "node": all["nodes"][0] }).to_string()),
+        "GET /api/v1/node/3" => (200, serde_json::json!({ "node": all["nodes"][1] }).to_string()),
+        _ => (404, String::new()),
+    });
+    assert_eq!(call("nodes lsr -i 9 -o json").at(&fake), prints("[]\n"));
     assert_eq!(call("nodes list-routes").at(&fake), prints(table));
     assert_eq!(call("nodes routes -i 3").at(&fake), prints(table));
     assert_eq!(call("nodes lsr -i 1 -o json").at(&fake), prints("[]\n"));
@@ -407,12 +416,6 @@ fn nodes_yaml_matches_headscale() {
 fn node_commands_send_request_and_report() {
     let node = r#"{"node":{"id":"1","givenName":"pers"}}"#;
     let cases = [
-        (
-            "nodes approve-routes -i 1 -r 10.0.0.0/8,0.0.0.0/0",
-            "POST /api/v1/node/1/approve_routes {\"routes\":[\"10.0.0.0/8\",\"0.0.0.0/0\"]}",
-            "Node updated",
-        ),
-        ("nodes approve-routes -i 1 -r=", "POST /api/v1/node/1/approve_routes {\"routes\":[]}", "Node updated"),
         (
             "nodes tag -i 1 -t tag:a -t tag:b",
             "POST /api/v1/node/1/tags {\"tags\":[\"tag:a\",\"tag:b\"]}",
@@ -565,5 +568,9 @@ ID | Time                | Who               | From                | Action     
     call("audit list --since 1h --before 70").at(&fake);
     let last = fake.requests().pop().unwrap().line;
     assert!(last.starts_with("GET /api/v1/audit?limit=100&since=20") && last.ends_with("&before=70"), "{last}");
+    call("audit list --since 2027-01-02 --until 2027-01-02").at(&fake);
+    let last = fake.lines().pop().unwrap();
+    assert!(last.ends_with("&since=2027-01-02T00%3A00%3A00Z&until=2027-01-03T00%3A00%3A00Z"), "{last}");
+    assert_eq!(call("audit list --since 1h --until 2h").at(&fake).code, 1);
     assert_eq!(call("audit list --since soon").at(&fake).code, 1);
 }

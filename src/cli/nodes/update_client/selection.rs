@@ -2,21 +2,24 @@
 
 use super::report::{NodeReport, Outcome};
 use crate::cli::client::Client;
+use crate::cli::context::Context;
 use crate::cli::error::Error;
-use crate::cli::go_format;
+use crate::cli::identifier::{self, Identifier};
+use crate::cli::nodes::id_of;
 use clap::Args;
 use quorumscale_state::NodeId;
 use quorumscale_tailcfg::{ClientRelease, one_line};
 use serde::Deserialize;
+use std::collections::HashSet;
 
 /// The maximum length of a version in the output, in bytes.
 const MAX_VERSION: usize = 64;
 
 #[derive(Debug, Args)]
 pub(super) struct Selection {
-    /// Node ID, or a comma-separated list of IDs
-    #[arg(short, long, value_name = "uints", value_delimiter = ',', value_parser = go_format::uint)]
-    identifier: Vec<u64>,
+    /// Comma-separated node IDs, names or IP addresses
+    #[arg(short, long, value_name = "nodes", value_delimiter = ',', value_parser = identifier::parse)]
+    identifier: Vec<Identifier>,
     /// Select all nodes
     #[arg(long)]
     all: bool,
@@ -64,22 +67,24 @@ impl Selection {
     }
 
     /// Returns the selected nodes, in the order of the given IDs or else by ID.
-    pub async fn nodes(&self, client: &Client) -> Result<Vec<NodeReport>, Error> {
+    pub async fn nodes(&self, context: &Context<'_>) -> Result<Vec<NodeReport>, Error> {
         const FILTERS: &str = "--all, --user, --tag, --os or --older-than";
         let has_filter = self.all || [&self.user, &self.tag, &self.os, &self.older_than].iter().any(|it| it.is_some());
         let devices = match (self.has_ids(), has_filter) {
-            (true, false) => self.named(client).await?,
-            (false, true) => self.filtered(client).await?,
+            (true, false) => self.named(context).await?,
+            (false, true) => self.filtered(&context.client()?).await?,
             (true, true) => return Err(Error::message(format!("--identifier cannot be combined with {FILTERS}"))),
             (false, false) => return Err(Error::message(format!("select nodes with --identifier, or with {FILTERS}"))),
         };
         devices.into_iter().map(|device| device.into_report(self.older_than.is_some())).collect()
     }
 
-    async fn named(&self, client: &Client) -> Result<Vec<Device>, Error> {
-        let mut devices = Vec::new();
-        for (position, id) in self.identifier.iter().enumerate() {
-            if !self.identifier[..position].contains(id) {
+    async fn named(&self, context: &Context<'_>) -> Result<Vec<Device>, Error> {
+        let client = context.client()?;
+        let (mut devices, mut seen) = (Vec::new(), HashSet::new());
+        for node in &self.identifier {
+            let id = id_of(context, node).await?;
+            if seen.insert(id) {
                 devices.push(client.get("getting node", &format!("/api/v2/device/{id}")).await?);
             }
         }

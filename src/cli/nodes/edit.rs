@@ -1,0 +1,109 @@
+//! The commands that change a node's name, addresses or owner.
+
+use super::{NodeResponse, NodeSelector};
+use crate::cli::client::segment;
+use crate::cli::context::Context;
+use crate::cli::error::Error;
+use crate::cli::identifier::{self, Identifier};
+use crate::cli::table::sanitize;
+use crate::cli::{go_format, users};
+use clap::Args;
+use serde_json::{Value, json};
+
+#[derive(Debug, Args)]
+pub(super) struct Rename {
+    #[arg(value_name = "NEW_NAME")]
+    new_name: Option<String>,
+    #[command(flatten)]
+    selector: NodeSelector,
+    /// Make the name follow the node's host name again
+    #[arg(long)]
+    reset: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct SetIp {
+    #[arg(value_name = "ADDRESS", required = true)]
+    addresses: Vec<String>,
+    #[command(flatten)]
+    selector: NodeSelector,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Tag {
+    #[command(flatten)]
+    selector: NodeSelector,
+    /// Complete list of tags for the node
+    #[arg(short, long, value_name = "strings", value_parser = go_format::strings)]
+    tags: Vec<Vec<String>>,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct SetOwner {
+    #[command(flatten)]
+    selector: NodeSelector,
+    /// ID, name or email address of the new owner
+    #[arg(short, long, value_name = "user", required = true, value_parser = identifier::parse)]
+    user: Identifier,
+}
+
+pub(super) async fn rename(context: &mut Context<'_>, args: &Rename) -> Result<(), Error> {
+    match (args.new_name.as_deref(), args.reset) {
+        (Some(name), true) => {
+            Err(Error::message(format!("--reset cannot be combined with the name {name:?}: use only one of them")))
+        }
+        (None, true) => {
+            let path = args.selector.path(context, "/reset_name").await?;
+            let NodeResponse { node } = context.client()?.post("resetting the name", &path, &json!({})).await?;
+            context.show(format!("Node {} follows its host name again", node.given_name), &node)
+        }
+        (None | Some(""), false) => Err(Error::message("missing argument NEW_NAME: specify the node's new name")),
+        (Some(name), false) => {
+            let path = args.selector.path(context, &format!("/rename/{}", segment(name))).await?;
+            let NodeResponse { node } = context.client()?.post("renaming node", &path, &json!({})).await?;
+            context.show("Node renamed", &node)
+        }
+    }
+}
+
+pub(super) async fn set_ip(context: &mut Context<'_>, args: &SetIp) -> Result<(), Error> {
+    let mut body = serde_json::Map::new();
+    for address in args.addresses.iter().flat_map(|text| text.split(',')) {
+        let family = if address.contains(':') { "ipv6" } else { "ipv4" };
+        if let Some(other) = body.insert(family.into(), address.into()) {
+            return Err(Error::message(format!(
+                "a node can have only one address per family: choose {other} or {address:?}"
+            )));
+        }
+    }
+    let NodeResponse { node } = context
+        .client()?
+        .post("setting addresses", &args.selector.path(context, "/ip").await?, &Value::Object(body))
+        .await?;
+    context.show(format!("Node {} has the addresses {}", node.given_name, node.ip_addresses.join(", ")), &node)
+}
+
+pub(super) async fn backfill_ips(context: &mut Context<'_>) -> Result<(), Error> {
+    if !context.confirm("Are you sure that you want to assign/remove IPs to/from nodes?") {
+        return Ok(());
+    }
+    let path = "/api/v1/node/backfillips?confirmed=true";
+    let response: Value = context.client()?.post("backfilling IPs", path, &json!({})).await?;
+    context.show("Node IPs backfilled successfully", &response)
+}
+
+pub(super) async fn tag(context: &mut Context<'_>, args: &Tag) -> Result<(), Error> {
+    let path = args.selector.path(context, "/tags").await?;
+    let body = json!({ "tags": args.tags.concat() });
+    let NodeResponse { node } = context.client()?.post("setting tags", &path, &body).await?;
+    context.show("Node updated", &node)
+}
+
+pub(super) async fn set_owner(context: &mut Context<'_>, args: &SetOwner) -> Result<(), Error> {
+    let path = args.selector.path(context, "/user").await?;
+    let body = json!({ "user": users::id_of(context, &args.user).await? });
+    let moved = context.client()?.post("changing the owner", &path, &body).await;
+    let NodeResponse { node } = moved.map_err(|error| error.suggest_upgrade("\"nodes set-owner\""))?;
+    let owner = node.user.as_ref().map_or("", super::labels::user_name);
+    context.show(sanitize(&format!("Node {} now belongs to {owner}", node.given_name)), &node)
+}

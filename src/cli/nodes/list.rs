@@ -1,0 +1,141 @@
+//! The `nodes list` command.
+
+use super::lookup::MACHINES;
+use super::{NodeList, labels, show, summary};
+use crate::cli::client::{PAGE_SIZE, with_query};
+use crate::cli::context::Context;
+use crate::cli::error::Error;
+use crate::cli::{go_format, suggest, users};
+use clap::Args;
+use jiff::Timestamp;
+use quorumscale_api::types::{MachineList, MachineProperty, MachineStatus, Node};
+use quorumscale_state::tagged_devices;
+use std::num::NonZeroUsize;
+
+#[derive(Debug, Args)]
+pub(super) struct List {
+    /// Filter by user name
+    #[arg(short, long, value_name = "string", default_value = "")]
+    user: String,
+    /// Read the replica's local data, which may be out of date; works without a quorum, over the local socket only
+    #[arg(long)]
+    stale: bool,
+    /// Show only nodes that are waiting for approval
+    #[arg(long)]
+    pending: bool,
+    /// Filter by words that match a name, owner, address, route, OS or version
+    #[arg(short, long, value_name = "string", value_parser = go_format::non_blank)]
+    search: Vec<String>,
+    /// Filter by tag
+    #[arg(short, long, value_name = "string", value_parser = go_format::non_blank)]
+    tag: Vec<String>,
+    /// Filter by operating system, such as linux or windows
+    #[arg(long, value_name = "string", value_parser = go_format::non_blank)]
+    os: Vec<String>,
+    #[arg(long, value_name = "string", value_parser = suggest::one_of(MachineStatus::NAMES))]
+    #[arg(help = format!("Filter by status: {}", MachineStatus::NAMES.join(", ")))]
+    status: Vec<String>,
+    #[arg(long, value_name = "string", value_parser = suggest::one_of(MachineProperty::NAMES))]
+    #[arg(help = format!("Filter by property: {}", MachineProperty::NAMES.join(", ")))]
+    property: Vec<String>,
+    /// Maximum number of nodes (default: all)
+    #[arg(short, long, value_name = "uint", value_parser = go_format::positive)]
+    limit: Option<NonZeroUsize>,
+    /// Include the OS, client version and routes in piped output and JSON
+    #[arg(long)]
+    details: bool,
+}
+
+impl List {
+    /// Returns the filters that only the paged list supports. Each flag has the name of its parameter.
+    fn filters(&self) -> Result<Vec<(&str, &str)>, Error> {
+        if self.pending && !self.status.is_empty() {
+            return Err(Error::message("--pending cannot be combined with --status: use only one of them"));
+        }
+        let Self { search, tag, os, status, property, .. } = self;
+        let mut filters = Vec::new();
+        for (name, values) in [("search", search), ("tag", tag), ("os", os), ("status", status), ("property", property)]
+        {
+            match values.as_slice() {
+                [] => {}
+                [value] => filters.push((name, value.as_str())),
+                [first, second, ..] => {
+                    return Err(Error::message(format!("--{name} takes one value: choose {first:?} or {second:?}")));
+                }
+            }
+        }
+        Ok(filters)
+    }
+
+    fn stale_parameter(&self) -> (&str, &str) {
+        ("stale", if self.stale { "true" } else { "" })
+    }
+
+    fn limit(&self) -> usize {
+        self.limit.map_or(usize::MAX, NonZeroUsize::get)
+    }
+}
+
+pub(super) async fn run(context: &mut Context<'_>, args: &List) -> Result<(), Error> {
+    let list = fetch(context, args).await.map_err(|error| error.suggest_stale(args.stale))?;
+    if args.details || context.is_on_screen() {
+        return context.show(summary::render(&list, context.terminal, Timestamp::now()), &list.machines);
+    }
+    let nodes: Vec<Node> = list.machines.into_iter().map(|machine| machine.node).collect();
+    context.show(show::nodes(&nodes, Timestamp::now()).render(false), &nodes)
+}
+
+async fn fetch(context: &Context<'_>, args: &List) -> Result<MachineList, Error> {
+    let filters = args.filters()?;
+    let paged_only_flag = filters.first().map(|(name, _)| *name).or(args.details.then_some("details"));
+    // Headscale's list cannot distinguish rejected nodes from pending ones.
+    if paged_only_flag.is_none() && !args.pending && args.limit.is_none() && !context.is_on_screen() {
+        return fetch_unpaged(context, args).await;
+    }
+    match fetch_pages(context, args, &filters).await {
+        Err(error) if error.is_not_found() => match paged_only_flag {
+            Some(flag) => Err(Error::needs_upgrade(&format!("--{flag}"))),
+            None => fetch_unpaged(context, args).await,
+        },
+        result => result,
+    }
+}
+
+/// Reads pages in the order of IDs, so that concurrent changes cannot skip or repeat a node.
+async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)]) -> Result<MachineList, Error> {
+    let client = context.client()?;
+    let user = match args.user.as_str() {
+        "" => String::new(),
+        name if name == tagged_devices().name => tagged_devices().id.to_string(),
+        name => users::preferred_id(context, name, args.stale).await?,
+    };
+    let status = if args.pending { "needs-approval" } else { "" };
+    let mut list = MachineList::default();
+    loop {
+        let limit = (args.limit() - list.machines.len()).min(PAGE_SIZE).to_string();
+        let after = list.machines.last().map_or("", |machine| machine.node.id.as_str());
+        let paging = [("status", status), ("sort", "id"), ("limit", limit.as_str()), ("after", after)];
+        let path = with_query(
+            MACHINES,
+            &[&[("userId", user.as_str()), args.stale_parameter()][..], filters, &paging[..]].concat(),
+        );
+        let page: MachineList = client.get("listing nodes", &path).await?;
+        let is_last = page.machines.is_empty() || page.machines.len() >= page.total;
+        list.total = list.machines.len() + page.total;
+        list.machines.extend(page.machines);
+        if is_last || list.machines.len() >= args.limit() {
+            return Ok(list);
+        }
+    }
+}
+
+/// Reads Headscale's list, which every server has.
+async fn fetch_unpaged(context: &Context<'_>, args: &List) -> Result<MachineList, Error> {
+    let path = with_query("/api/v1/node", &[("user", args.user.as_str()), args.stale_parameter()]);
+    let listed = context.client()?.get("listing nodes", &path).await;
+    let NodeList { mut nodes } = users::explain_unknown(context, &args.user, args.stale, listed).await?;
+    nodes.retain(|node| node.awaits_approval || !args.pending);
+    let total = nodes.len();
+    let machines = nodes.into_iter().take(args.limit()).map(labels::without_details).collect();
+    Ok(MachineList { machines, total, ..MachineList::default() })
+}

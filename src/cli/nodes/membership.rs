@@ -1,0 +1,69 @@
+//! The commands that admit a node to the tailnet or remove it.
+
+use super::{NodeResponse, NodeSelector};
+use crate::cli::auth::{RegisteredNode, show_registered};
+use crate::cli::client::segment;
+use crate::cli::context::Context;
+use crate::cli::error::Error;
+use crate::cli::users;
+use clap::Args;
+use serde_json::{Value, json};
+
+#[derive(Debug, Args)]
+pub(super) struct Register {
+    /// Name of the user who will own the node
+    #[arg(short, long, value_name = "string", required = true)]
+    user: String,
+    /// Registration key, shown on the client's login page
+    #[arg(short, long, value_name = "string", required = true)]
+    key: String,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Approve {
+    #[command(flatten)]
+    selector: NodeSelector,
+    /// Revoke the node's access until it is approved again
+    #[arg(long)]
+    revoke: bool,
+}
+
+pub(super) async fn register(context: &mut Context<'_>, args: &Register) -> Result<(), Error> {
+    context.eprintln(&format!(
+        "Command \"register\" is deprecated, use '{} auth register --auth-id <id> --user <user>' instead",
+        context.program
+    ));
+    let path = format!("/api/v1/node/register?user={}&key={}", segment(&args.user), segment(&args.key));
+    let registered = context.client()?.post("registering node", &path, &json!({})).await;
+    let response: RegisteredNode = users::explain_unknown(context, &args.user, false, registered).await?;
+    show_registered(context, &response.node)
+}
+
+pub(super) async fn approve(context: &mut Context<'_>, Approve { selector, revoke }: &Approve) -> Result<(), Error> {
+    let path = selector.path(context, "/approve").await?;
+    let NodeResponse { node } = context.client()?.post("approving node", &path, &json!({ "revoke": revoke })).await?;
+    let done = match revoke {
+        true => format!("has no access until you run \"{} nodes approve -i {}\"", context.invocation(), node.id),
+        false => "approved".into(),
+    };
+    context.show(format!("Node {} {done}", node.given_name), &node)
+}
+
+pub(super) async fn reject(context: &mut Context<'_>, selector: &NodeSelector) -> Result<(), Error> {
+    let path = selector.path(context, "/reject").await?;
+    let rejected = context.client()?.post("rejecting node", &path, &json!({})).await;
+    let NodeResponse { node } = rejected.map_err(|error| error.suggest_upgrade("\"nodes reject\""))?;
+    let undo = format!("{} nodes approve -i {}", context.invocation(), node.id);
+    context.show(format!("Node {} rejected. It has no access until you run \"{undo}\".", node.given_name), &node)
+}
+
+pub(super) async fn delete(context: &mut Context<'_>, selector: &NodeSelector) -> Result<(), Error> {
+    let client = context.client()?;
+    let path = selector.path(context, "").await?;
+    let found: NodeResponse = client.get("getting node", &path).await?;
+    if !context.confirm(&format!("Do you want to remove the node {}?", found.node.given_name)) {
+        return context.show("Node not deleted", &json!({ "Result": "Node not deleted" }));
+    }
+    let _: Value = client.delete("deleting node", &path).await?;
+    context.show("Node deleted", &json!({ "Result": "Node deleted" }))
+}

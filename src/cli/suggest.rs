@@ -1,0 +1,54 @@
+//! Suggests the nearest match for a misspelled command or flag value.
+
+use clap::Command;
+use quorumscale_config::edit_distance;
+
+/// A flag value that is not one of the allowed words.
+#[derive(Debug, thiserror::Error)]
+#[error("expected one of {}{}", allowed.join(", "), hint(nearest))]
+pub(super) struct UnknownWord {
+    allowed: &'static [&'static str],
+    nearest: Vec<&'static str>,
+}
+
+impl UnknownWord {
+    pub(super) fn new(typed: &str, allowed: &'static [&'static str]) -> Self {
+        Self { allowed, nearest: nearest(allowed.iter().filter_map(|word| Some((distance(typed, word)?, *word)))) }
+    }
+}
+
+/// Returns a parser for a flag that takes one of these words.
+pub(super) fn one_of(allowed: &'static [&'static str]) -> impl Fn(&str) -> Result<String, UnknownWord> + Clone {
+    move |typed| if allowed.contains(&typed) { Ok(typed.into()) } else { Err(UnknownWord::new(typed, allowed)) }
+}
+
+/// Returns the paragraph that suggests the subcommands nearest to `typed`, if any is close enough.
+pub(super) fn subcommands(group: &Command, typed: &str) -> Option<String> {
+    let ranked = group.get_subcommands().filter(|command| !command.is_hide_set()).filter_map(|command| {
+        let by_name = distance(typed, command.get_name()).map(|edits| (edits, false));
+        // Aliases are short enough to resemble unrelated words, so they need a closer match and lose ties.
+        let by_alias = command.get_all_aliases().filter_map(|alias| distance(typed, alias)).filter(|edits| *edits <= 1);
+        Some((by_alias.map(|edits| (edits, true)).chain(by_name).min()?, command.get_name()))
+    });
+    let lines: String = nearest(ranked).iter().map(|name| format!("\t{name}\n")).collect();
+    (!lines.is_empty()).then(|| format!("\n\nDid you mean this?\n{lines}"))
+}
+
+/// Returns the number of edits between two words if it is small enough for a typo. An abbreviation counts as one edit.
+fn distance(typed: &str, known: &str) -> Option<usize> {
+    let typed = typed.to_lowercase();
+    let edits = edit_distance(&typed, known);
+    let edits = if !typed.is_empty() && known.starts_with(&typed) { edits.min(1) } else { edits };
+    (edits <= 2 && edits < known.len()).then_some(edits)
+}
+
+/// Returns the words that have the lowest rank.
+fn nearest<'a, Rank: Copy + Ord>(ranked: impl Iterator<Item = (Rank, &'a str)>) -> Vec<&'a str> {
+    let ranked: Vec<_> = ranked.collect();
+    let best = ranked.iter().map(|(rank, _)| *rank).min();
+    ranked.into_iter().filter(|(rank, _)| Some(*rank) == best).map(|(_, word)| word).collect()
+}
+
+fn hint(nearest: &[&str]) -> String {
+    if nearest.is_empty() { String::new() } else { format!("; did you mean \"{}\"?", nearest.join("\" or \"")) }
+}

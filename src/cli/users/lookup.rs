@@ -1,0 +1,121 @@
+//! Finds the user that a command's flags select.
+
+use crate::cli::client::{Client, segment};
+use crate::cli::context::Context;
+use crate::cli::error::Error;
+use crate::cli::identifier::{self, Identifier};
+use crate::cli::table::sanitize;
+use clap::Args;
+use quorumscale_api::types::User;
+use quorumscale_api::types::error_text::few;
+use serde::Deserialize;
+
+/// Selects a user. If both flags are set, they must identify the same user.
+#[derive(Debug, Args)]
+pub(super) struct Selector {
+    /// User ID, name or email address
+    #[arg(short, long, value_name = "user", default_value = "-1", value_parser = identifier::parse_signed)]
+    identifier: Identifier<i64>,
+    /// User name
+    #[arg(short, long, value_name = "string", default_value = "")]
+    name: String,
+}
+
+#[derive(Deserialize)]
+struct UserList {
+    users: Vec<User>,
+}
+
+/// Returns the user that the arguments identify.
+pub(super) async fn find_one(context: &Context<'_>, client: &Client, selector: &Selector) -> Result<User, Error> {
+    let name = selector.name.as_str();
+    let (users, label) = match (&selector.identifier, name) {
+        (Identifier::Name(text), _) => (find_named(client, text).await?, format!("{text:?}")),
+        (Identifier::Id(id @ 1..), _) => (find(client, &format!("?id={id}")).await?, id.to_string()),
+        // A script whose ID lookup failed may pass 0, for which the API returns all users. If there were only one user,
+        // it would be selected by mistake.
+        (Identifier::Id(0), "") => return Err(not_found(context, "0")),
+        (_, "") => return Err(Error::message("--name or --identifier flag is required")),
+        (_, name) => (find(client, &format!("?name={}", segment(name))).await?, format!("{name:?}")),
+    };
+    let user = only(context, users, &label)?;
+    if !name.is_empty() && user.name != name {
+        let (id, other) = (&user.id, &user.name);
+        return Err(Error::message(format!(
+            "user {id} is named {other:?}, not {name:?}: use either --identifier or --name"
+        )));
+    }
+    Ok(user)
+}
+
+/// Returns a user's ID. Only a name needs a request.
+pub(in crate::cli) async fn id_of(context: &Context<'_>, user: &Identifier) -> Result<String, Error> {
+    match user {
+        Identifier::Id(id) => Ok(id.to_string()),
+        Identifier::Name(name) => {
+            Ok(only(context, find_named(&context.client()?, name).await?, &format!("{name:?}"))?.id)
+        }
+    }
+}
+
+/// Returns the users with exactly this name, or else with this email address.
+pub(super) async fn find_named(client: &Client, name: &str) -> Result<Vec<User>, Error> {
+    let users = find(client, &format!("?name={}", segment(name))).await?;
+    if users.is_empty() && name.contains('@') {
+        return find(client, &format!("?email={}", segment(name))).await;
+    }
+    Ok(users)
+}
+
+pub(super) async fn find(client: &Client, query: &str) -> Result<Vec<User>, Error> {
+    let response: UserList = client.get("listing users", &format!("/api/v1/user{query}")).await?;
+    Ok(response.users)
+}
+
+/// Replaces a 404 error with one that names the user, if no user has this name. For requests in which the server looks
+/// up the user, a 404 can also refer to something else, such as a pending login.
+pub(in crate::cli) async fn explain_unknown<T>(
+    context: &Context<'_>,
+    name: &str,
+    stale: bool,
+    result: Result<T, Error>,
+) -> Result<T, Error> {
+    if !name.is_empty()
+        && result.as_ref().is_err_and(Error::is_not_found)
+        && with_name(context, name, stale).await.is_ok_and(|users| users.is_empty())
+    {
+        return Err(not_found(context, &format!("{name:?}")));
+    }
+    result
+}
+
+/// Returns the ID of the user that Headscale's operations select for a name: a local user, or else the oldest.
+pub(in crate::cli) async fn preferred_id(context: &Context<'_>, name: &str, stale: bool) -> Result<String, Error> {
+    let user = with_name(context, name, stale).await?.into_iter().min_by_key(|user| !user.provider_id.is_empty());
+    user.map(|user| user.id).ok_or_else(|| not_found(context, &format!("{name:?}")))
+}
+
+async fn with_name(context: &Context<'_>, name: &str, stale: bool) -> Result<Vec<User>, Error> {
+    find(&context.client()?, &format!("?name={}{}", segment(name), if stale { "&stale=true" } else { "" })).await
+}
+
+/// Returns the only match. Names are not unique, because an identity provider can reuse one.
+fn only(context: &Context<'_>, mut users: Vec<User>, label: &str) -> Result<User, Error> {
+    if users.len() > 1 {
+        let candidates = few(users.iter().map(candidate), "\n  ");
+        return Err(Error::message(format!("multiple users match {label}; specify the user by ID:\n  {candidates}")));
+    }
+    users.pop().ok_or_else(|| not_found(context, label))
+}
+
+fn candidate(user: &User) -> String {
+    let email = if user.email.is_empty() { String::new() } else { format!(" <{}>", user.email) };
+    let source = if user.provider.is_empty() { "local" } else { &user.provider };
+    sanitize(&format!("ID {}: {}{email} ({source})", user.id, user.name))
+}
+
+/// Returns the error for an unknown user ID or quoted name. Headscale's tests match "looking up user".
+fn not_found(context: &Context<'_>, user: &str) -> Error {
+    let program = context.invocation();
+    Error::message(format!("looking up user {user}: user not found; run \"{program} users list\" to see all users"))
+}
