@@ -29,10 +29,12 @@ async fn policy_editor_assists_with_changes() {
     editor::underlines_problems(&browser).await;
     editor::completes_names(&browser).await;
     editor::releases_the_keyboard(&browser).await;
+    editor::finds_comments_and_folds(&browser).await;
     editor::follows_links(&browser).await;
     insertion::form_adds_a_grant(&browser).await;
     insertion::form_adds_an_ssh_rule(&browser).await;
     insertion::keeps_formatting(&browser).await;
+    insertion::distant_changes_have_a_short_diff(&browser).await;
     insertion::examples_are_valid(&cluster, &browser).await;
     editor::keeps_crlf(&cluster, &browser).await;
     editor::respects_the_csp(&browser).await;
@@ -54,6 +56,7 @@ async fn policy_tabs_follow_each_version() {
     versions::history_restores(&cluster, &browser).await;
     diagram::labels_never_overlap(&cluster, &browser).await;
     diagram::large_policy_is_paged(&cluster, &browser).await;
+    versions::external_management_is_reported(&cluster, &browser).await;
     editor::auditor_cannot_edit(&cluster, &browser).await;
 }
 

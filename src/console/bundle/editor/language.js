@@ -1,6 +1,6 @@
 // Highlighting, indentation and folding for HuJSON. CodeMirror's JSON grammar rejects comments and trailing commas.
 
-import { StreamLanguage, foldService, matchBrackets } from "@codemirror/language";
+import { StreamLanguage, foldService } from "@codemirror/language";
 
 /** @typedef {{ depth: number, inComment: boolean }} State */
 
@@ -50,8 +50,15 @@ function token(stream, state) {
  * @param {number} lineEnd
  */
 function foldableRange(state, lineStart, lineEnd) {
-  const column = state.sliceDoc(lineStart, lineEnd).search(/[[{]\s*(\/\/.*)?$/);
-  if (column < 0) return null;
-  const end = matchBrackets(state, lineStart + column, 1, { maxScanDistance: MAX_FOLD })?.end;
-  return end && end.from > lineEnd ? { from: lineStart + column + 1, to: end.from } : null;
+  const opening = /^(?!\s*\/\/)(.*?[[{])\s*(\/\/.*)?$/.exec(state.sliceDoc(lineStart, lineEnd))?.[1];
+  if (!opening) return null;
+  // Scan the text, because the syntax tree may end with the visible lines.
+  const rest = state.sliceDoc(lineEnd, lineEnd + MAX_FOLD);
+  let depth = 1;
+  for (const { 0: text, index } of rest.matchAll(/"(?:[^"\\\n]|\\.)*"|\/\/.*|\/\*[^]*?\*\/|[[\]{}]/g)) {
+    if (text === "[" || text === "{") depth += 1;
+    if (text === "]" || text === "}") depth -= 1;
+    if (depth === 0) return { from: lineStart + opening.length, to: lineEnd + index };
+  }
+  return null;
 }

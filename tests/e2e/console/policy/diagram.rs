@@ -1,7 +1,7 @@
 //! The Diagram tab.
 
 use super::{becomes, has_selection, shows};
-use crate::console::{capture, open_page};
+use crate::console::{inspect, open_page};
 use crate::support::{Chromium, Cluster};
 use serde_json::json;
 
@@ -50,7 +50,7 @@ pub async fn labels_never_overlap(cluster: &Cluster, browser: &Chromium) {
     shows(browser, "4 rules between 15 names").await;
     shows(browser, "2 more").await;
     assert_no_overlap(browser, 21).await;
-    capture(browser, "diagram-crowded").await;
+    inspect(browser, "diagram-crowded", "light").await;
 
     browser.click(".policy-name[title='tag:b']").await;
     let ssh = "SSH as root, check mode from alice@ to tag:b";

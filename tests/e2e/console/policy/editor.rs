@@ -80,6 +80,19 @@ pub async fn completes_names(browser: &Chromium) {
     browser.key("Escape").await;
 }
 
+pub async fn finds_comments_and_folds(browser: &Chromium) {
+    set_text(browser, POLICY).await;
+    put_cursor(browser, 0).await;
+    browser.key("Control+f").await;
+    browser.type_text("printer").await;
+    for key in ["Enter", "Escape", "Control+/"] {
+        browser.key(key).await;
+    }
+    has_text(browser, &POLICY.replace(r#""hosts""#, r#"// "hosts""#)).await;
+    browser.run(&format!("{}[0].click()", parts(".cm-fold-open"))).await;
+    has_parts(browser, ".cm-line:first-child", "{…}").await;
+}
+
 pub async fn releases_the_keyboard(browser: &Chromium) {
     set_text(browser, "{}").await;
     put_cursor(browser, 0).await;

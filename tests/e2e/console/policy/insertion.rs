@@ -44,6 +44,15 @@ pub async fn keeps_formatting(browser: &Chromium) {
     }
 }
 
+pub async fn distant_changes_have_a_short_diff(browser: &Chromium) {
+    let script = format!(
+        r"const lines = Array.from({{length: 9000}}, (_, n) => n).join('\n');
+          return {IMPORT}('diff').then(({{lineDiff}}) => lineDiff(`a\n${{lines}}`, `b\n${{lines}}\nc`))
+            .then((diff) => diff.map(({{kind, text}}) => kind + text))"
+    );
+    assert_eq!(browser.run(&script).await, json!(["-a", "+b", " 0", " 1", "@", " 8998", " 8999", "+c"]));
+}
+
 pub async fn form_adds_a_grant(browser: &Chromium) {
     let windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n").replace("  ", "\t"));
     set_text(browser, &windows(POLICY)).await;
@@ -62,7 +71,7 @@ pub async fn form_adds_a_grant(browser: &Chromium) {
         shows(browser, error).await;
         assert_eq!(text(browser).await, windows(POLICY));
     }
-    browser.fill("#field-ip", " 80,\"tcp:443\", 80,").await;
+    browser.fill("#field-ip", " 80,\"tcp:443\" 80,").await;
     capture(browser, "policy-rule").await;
     browser.press("Add to draft").await;
     let added = r#"// The wiki

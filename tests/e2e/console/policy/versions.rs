@@ -72,3 +72,9 @@ pub async fn history_restores(cluster: &Cluster, browser: &Chromium) {
     shows(browser, "restores version 1").await;
     assert_eq!(cluster.cli(1, "policy get").trim(), POLICY.trim());
 }
+
+pub async fn external_management_is_reported(cluster: &Cluster, browser: &Chromium) {
+    cluster.cli(1, "settings set policy.managed_externally true");
+    open_page(browser, "#/policy").await;
+    shows(browser, "Another tool manages this policy").await;
+}

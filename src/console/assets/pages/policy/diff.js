@@ -6,8 +6,8 @@ import { commonEnds, withLineFeeds } from "./text.js";
 
 /** The number of unchanged lines to show around a change. */
 const CONTEXT = 2;
-/** The maximum size of the comparison table. Larger changes are shown as a complete replacement. */
-const MAX_CELLS = 4000000;
+/** The maximum number of added and removed lines. Larger changes are shown as a complete replacement. */
+const MAX_EDITS = 1500;
 
 /**
  * Returns the changed lines and their context.
@@ -17,7 +17,7 @@ const MAX_CELLS = 4000000;
 export function lineDiff(before, after) {
   const [a, b] = [split(before), split(after)];
   const { prefix, suffix } = commonEnds(a, b);
-  const changed = lcsDiff(a.slice(prefix, a.length - suffix), b.slice(prefix, b.length - suffix));
+  const changed = shortestDiff(a.slice(prefix, a.length - suffix), b.slice(prefix, b.length - suffix));
   const lines = [...ofKind(" ", a.slice(0, prefix)), ...changed, ...ofKind(" ", a.slice(a.length - suffix))];
   return nearChanges(numbered(lines, 1, 1));
 }
@@ -74,36 +74,45 @@ function nearChanges(lines) {
 }
 
 /**
- * Computes a diff from the longest common subsequence.
+ * A way to turn the first `i` old lines into the first `j` new ones: an edit, followed by `common` unchanged lines.
+ * @typedef {{ i: number, j: number, common: number, edit?: Line, previous?: Path }} Path
+ */
+
+/**
+ * Finds the fewest edits with Myers' algorithm, which stays fast if a few changes are far apart in a long policy.
  * @param {string[]} a
  * @param {string[]} b
- * @returns {Line[]}
  */
-function lcsDiff(a, b) {
-  if (!a.length || !b.length || a.length * b.length > MAX_CELLS) return [...ofKind("-", a), ...ofKind("+", b)];
-  const width = b.length + 1;
-  const common = new Uint32Array((a.length + 1) * width);
-  const at = (/** @type {number} */ i, /** @type {number} */ j) => common[i * width + j] ?? 0;
-  for (let i = a.length - 1; i >= 0; i -= 1) {
-    for (let j = b.length - 1; j >= 0; j -= 1) {
-      common[i * width + j] = a[i] === b[j] ? at(i + 1, j + 1) + 1 : Math.max(at(i + 1, j), at(i, j + 1));
-    }
+function shortestDiff(a, b) {
+  /** @type {(i: number, j: number, edit?: Line, previous?: Path) => Path} */
+  const extend = (i, j, edit, previous) => {
+    let common = 0;
+    while (i + common < a.length && a[i + common] === b[j + common]) common += 1;
+    return { i: i + common, j: j + common, common, edit, previous };
+  };
+  const remove = (/** @type {Path} */ path) => extend(path.i + 1, path.j, { kind: "-", text: a[path.i] ?? "" }, path);
+  const add = (/** @type {Path} */ path) => extend(path.i, path.j + 1, { kind: "+", text: b[path.j] ?? "" }, path);
+  // The longest path for each number of removals. Each round allows one more edit.
+  let paths = [extend(0, 0)];
+  while (paths.length <= MAX_EDITS) {
+    const complete = paths.find(({ i, j }) => i === a.length && j === b.length);
+    if (complete) return linesOf(complete, a);
+    const next = paths.map((path, n, all) => {
+      const fewer = all[n - 1];
+      return fewer && fewer.i >= path.i ? remove(fewer) : add(path);
+    });
+    paths = [...next, ...paths.slice(-1).map(remove)];
   }
-  /** @type {Line[]} */
-  const lines = [];
-  let [i, j] = [0, 0];
-  while (i < a.length || j < b.length) {
-    if (i < a.length && j < b.length && a[i] === b[j]) {
-      lines.push({ kind: " ", text: a[i] ?? "" });
-      i += 1;
-      j += 1;
-    } else if (j === b.length || (i < a.length && at(i + 1, j) >= at(i, j + 1))) {
-      lines.push({ kind: "-", text: a[i] ?? "" });
-      i += 1;
-    } else {
-      lines.push({ kind: "+", text: b[j] ?? "" });
-      j += 1;
-    }
-  }
-  return lines;
+  return [...ofKind("-", a), ...ofKind("+", b)];
+}
+
+/**
+ * @param {Path | undefined} end
+ * @param {string[]} old
+ */
+function linesOf(end, old) {
+  const parts = [];
+  for (let path = end; path; path = path.previous)
+    parts.push(ofKind(" ", old.slice(path.i - path.common, path.i)), path.edit ?? []);
+  return parts.reverse().flat();
 }

@@ -59,7 +59,7 @@ export const EXAMPLES = [
   },
   {
     title: "Subnet router",
-    description: "Approves a subnet route automatically and opens it to all users. Replace the subnet with your own.",
+    description: "Auto-approves a subnet and opens it to all users. Replace the subnet with your own.",
     additions: [
       defineTag("tag:router"),
       { path: ["autoApprovers", "routes", "192.168.1.0/24"], value: "tag:router" },
@@ -68,7 +68,7 @@ export const EXAMPLES = [
   },
   {
     title: "Exit nodes",
-    description: "Approves tagged exit nodes automatically, and lets all users reach the internet through exit nodes.",
+    description: "Auto-approves tagged exit nodes, and lets all users use any exit node.",
     additions: [
       defineTag("tag:exit"),
       { path: ["autoApprovers", "exitNode"], value: "tag:exit" },

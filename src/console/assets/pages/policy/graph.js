@@ -135,7 +135,7 @@ function ruleButton(rule, { onRule }) {
   const title = `${[access, ...conditions].join(", ")} from ${sources.join(", ")} to ${destinations.join(", ")}`;
   return h(
     "button",
-    { type: "button", class: `policy-rule ${kind}`, title, "aria-label": title, onclick: () => onRule(rule) },
+    { type: "button", class: `policy-rule ${kind}`, title, onclick: () => onRule(rule) },
     icon(kind === "ssh" ? "terminal" : "arrow-right"),
     label(access, conditions.join(", ")),
   );

@@ -1,7 +1,7 @@
 // The History tab.
 
 import { get, request } from "../../core/api.js";
-import { badge, badges } from "../../ui/badges.js";
+import { badge } from "../../ui/badges.js";
 import { linkButton } from "../../ui/buttons.js";
 import { saveFile } from "../../ui/csv.js";
 import { h, show } from "../../ui/dom.js";
@@ -44,7 +44,7 @@ export async function historyTab(app) {
 function row({ version, inForce, updatedAt, author, summary }, hasPrevious, canRestore) {
   const download = async () => saveFile(`policy-${version}.hujson`, new Blob([await textOf(version)]));
   return [
-    badges(h("strong", {}, `Version ${version}`), inForce && badge("Active", "good")),
+    h("span", { class: "row" }, h("strong", {}, `Version ${version}`), inForce && badge("Active", "good")),
     cell(relativeTime(updatedAt), dateTime(updatedAt)),
     author,
     summary,

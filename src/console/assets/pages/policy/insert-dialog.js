@@ -2,7 +2,7 @@
 
 import { ApiError } from "../../core/api.js";
 import { dialog } from "../../ui/dialog.js";
-import { h, show } from "../../ui/dom.js";
+import { debounce, h, show } from "../../ui/dom.js";
 import { errorText } from "../../ui/format.js";
 import { callout } from "../../ui/layout.js";
 import { lineDiff } from "./diff.js";
@@ -13,6 +13,9 @@ import { diagnose } from "./validation.js";
 
 /** @typedef {import("./types").Addition} Addition */
 
+/** The preview parses the whole policy, so it waits this many milliseconds for typing to pause. */
+const PREVIEW_DELAY = 150;
+
 /**
  * @param {import("./editor.js").PolicyEditor} editor
  * @param {{ title: string, action: string, controls: HTMLElement, additions(): Addition[] }} options
@@ -20,15 +23,15 @@ import { diagnose } from "./validation.js";
 export async function insertDialog(editor, { title, action, controls, additions }) {
   const output = h("div");
   const problem = h("div", { class: "problem", role: "alert" });
-  const oninput = () => {
-    show(problem);
+  const render = () => {
     show(
       output,
       h("div", { class: "policy-heading" }, h("h3", {}, "Changes to your draft")),
       preview(editor.value, additions()),
     );
   };
-  oninput();
+  render();
+  controls.addEventListener("input", debounce(render, PREVIEW_DELAY));
   const accepted = await dialog(
     title,
     (close) => {
@@ -51,7 +54,7 @@ export async function insertDialog(editor, { title, action, controls, additions 
       return [
         h(
           "form",
-          { class: "policy-insert", oninput, onsubmit },
+          { class: "policy-insert", oninput: () => show(problem), onsubmit },
           h("div", { class: "policy-insert-panes" }, controls, h("div", {}, output, problem)),
           h("div", { class: "actions" }, cancel, h("button", { class: "main" }, action)),
         ),

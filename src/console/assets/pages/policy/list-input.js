@@ -7,11 +7,11 @@ import { h, show } from "../../ui/dom.js";
 const MAX_SUGGESTIONS = 50;
 
 /**
- * Returns the distinct items of a list. Quotes are dropped, so that items can be pasted from a policy. Spaces don't
- * separate items, because the groups of an identity provider can contain them.
+ * Returns the distinct items of a list. Quotes are dropped, so that items can be pasted from a policy. Spaces also
+ * separate items, except in the name of an identity provider's group.
  */
 export function splitList(text = "") {
-  return [...new Set(text.split(",").map((item) => item.replaceAll('"', "").trim()))].filter(Boolean);
+  return [...new Set(text.match(/group:[^,"@]+@[\w-]+(?![^\s,"])|[^\s,"]+/g))];
 }
 
 /**

@@ -17,8 +17,9 @@ const VERSIONS = [
  * Renders a tab, and renders it again when the policy or the user's choice changes.
  * @param {import("../../types").App} app
  * @param {(policy: import("./types").ShownPolicy) => Promise<import("../../types").Children>} render
+ * @param {{ usesTailnet?: boolean }} [options] Whether the tab can be out of date even if the policy is unchanged.
  */
-export async function showPolicy(app, render) {
+export async function showPolicy(app, render, { usesTailnet } = {}) {
   const content = h("div");
   const draft = new Draft(await activePolicy());
   let isDraft = draft.hasChanges && query().get("version") === "draft";
@@ -42,7 +43,7 @@ export async function showPolicy(app, render) {
   await update();
   followPolicy(app, async () => {
     const active = await activePolicy();
-    if (active === draft.active && content.hasChildNodes()) return;
+    if (active === draft.active && !usesTailnet) return;
     draft.follow(active);
     await update();
   });

@@ -14,15 +14,18 @@ const EXPECTATIONS = { accept: "Allowed", deny: "Denied", check: "Allowed after 
 
 /** @type {import("./types").Tab} */
 export function testsTab(app) {
-  return showPolicy(app, async ({ text, isDraft, isInEditor }) => {
-    if (!text.trim()) return noTests();
-    try {
-      return report(await request("POST", "/policy/test", isDraft ? { policy: text } : {}), isInEditor);
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.isTemporary) throw error;
-      return callout("bad", "The tests could not run", h("p", {}, error.message));
-    }
-  });
+  return showPolicy(app, runTests, { usesTailnet: true });
+}
+
+/** @param {import("./types").ShownPolicy} policy */
+async function runTests({ text, isDraft, isInEditor }) {
+  if (!text.trim()) return noTests();
+  try {
+    return report(await request("POST", "/policy/test", isDraft ? { policy: text } : {}), isInEditor);
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.isTemporary) throw error;
+    return callout("bad", "The tests could not run", h("p", {}, error.message));
+  }
 }
 
 /**
