@@ -175,18 +175,38 @@ async fn console_configures_the_stream() {
     let collector = Collector::allowed_by(&cluster).await;
     let browser = Chromium::start().await;
     browser.visit(cluster.cli(1, "console").lines().next().expect("a link")).await;
-    browser.shows("Overview", TIMEOUT).await;
+    browser.until("document.querySelector('#menu')", TIMEOUT).await;
     browser.visit(&format!("{}/console/#/audit", cluster.url(1))).await;
-    browser.shows("Log streaming", TIMEOUT).await;
-    browser.press("Stream to a collector").await;
+    browser.press("Log streaming").await;
+    browser.press("Start streaming").await;
     browser.fill("#field-url", &collector.url).await;
     browser.fill("#field-token", TOKEN).await;
     browser.press("Save").await;
-    browser.shows("up to date", TIMEOUT).await;
+    browser.shows("Up to date", TIMEOUT).await;
     assert_eq!(without_duplicates(collector.ids()), expected_ids(&cluster, 1));
     collector.set_mode(Mode::Unavailable);
     cluster.create_user(1, "alice");
     browser.shows("the collector returned 503", TIMEOUT).await;
+    browser.press("Entries").await;
+    browser.shows("Log streaming is failing", TIMEOUT).await;
+
+    browser.press("Log streaming").await;
+    browser.press("Edit stream").await;
+    browser.click("#field-destinationType [value=s3]").await;
+    browser.hides("Collector URL", TIMEOUT).await;
+    for (name, value) in [
+        ("endpoint", collector.url.as_str()),
+        ("s3Bucket", "audit"),
+        ("s3AccessKeyId", "id"),
+        ("s3SecretAccessKey", TOKEN),
+    ] {
+        browser.fill(&format!("#field-{name}"), value).await;
+    }
+    browser.press("Save").await;
+    browser.shows(&format!("s3://audit/ at {}", collector.url), TIMEOUT).await;
+    browser.press("Stop streaming").await;
+    browser.press("Stop streaming").await;
+    browser.shows("Log streaming is off", TIMEOUT).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

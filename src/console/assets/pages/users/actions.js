@@ -1,0 +1,85 @@
+// The dialogs that create and change users.
+
+import { get, request } from "../../core/api.js";
+import { confirm } from "../../ui/dialog.js";
+import { form } from "../../ui/form.js";
+import { count } from "../../ui/format.js";
+import { notify } from "../../ui/toast.js";
+
+/** @typedef {import("../../types").User} User */
+
+export const ROLES = [
+  { value: "member", label: "Member" },
+  { value: "auditor", label: "Auditor" },
+  { value: "network-admin", label: "Network admin" },
+  { value: "admin", label: "Admin" },
+];
+
+export function createUser() {
+  const fields = [
+    { name: "name", label: "Name", hint: "Identifies the user in commands and in the policy.", required: true },
+    { name: "displayName", label: "Full name", placeholder: "Optional" },
+    { name: "email", label: "Email address", type: "email", placeholder: "Optional" },
+  ];
+  return form("Create a user", fields, "Create", async (values) => {
+    await request("POST", "/user", values);
+    notify(`Created ${values.name}.`);
+  });
+}
+
+/**
+ * @param {User} user
+ * @param {string} role
+ */
+export function editRole(user, role) {
+  const hint = "Policies can refer to roles, such as autogroup:admin.";
+  const field = {
+    name: "role",
+    label: "Role",
+    options: ROLES,
+    value: role,
+    hint,
+    manual: "guides/groups-and-roles#roles",
+  };
+  return form(`Edit the role of ${user.name}`, [field], "Save", async (values) => {
+    await request("PUT", `/roles/${user.id}`, values);
+    notify(`Saved the role of ${user.name}.`);
+  });
+}
+
+/** @param {User} user */
+export function renameUser(user) {
+  const hint = "You must also update any policy rules that refer to this user.";
+  const field = { name: "name", label: "New name", value: user.name, hint, required: true };
+  return form(`Rename ${user.name}`, [field], "Rename", async ({ name = "" }) => {
+    await request("POST", `/user/${user.id}/rename/${encodeURIComponent(name)}`);
+    notify(`Renamed ${user.name} to ${name}.`);
+  });
+}
+
+/** @param {User} user */
+export async function enableUser(user) {
+  await request("POST", `/user/${user.id}/enable`);
+  notify(`Enabled ${user.name}.`);
+}
+
+/** @param {User} user */
+export async function disableUser(user) {
+  const text =
+    "Their machines, auth keys and console sessions lose access, as do the API keys that they created in the console. Tagged machines are not affected.";
+  if (!(await confirm({ title: `Disable ${user.name}?`, text, action: "Disable user" }))) return;
+  await request("POST", `/user/${user.id}/disable`);
+  notify(`Disabled ${user.name}.`);
+}
+
+/** @param {User} user */
+export async function deleteUser(user) {
+  // The number in the table may be out of date.
+  const machines = (await get(`/user/search?id=${user.id}`)).users[0]?.nodes;
+  const text = machines
+    ? `The user's keys and ${count(machines, "machine")} are deleted, too. Tagged machines are not affected.`
+    : "The user's keys are deleted, too.";
+  if (!(await confirm({ title: `Delete ${user.name}?`, text, action: "Delete user" }))) return;
+  await request("DELETE", `/user/${user.id}${machines ? "?withNodes=true" : ""}`);
+  notify(`Deleted ${user.name}.`);
+}

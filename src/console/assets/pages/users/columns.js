@@ -1,0 +1,117 @@
+// The columns of the users table.
+
+import { href } from "../../core/url.js";
+import { avatar, badge, badges, statusDot } from "../../ui/badges.js";
+import { h } from "../../ui/dom.js";
+import { count, date, relativeTime } from "../../ui/format.js";
+import { menu } from "../../ui/menu.js";
+import { cell } from "../../ui/table.js";
+import { ROLES, deleteUser, disableUser, editRole, enableUser, renameUser } from "./actions.js";
+
+/** @typedef {import("./types").UserSummary} UserSummary */
+/** @typedef {import("../../types").App} App */
+/** @typedef {import("../../ui/types").MenuItem} MenuItem */
+
+/** The number of groups that fit in a row. */
+const MAX_GROUPS = 3;
+
+/**
+ * @param {App} app
+ * @param {() => Promise<void>} reload
+ * @returns {import("../../ui/types").Column<UserSummary>[]}
+ */
+export function columns(app, reload) {
+  return [
+    { header: "User", cell: profile },
+    { header: "Role", cell: roleAndGroups },
+    { header: "Status", cell: status },
+    { header: "Machines", cell: machines, class: "nowrap" },
+    { header: "Joined", cell: joined, class: "nowrap", hideOnPhone: true },
+    {
+      header: "",
+      cell: (row) => menu(`Actions for ${row.user.name}`, [...links(row), ...(app.canWrite ? edits(row, reload) : [])]),
+    },
+  ];
+}
+
+/**
+ * Returns the URL of a page, filtered by owner. Names are not unique, so it includes the ID.
+ * @param {string} page
+ * @param {import("../../types").User} user
+ */
+const ownedBy = (page, user) => href(page, { user: user.name, userId: user.id });
+
+/** @param {UserSummary} row */
+function profile({ user }) {
+  const details = [user.displayName, user.email].filter(Boolean).join(" · ");
+  return h("div", { class: "user-profile" }, avatar(user.displayName || user.name), cell(user.name, details));
+}
+
+/** @param {UserSummary} row */
+function roleAndGroups({ access: { role, groups } }) {
+  const list = badges(groups.map((group) => badge(group)));
+  return h(
+    "div",
+    {},
+    ROLES.find(({ value }) => value === role)?.label ?? role,
+    groups.length > MAX_GROUPS
+      ? h("details", {}, h("summary", {}, count(groups.length, "group")), list)
+      : groups.length > 0 && list,
+  );
+}
+
+/** @param {UserSummary} row */
+function status({ access }) {
+  if (access.disabled)
+    return cell(statusDot("bad", "Disabled"), access.disabledByAdmin ? "By an admin" : "By the identity provider");
+  const refreshed = access.refreshedAt && h("div", {}, "Refreshed ", relativeTime(access.refreshedAt));
+  if (!access.loginDeadline) return cell(statusDot("good", "Active"), refreshed);
+  return cell(statusDot("warn", "Must log in again"), ["Deadline ", relativeTime(access.loginDeadline), refreshed]);
+}
+
+/** @param {UserSummary} row */
+function machines({ user, nodes }) {
+  return nodes
+    ? h("a", { href: ownedBy("machines", user) }, count(nodes, "machine"))
+    : h("span", { class: "soft" }, "None");
+}
+
+/** @param {UserSummary} row */
+function joined({ user }) {
+  return cell(date(user.createdAt), user.provider && "Single sign-on");
+}
+
+/**
+ * @param {UserSummary} row
+ * @returns {MenuItem[]}
+ */
+function links({ user }) {
+  return [
+    { label: "View machines", icon: "machine", href: ownedBy("machines", user) },
+    { label: "View auth keys", icon: "key", href: ownedBy("keys", user) },
+    { label: "View audit log", icon: "log", href: href("audit", { resource: `user:${user.id}` }) },
+  ];
+}
+
+/**
+ * @param {UserSummary} row
+ * @param {() => Promise<void>} reload
+ * @returns {MenuItem[]}
+ */
+function edits({ user, access }, reload) {
+  return [
+    "separator",
+    !user.provider && {
+      label: "Edit role",
+      icon: "shield",
+      writes: true,
+      action: () => editRole(user, access.role).then(reload),
+    },
+    { label: "Rename", icon: "edit", writes: true, action: () => renameUser(user).then(reload) },
+    access.disabled
+      ? { label: "Enable", icon: "check-circle", writes: true, action: () => enableUser(user).then(reload) }
+      : { label: "Disable", icon: "lock", writes: true, action: () => disableUser(user).then(reload) },
+    "separator",
+    { label: "Delete", icon: "trash", danger: true, writes: true, action: () => deleteUser(user).then(reload) },
+  ];
+}

@@ -1,0 +1,15 @@
+import type { User, UserRole } from "../../types";
+
+export interface UserSummary {
+  user: User;
+  access: UserRole;
+  nodes: number;
+}
+
+export interface UserPage {
+  users: UserSummary[];
+  total: number;
+  offset: number;
+  /** The query, so that a new filter with the same result still updates the empty state. */
+  filter: string;
+}

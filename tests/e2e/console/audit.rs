@@ -1,0 +1,144 @@
+//! Tests the audit log's sentences, filters and export.
+
+use super::users::create_users;
+use super::{PAGE_TIMEOUT, capture, open_page, signed_in};
+use crate::support::{Chromium, Cluster};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+const PHRASES: &str = include_str!("../../../src/console/assets/pages/audit/phrases.js");
+
+/// Collects the string literals that look like actions from the source files that create audit log entries.
+fn collect_actions(path: &Path, actions: &mut BTreeSet<String>) {
+    if path.file_stem().is_some_and(|name| name == "tests" || name == "node_modules") {
+        return;
+    }
+    for entry in std::fs::read_dir(path).into_iter().flatten() {
+        collect_actions(&entry.expect("an entry").path(), actions);
+    }
+    let source = std::fs::read_to_string(path).unwrap_or_default();
+    if ["AuditEvent", "AdminAction", "admin_action("].iter().any(|marker| source.contains(marker)) {
+        let is_word = |word: &str| !word.is_empty() && word.chars().all(|c| c.is_ascii_lowercase() || c == '_');
+        let is_action = |text: &&str| text.contains('.') && text.split('.').all(is_word) && !text.ends_with(".json");
+        actions.extend(source.split('"').filter(is_action).map(String::from));
+    }
+}
+
+#[test]
+fn every_action_has_a_sentence() {
+    let mut recorded = BTreeSet::new();
+    collect_actions(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut recorded);
+    let key = |line: &str| Some(line.strip_prefix("  \"")?.split_once("\":")?.0.to_owned());
+    let worded: BTreeSet<_> = PHRASES.lines().filter_map(key).collect();
+    assert!(recorded.contains("user.create"), "the scan found {recorded:?}");
+    let unmatched: Vec<_> = recorded.symmetric_difference(&worded).collect();
+    assert!(unmatched.is_empty(), "phrases.js and the server disagree about the actions {unmatched:?}");
+    for (category, _) in recorded.iter().filter_map(|action| action.split_once('.')) {
+        assert!(PHRASES.contains(&format!("\n  {category}: [")), "phrases.js has no category {category}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn admin_filters_and_exports_the_log() {
+    let cluster = Cluster::start(1).await;
+    cluster.create_user(1, "<b>bob");
+    cluster.cli(1, "users rename -i 1 --new-name robert");
+    let browser = signed_in(&cluster, 1, "admin").await;
+    details_choose_the_sentence(&browser).await;
+
+    open_page(&browser, "#/audit").await;
+    browser.shows("renamed the user <b>bob to robert", PAGE_TIMEOUT).await;
+    browser.shows("alice signed in to the console with the role admin", PAGE_TIMEOUT).await;
+    browser.press("Details of entry").await;
+    browser.shows("console.signin", PAGE_TIMEOUT).await;
+    capture(&browser, "audit-entry").await;
+    browser.press("Close").await;
+    browser.press("<b>bob").await;
+    browser.choose("Actions for robert", "View audit log").await;
+    lists(&browser, 2).await;
+    browser.press("Clear filters").await;
+    browser.shows("signed in", PAGE_TIMEOUT).await;
+
+    // This is more than the API returns at once.
+    create_users(&browser, 1005).await;
+    browser.press("Refresh").await;
+    lists(&browser, 50).await;
+    filters_survive_a_reload(&browser).await;
+    export_has_all_pages(&browser).await;
+    pages_do_not_overlap(&browser).await;
+}
+
+async fn lists(browser: &Chromium, entries: usize) {
+    browser.until(&format!("document.querySelectorAll('.audit-log li').length === {entries}"), PAGE_TIMEOUT).await;
+}
+
+async fn details_choose_the_sentence(browser: &Chromium) {
+    for (entry, expected) in [
+        ("node.expire|node 7 (web)|never", "al disabled key expiry for web"),
+        ("node.expire|node 7 (web)|now", "al expired the key of web"),
+        ("node.routes|node 7 (web)|none", "al withdrew all approved routes of web"),
+        ("node.routes.reject|node 7 (web)|0.0.0.0/0, ::/0", "al rejected web as an exit node"),
+        ("node.owner|node 7 (web)|now of user 2 (bo); before of tag:a", "al changed the owner of web from tag:a to bo"),
+        ("ssh.approve|node 1 (a) to node 2 (b)|as \"root\"", "al approved an SSH session from a to b as root"),
+        ("replica.remove|replica 2|begun", "al started to remove replica 2 from the cluster"),
+        ("replica.remove|replica 2|failed: no quorum", "al could not remove replica 2 from the cluster"),
+        ("user.rename|user 1 ({1})|now {actor}", "al renamed the user {1} to {actor}"),
+        ("node.teleport|node 7 (web)|", "al performed node.teleport on web"),
+    ] {
+        let script = format!(
+            "const [action, subject, detail] = {}.split('|');
+             const record = {{by: 'al (console session 1)', from: '::1', action, subject, detail}};
+             const url = new URL('pages/audit/sentence.js', document.querySelector('script[type=module]').src);
+             return import(url).then((module) => module.auditSentence(record).textContent)",
+            json!(entry)
+        );
+        assert_eq!(browser.run(&script).await, expected);
+    }
+}
+
+async fn filters_survive_a_reload(browser: &Chromium) {
+    let newest = "return new Date(document.querySelector('.audit-origin time').dateTime).toLocaleDateString('sv')";
+    let today = browser.run(newest).await;
+    browser.fill("#audit-until", "2020-01-01").await;
+    browser.shows("No matching entries", PAGE_TIMEOUT).await;
+    browser.fill("#audit-since", "2020-01-02").await;
+    browser.shows("The start date 2020-01-02 is after the end date", PAGE_TIMEOUT).await;
+    // The range includes its last day.
+    browser.fill("#audit-until", today.as_str().expect("a date")).await;
+    lists(browser, 50).await;
+    browser.fill("#audit-by", "alice").await;
+    browser.fill("select[aria-label=Category]", "console.").await;
+    lists(browser, 1).await;
+    browser.reload().await;
+    lists(browser, 1).await;
+    assert_eq!(browser.run("return document.querySelector('#audit-until').value").await, today);
+    browser.fill("select[aria-label=Category]", "user.").await;
+    lists(browser, 50).await;
+}
+
+async fn export_has_all_pages(browser: &Chromium) {
+    browser.choose("Export", "Export as JSON").await;
+    let entries: Vec<Value> = serde_json::from_slice(&browser.downloaded(".json").await).expect("JSON");
+    let subjects: BTreeSet<_> = entries.iter().map(|entry| entry["subject"].as_str()).collect();
+    assert_eq!((entries.len(), subjects.len()), (1005, 1005));
+    browser.choose("Export", "Export as CSV").await;
+    let csv = String::from_utf8(browser.downloaded(".csv").await).expect("UTF-8");
+    assert_eq!(csv.lines().count(), 1006);
+    assert!(csv.contains("\"alice created the user guest0000\""));
+}
+
+async fn pages_do_not_overlap(browser: &Chromium) {
+    let guests = async || -> BTreeSet<String> {
+        browser.text().await.split_whitespace().filter(|word| word.starts_with("guest")).map(String::from).collect()
+    };
+    browser.fill("main input[type=search]", "GUEST00").await;
+    browser.hides("guest09", PAGE_TIMEOUT).await;
+    let first = guests().await;
+    browser.press("Older entries").await;
+    browser.hides("Older entries", PAGE_TIMEOUT).await;
+    assert_eq!(guests().await.union(&first).count(), 100);
+    browser.press("Newer entries").await;
+    browser.hides("Newer entries", PAGE_TIMEOUT).await;
+    assert_eq!(guests().await, first);
+}

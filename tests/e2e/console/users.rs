@@ -1,0 +1,87 @@
+//! Tests the Users page.
+
+use super::{PAGE_TIMEOUT, capture, open_page, signed_in, submit};
+use crate::support::{Chromium, Cluster, Fleet, Up};
+
+/// Creates the users `guest0000`, `guest0001` and so on with the browser's session.
+pub async fn create_users(browser: &Chromium, count: usize) {
+    let names: Vec<_> = (0..count).map(|n| format!("guest{n:04}")).collect();
+    // Batches keep each script within WebDriver's timeout.
+    for batch in names.chunks(50) {
+        let script = format!(
+            "const create = (name) => fetch('/api/v1/user', {{method: 'POST', body: JSON.stringify({{name}})}});
+             return Promise.all({batch:?}.map(create)).then((all) => all.every((response) => response.ok))"
+        );
+        assert_eq!(browser.run(&script).await, true);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn admin_finds_and_manages_users() {
+    let cluster = Cluster::start(1).await;
+    let browser = signed_in(&cluster, 1, "admin").await;
+    let shows = async |text: &str| browser.shows(text, PAGE_TIMEOUT).await;
+    open_page(&browser, "#/users").await;
+    shows("No users yet").await;
+    submit(&browser, "users", "Create a user", &[("name", "zoe"), ("email", "z@example.com")]).await;
+    shows("Created zoe").await;
+    create_users(&browser, 55).await;
+    let fleet = Fleet::start(&[]);
+    for (node, user) in [("laptop", "zoe"), ("kiosk", "guest0000")] {
+        let key = cluster.cli(1, &format!("preauthkeys create -u {user}"));
+        fleet.up(node, Up::at(cluster.url(1)).key(&key)).await.running().await;
+    }
+
+    shows("1–50 of 56").await;
+    browser.press("Next").await;
+    shows("51–56 of 56").await;
+    browser.fill("main input[type=search]", "EXAMPLE").await;
+    browser.hides("guest00", PAGE_TIMEOUT).await;
+    browser.reload().await;
+    shows("1 machine").await;
+    assert!(!browser.text().await.contains("guest00"));
+    for (item, text) in [
+        ("View machines", "laptop"),
+        ("View auth keys", "Used"),
+        ("View audit log", "laptop joined the tailnet as zoe"),
+    ] {
+        browser.choose("Actions for zoe", item).await;
+        shows(text).await;
+        let rows = browser.run("return document.querySelector('main tbody, .audit-log').innerText").await.to_string();
+        assert!(rows.contains("zoe") && !rows.contains("guest0000"), "{item}: {rows}");
+        open_page(&browser, "#/users?q=zoe").await;
+    }
+    edit_and_delete_zoe(&browser).await;
+    assert_eq!(cluster.nodes(1).len(), 1);
+}
+
+async fn edit_and_delete_zoe(browser: &Chromium) {
+    let shows = async |text: &str| browser.shows(text, PAGE_TIMEOUT).await;
+    browser.choose("Actions for zoe", "Edit role").await;
+    browser.fill("#field-role", "auditor").await;
+    browser.press("Save").await;
+    shows("Saved the role of zoe").await;
+    open_page(browser, "#/users").await;
+    browser.fill("select[aria-label=Role]", "auditor").await;
+
+    browser.choose("Actions for zoe", "Rename").await;
+    browser.fill("#field-name", "guest0001").await;
+    browser.press("Rename").await;
+    shows("user already exists").await;
+    browser.fill("#field-name", "zora").await;
+    browser.press("Rename").await;
+
+    browser.choose("Actions for zora", "Disable").await;
+    browser.press("Disable user").await;
+    shows("By an admin").await;
+    browser.fill("select[aria-label=Status]", "disabled").await;
+    browser.choose("Actions for zora", "Enable").await;
+    shows("No matching users").await;
+
+    open_page(browser, "#/users?id=1").await;
+    browser.choose("Actions for zora", "Delete").await;
+    shows("keys and 1 machine are deleted").await;
+    capture(browser, "user-delete").await;
+    browser.press("Delete user").await;
+    shows("This user does not exist").await;
+}
