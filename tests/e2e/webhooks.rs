@@ -197,23 +197,41 @@ async fn console_manages_webhooks() {
     browser.shows("API key", TIMEOUT).await;
     browser.fill("#key", &cluster.cli(1, "apikeys create")).await;
     browser.press("Sign in").await;
-    browser.shows("There are no webhooks", TIMEOUT).await;
+    browser.shows("No webhooks yet", TIMEOUT).await;
 
     browser.press("Create a webhook").await;
     browser.fill("#field-url", &receiver.url).await;
-    browser.run("document.querySelector('#field-on-nodeCreated').click()").await;
-    browser.run("document.querySelector('dialog [type=submit]').click()").await;
-    browser.shows("hskey-webhook-", TIMEOUT).await;
-    let secret = browser.run("return document.querySelector('dialog code').textContent").await;
-    browser.press("Done").await;
-    browser.shows("Send a test event", TIMEOUT).await;
-    browser.press("Send a test event").await;
+    browser.click("#field-on-categoryTailnetManagement").await;
+    browser.click("#field-on-categoryDeviceMisconfigurations").await;
+    browser.press("Create").await;
+    browser.shows("Select at least one event", TIMEOUT).await;
+    browser.click("#field-on-nodeCreated").await;
+    browser.press("Create").await;
+    let revealed_secret = async || {
+        browser.shows("hskey-webhook-", TIMEOUT).await;
+        let secret = browser.run("return document.querySelector('dialog code').textContent").await;
+        browser.press("Done").await;
+        secret
+    };
+    let choose = async |item: &str| browser.choose("Actions for webhook 1", item).await;
+    let secret = revealed_secret().await;
+    choose("Send a test event").await;
     browser.shows("The last request failed: the receiver returned 401", TIMEOUT).await;
     receiver.log().secret = secret.as_str().expect("a secret").into();
-    browser.shows("healthy", TIMEOUT).await;
+    browser.shows("Last delivery", TIMEOUT).await;
+    choose("View recent deliveries").await;
+    browser.shows("Delivered", TIMEOUT).await;
+    browser.press("Close").await;
 
-    browser.press("Edit events").await;
-    browser.run("document.querySelector('#field-on-userCreated').click()").await;
+    choose("Edit events").await;
+    browser.click("#field-on-userCreated").await;
     browser.press("Save").await;
-    browser.shows("nodeCreated, userCreated", TIMEOUT).await;
+    browser.shows("Saved webhook 1", TIMEOUT).await;
+    assert_eq!(cluster.json(1, &["webhooks", "list"])[0]["subscriptions"], json!(["nodeCreated", "userCreated"]));
+    choose("Rotate secret").await;
+    browser.press("Rotate").await;
+    assert_ne!(revealed_secret().await, secret);
+    choose("Delete").await;
+    browser.press("Delete").await;
+    browser.shows("No webhooks yet", TIMEOUT).await;
 }

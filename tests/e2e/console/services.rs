@@ -15,7 +15,7 @@ async fn start_host(cluster: &Cluster, name: &str, services: &[&str]) -> Tailsca
 }
 
 async fn button_count(browser: &Chromium) -> serde_json::Value {
-    browser.run("return document.querySelectorAll('main [data-writes]').length").await
+    browser.run("return document.querySelectorAll('[data-writes]').length").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -31,27 +31,29 @@ async fn network_admin_manages_a_service() {
     shows("port \"http\" is not valid").await;
     capture(&browser, "service-form").await;
     browser.fill("#field-ports", "80").await;
+    browser.fill("#field-tags", "tag:web").await;
     browser.press("Create").await;
     shows("tailscale serve --service=svc:web --http=80").await;
     shows("<b>Wiki</b>").await;
+    shows("tag:web").await;
     capture(&browser, "service-new").await;
 
     let first = start_host(&cluster, "web-1", &["svc:web", "svc:docs"]).await;
     open_page(&browser, "#/approve").await;
-    shows("Wants to host svc:web on tcp:80").await;
+    shows("web-1").await;
     browser.until("document.querySelector('#menu .count')?.innerText === '1'", PAGE_TIMEOUT).await;
     capture(&browser, "service-approve").await;
-    browser.press("Approve host").await;
-    shows("web-1 was approved").await;
+    browser.press("Approve web-1 as a host").await;
+    shows("No pending approvals").await;
 
     // The open page follows changes.
     open_page(&browser, "#/services/svc:web").await;
     shows("1 of 1 serving").await;
     let _second = start_host(&cluster, "web-2", &["svc:web"]).await;
-    shows("needs approval").await;
+    shows("Needs approval").await;
     browser.press("Approve host").await;
     shows("2 of 2 serving").await;
-    browser.press("Rebalance").await;
+    browser.choose("Actions for svc:web", "Rebalance").await;
     browser.press("Rebalance").await;
     shows("Rebalanced svc:web").await;
     assert!(first.tailscale(&["serve", "drain", "svc:web"]).status.success());
@@ -59,12 +61,15 @@ async fn network_admin_manages_a_service() {
     inspect(&browser, "service", "light").await;
     capture(&browser, "service").await;
 
-    browser.press("Revoke").await;
+    browser.choose("Actions for web-1", "Revoke approval").await;
     shows("Revoke the approval of web-1?").await;
     browser.press("Revoke").await;
     shows("An admin rejected the host").await;
-    browser.press("Reset").await;
-    shows("needs approval").await;
+    browser.choose("Actions for web-1", "Reset approval").await;
+    shows("Needs approval").await;
+    browser.press("Reject").await;
+    browser.choose("Actions for web-1", "Approve host").await;
+    shows("Draining").await;
 
     // A field that the form doesn't change keeps a concurrent edit.
     browser.press("Edit").await;
@@ -80,13 +85,18 @@ async fn network_admin_manages_a_service() {
     let auditor = signed_in(&cluster, 1, "auditor").await;
     for page in ["#/services", "#/services/svc:web"] {
         open_page(&auditor, page).await;
-        auditor.shows("missing ports", PAGE_TIMEOUT).await;
+        auditor.shows("Missing ports", PAGE_TIMEOUT).await;
+        auditor.press("Actions for svc:web").await;
+        auditor.shows("View audit log", PAGE_TIMEOUT).await;
         assert_eq!(button_count(&auditor).await, 0, "{page}");
+        auditor.key("Escape").await;
     }
 
     open_page(&browser, "#/services/svc:web").await;
+    browser.choose("Actions for svc:web", "Delete").await;
     browser.press("Delete").await;
-    browser.press("Delete").await;
-    shows("There are no services").await;
+    shows("No services yet").await;
     auditor.shows("This service does not exist", PAGE_TIMEOUT).await;
+    submit(&browser, "services", "Create svc:docs", &[]).await;
+    shows("Created svc:docs").await;
 }

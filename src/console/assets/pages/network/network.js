@@ -1,0 +1,96 @@
+// The "DNS and relays" page.
+
+import { get, onChange } from "../../core/api.js";
+import { linkButton } from "../../ui/buttons.js";
+import { h, show } from "../../ui/dom.js";
+import { callout, emptyState, pageHeader, section } from "../../ui/layout.js";
+import { cell, pagedTable } from "../../ui/table.js";
+import { peerWarnings } from "../add/wireguard.js";
+import { settingLink } from "../cluster/status.js";
+import { addresses } from "./addresses.js";
+import { magicDns } from "./magicdns.js";
+import { nameservers } from "./nameservers.js";
+import { records } from "./records.js";
+
+/** @typedef {import("../../types").NetworkSettings} NetworkSettings */
+
+/** @type {import("../../types").Page} */
+export default async function networkPage(app) {
+  const container = h("div");
+  const editor = { canWrite: app.canChangeNetwork, reload };
+  let latest = 0;
+  let shown = "";
+  async function reload() {
+    const sequence = ++latest;
+    const data = await Promise.all([
+      get("/network"),
+      get("/dns"),
+      get("/settings"),
+      get("/reservations"),
+      peerWarnings(),
+    ]);
+    // Rendering again would move the keyboard focus.
+    if (sequence !== latest || JSON.stringify(data) === shown) return;
+    shown = JSON.stringify(data);
+    const [network, dns, { settings }, { reservations }, warnings] = data;
+    show(
+      container,
+      differences(network),
+      warnings.map((warning) => callout("warn", "", warning)),
+      magicDns(dns, settings, editor),
+      nameservers(dns, editor),
+      records(dns, editor),
+      addresses(network, reservations, editor),
+      relays(network),
+    );
+  }
+  await reload();
+  app.onLeave(
+    onChange(({ kinds }) => {
+      if (kinds.includes("settings")) reload().catch(() => {});
+    }),
+  );
+  const description = "Manage how machines resolve names, get addresses and reach each other.";
+  return h("div", {}, pageHeader({ title: "DNS and relays", description }), container);
+}
+
+/** @param {NetworkSettings} network */
+function differences(network) {
+  return network.differences.map(({ replica, text }) =>
+    callout(
+      "warn",
+      `The configuration file of replica ${replica} differs from the cluster`,
+      "The cluster's value takes precedence. ",
+      text,
+    ),
+  );
+}
+
+/** @param {NetworkSettings} network */
+function relays(network) {
+  const file = `Configuration file of replica ${network.answered_by}`;
+  const rows = network.relays.map((region) => [
+    cell(region.name || region.code, `Region ${region.id}`),
+    h(
+      "div",
+      { class: "mono" },
+      region.relays.map((relay) => h("div", {}, relay)),
+    ),
+    region.replica === null
+      ? settingLink("derp.urls", region.from === "file" ? file : "Settings")
+      : `Built into replica ${region.replica}`,
+  ]);
+  return section(
+    {
+      title: "Relays (DERP)",
+      description: "Relays forward encrypted traffic between machines that cannot connect directly.",
+      manual: "guides/running#external-relays",
+      actions: linkButton("Relay settings", "#/settings/derp.urls"),
+    },
+    pagedTable(
+      ["Region", "Relays", "Source"],
+      rows,
+      emptyState({ title: "No relays", text: "Machines can only connect directly." }),
+    ),
+  );
+}

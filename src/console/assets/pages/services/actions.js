@@ -1,0 +1,116 @@
+// The dialogs that create and change services.
+
+import { request } from "../../core/api.js";
+import { href } from "../../core/url.js";
+import { confirm } from "../../ui/dialog.js";
+import { form } from "../../ui/form.js";
+import { menu } from "../../ui/menu.js";
+import { notify } from "../../ui/toast.js";
+import { definedTags } from "../machines/requests.js";
+import { servingHosts } from "./labels.js";
+
+/** @typedef {import("./types").Service} Service */
+/** @typedef {import("../../ui/types").Field} Field */
+
+/** @param {string} name */
+export const pathOf = (name) => `/services/${encodeURIComponent(name)}`;
+
+/**
+ * @param {Service} service
+ * @param {boolean} canWrite
+ * @param {import("./types").Reload} reload
+ */
+export function serviceMenu(service, canWrite, reload) {
+  /** @param {(service: Service) => Promise<void>} change */
+  const write = (change) => ({ writes: true, action: () => change(service).then(reload) });
+  return menu(`Actions for ${service.name}`, [
+    canWrite && { label: "Edit", icon: "edit", ...write(editService) },
+    canWrite && servingHosts(service) > 1 && { label: "Rebalance", icon: "refresh", ...write(rebalance) },
+    { label: "View audit log", icon: "log", href: href("audit", { q: service.name }) },
+    canWrite && "separator",
+    canWrite && { label: "Delete", icon: "trash", danger: true, ...write(deleteService) },
+  ]);
+}
+
+/** @param {string} suggestedName */
+export async function createService(suggestedName) {
+  const hint = "The first part of the service's DNS name, such as web.";
+  const name = { name: "name", label: "Name", value: suggestedName, hint, required: true };
+  const fields = await formFields();
+  await form("Create a service", [name, ...fields], "Create", async (values) => {
+    const service = await request("POST", "/services", { name: values.name, ...changes(fields, values) });
+    notify(`Created ${service.name}.`);
+    location.hash = `#/services/${service.name}`;
+  });
+}
+
+/** @param {Service} service */
+export async function editService(service) {
+  const fields = await formFields(service);
+  await form(`Edit ${service.name}`, fields, "Save", async (values) => {
+    await request("PATCH", pathOf(service.name), changes(fields, values));
+    notify(`Saved ${service.name}.`);
+  });
+}
+
+/** @param {Service} service */
+async function rebalance({ name }) {
+  const text = "Clients are spread over the healthy hosts again. Those that move lose their open connections.";
+  if (!(await confirm({ title: `Rebalance ${name}?`, text, action: "Rebalance" }))) return;
+  await request("POST", `${pathOf(name)}/rebalance`);
+  notify(`Rebalanced ${name}.`);
+}
+
+/** @param {Service} service */
+async function deleteService({ name }) {
+  const text = "Its clients lose access, and its addresses are released.";
+  if (!(await confirm({ title: `Delete ${name}?`, text, action: "Delete" }))) return;
+  await request("DELETE", pathOf(name));
+  notify(`Deleted ${name}.`);
+  location.hash = "#/services";
+}
+
+/**
+ * Returns the fields that both forms have.
+ * @param {Service} [service]
+ * @returns {Promise<Field[]>}
+ */
+async function formFields(service) {
+  const ipv4 = service?.addresses.find((address) => address.includes("."));
+  return [
+    {
+      name: "ports",
+      label: "Ports",
+      value: service?.ports.join(", "),
+      placeholder: "Any",
+      hint: "A host must serve all of these, such as 443, tcp:8000-8010 or udp:53.",
+    },
+    {
+      name: "tags",
+      label: "Tags",
+      type: "tags",
+      options: await definedTags(),
+      value: service?.tags.join(","),
+      hint: "Tags select the service in grants and autoApprovers.",
+      manual: "guides/policy-services",
+    },
+    { name: "displayName", label: "Display name", value: service?.displayName, placeholder: "Optional" },
+    { name: "comment", label: "Comment", value: service?.comment, placeholder: "Optional" },
+    { name: "ipv4", label: "IPv4 address", value: ipv4, required: Boolean(ipv4), placeholder: ipv4 ?? "Automatic" },
+  ];
+}
+
+/**
+ * Returns a request body with only the fields that were edited, so that concurrent changes to other fields are kept.
+ * @param {Field[]} fields
+ * @param {Record<string, string>} values
+ */
+function changes(fields, values) {
+  /** @type {Record<string, string | string[]>} */
+  const body = {};
+  for (const { name, value: before = "" } of fields) {
+    const value = values[name] ?? "";
+    if (value !== before) body[name] = ["ports", "tags"].includes(name) ? value.split(/[\s,]+/).filter(Boolean) : value;
+  }
+  return body;
+}
