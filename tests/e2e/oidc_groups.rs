@@ -117,10 +117,8 @@ async fn session_tracks_current_role() {
 
     // A member adds a node with a key, renames it, and cannot see other nodes.
     browser.press("Add a machine").await;
-    browser.shows("Use an auth key instead of logging in", TIMEOUT).await;
-    browser
-        .run("document.querySelector('details').open = true; document.querySelector('details button').click()")
-        .await;
+    browser.press("Create an auth key").await;
+    browser.click("dialog [type=submit]").await;
     browser.shows("hskey-auth-", TIMEOUT).await;
     let text = browser.text().await;
     let key = text[text.find("hskey-auth-").expect("a key")..].split_whitespace().next().expect("a key");
@@ -130,8 +128,7 @@ async fn session_tracks_current_role() {
     browser.shows("laptop", TIMEOUT).await;
     assert!(!browser.text().await.contains("wiki"));
     browser.visit(&format!("{}/console/#/machines/2", cluster.url(1))).await;
-    browser.shows("Rename", TIMEOUT).await;
-    browser.press("Rename").await;
+    browser.choose("Actions for laptop", "Rename").await;
     browser.fill("dialog input", "travel").await;
     browser.run("document.querySelector('dialog button.main').click()").await;
     laptop.prints(&["status"], "travel").await;

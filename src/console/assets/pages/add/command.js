@@ -1,0 +1,87 @@
+// Builds the `tailscale up` command from the options on the page.
+
+/** @typedef {Record<string, string>} Values */
+
+/**
+ * Returns true unless the system is configured in an app, which has no flags.
+ * @param {Values} values
+ */
+export const hasCommand = ({ system }) => system !== "iOS" && system !== "Android";
+
+/** @param {Values} values */
+const isLinux = ({ system }) => system === "Linux";
+
+/**
+ * The options. Each switch is named after its flag.
+ * @type {import("../../ui/types").Field[]}
+ */
+export const OPTIONS = [
+  {
+    name: "system",
+    label: "Operating system",
+    type: "segmented",
+    options: ["Linux", "Windows", "macOS", "iOS", "Android"],
+  },
+  {
+    name: "advertise-exit-node",
+    label: "Exit node",
+    type: "switch",
+    hint: "Offer to route other machines' internet traffic.",
+    manual: "guides/clients#exit-nodes",
+    when: hasCommand,
+  },
+  {
+    name: "ssh",
+    label: "Tailscale SSH",
+    type: "switch",
+    hint: "Accept the SSH connections that the policy allows.",
+    manual: "guides/policy#syntax",
+    when: isLinux,
+  },
+  // The other systems accept routes by default.
+  {
+    name: "accept-routes",
+    label: "Use subnet routes",
+    type: "switch",
+    hint: "Reach the networks behind subnet routers.",
+    manual: "guides/clients#subnet-routers",
+    when: isLinux,
+  },
+  {
+    name: "subnets",
+    label: "Advertise subnet routes",
+    hint: "Share local networks, such as 192.168.1.0/24.",
+    manual: "guides/clients#subnet-routers",
+    when: hasCommand,
+  },
+];
+
+/**
+ * Returns the command. It is pasted into a shell, so a route that is not a prefix is an error.
+ * @param {string} server
+ * @param {Values} values
+ * @param {string | undefined} key
+ */
+export function upCommand(server, values, key) {
+  /** @type {string[]} */
+  const routes = values.subnets?.match(/[^\s,]+/g) ?? [];
+  const invalid = routes.find((route) => !isPrefix(route));
+  if (invalid) throw new Error(`"${invalid}" is not a subnet route. Use a prefix such as 192.168.1.0/24.`);
+  const words = [
+    isLinux(values) && "sudo",
+    `tailscale up --login-server ${server}`,
+    key && `--authkey ${key}`,
+    routes.length > 0 && `--advertise-routes=${routes.join(",")}`,
+    ...OPTIONS.map(({ name }) => values[name] === "true" && `--${name}`),
+  ];
+  return words.filter(Boolean).join(" ");
+}
+
+/** @param {string} text */
+function isPrefix(text) {
+  const [, address = "", length] = /^([\da-f.:]+)\/(\d+)$/i.exec(text) ?? [];
+  if (address.includes(":")) return Number(length) <= 128 && URL.canParse(`http://[${address}]`);
+  return (
+    Number(length) <= 32 && /^\d+(\.\d+){3}$/.test(address) && address.split(".").every((byte) => Number(byte) < 256)
+  );
+}

@@ -1,0 +1,28 @@
+// The details of plain WireGuard peers that other pages show.
+
+import { get } from "../../core/api.js";
+import { copyValue, copyable } from "../../ui/copy.js";
+import { h } from "../../ui/dom.js";
+import { card } from "../../ui/layout.js";
+
+/**
+ * Returns the warnings about peers whose name servers are not used.
+ * @returns {Promise<string[]>}
+ */
+export async function peerWarnings() {
+  // During an upgrade, the request can reach a replica that lacks this operation.
+  return (await get("/wireguard/warnings").catch(() => null))?.warnings ?? [];
+}
+
+/** @param {string} id */
+export async function peerConfig(id) {
+  /** @type {{ config: string, publicKey: string }} */
+  const { config, publicKey } = await get(`/node/${id}/wireguard`);
+  const description =
+    "Add these clients to the peer's configuration, or register their public keys with the VPN provider, without a preshared key. A client's key changes each time it logs in.";
+  return card(
+    { title: "WireGuard configuration", description, manual: "guides/wireguard" },
+    h("p", {}, "The peer's public key is ", copyValue(publicKey, "Copy the public key")),
+    copyable(config),
+  );
+}
