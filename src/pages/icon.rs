@@ -1,4 +1,4 @@
-//! The favicon, which is the console's logo: a Q made of three replicas, with a quorum of two highlighted.
+//! The favicon, which is the console's logo: a Q with two thirds of its ring, a quorum, highlighted.
 
 use axum::http::header;
 use axum::response::IntoResponse;

@@ -121,12 +121,13 @@ async fn inspect(browser: &Chromium, name: &str, viewport: &str) {
     assert_eq!(browser.run(fits).await, true, "{name} overflows its window ({viewport})");
     let axe = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console/node_modules/axe-core/axe.min.js");
     if let Ok(axe) = std::fs::read_to_string(axe) {
-        let script = format!(
-            "{axe}; return axe.run().then(({{violations}}) => violations.map((one) => one.id + ': ' + \
-             one.nodes.map((node) => node.target + ' ' + node.failureSummary).join('; ')))"
-        );
+        if browser.run("return 'axe' in window").await == false {
+            browser.run(&axe).await;
+        }
+        let script = "return axe.run({resultTypes: ['violations']}).then(({violations}) => violations.map((one) =>
+            one.id + ': ' + one.nodes.map((node) => node.target + ' ' + node.failureSummary).join('; ')))";
         assert_eq!(
-            browser.run(&script).await,
+            browser.run(script).await,
             serde_json::json!([]),
             "axe-core found violations on {name} ({viewport})"
         );

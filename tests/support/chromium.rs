@@ -243,7 +243,8 @@ impl Chromium {
         let mut stream = TcpStream::connect(host)?;
         stream.set_read_timeout(Some(CLOSE_TIMEOUT))?;
         write!(stream, "DELETE /{path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n")?;
-        stream.read_to_end(&mut Vec::new()).map(drop)
+        // The driver responds after the browser has exited, but keeps the connection open.
+        stream.read_exact(&mut [0])
     }
 }
 

@@ -19,7 +19,7 @@ const MAX_LENGTH = 80;
 export function searchButton(label, sources) {
   const shortcut = h("kbd", { "aria-hidden": "true" }, /Mac|iP/.test(navigator.platform) ? "⌘K" : "Ctrl K");
   const onclick = () => new Search(label, sources()).open();
-  const props = { type: "button", id: "search", "aria-label": "Search", "aria-keyshortcuts": "Control+K Meta+K /" };
+  const props = { type: "button", id: "search", title: "Search", "aria-keyshortcuts": "Control+K Meta+K /" };
   return h("button", { ...props, onclick }, icon("search"), h("span", {}, "Search"), shortcut);
 }
 

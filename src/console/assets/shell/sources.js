@@ -63,9 +63,9 @@ function inList(load, limit = LIMIT) {
     /** @param {Result} result */
     const rank = ({ title }) =>
       Number(title.toLowerCase().startsWith(phrase)) + Number(title.toLowerCase().includes(phrase));
-    const matches = (await (list ??= load())).filter(({ title, detail, keywords }) => {
-      const searchable = [title, detail, keywords].join(" ").toLowerCase();
-      return phrase.split(/\s+/).every((word) => searchable.includes(word));
+    const matches = (await (list ??= load())).filter(({ title, detail, keywords = "" }) => {
+      const searchable = [title, detail].join(" ").toLowerCase();
+      return phrase.split(/\s+/).every((word) => searchable.includes(word) || ` ${keywords}`.includes(` ${word}`));
     });
     return matches.sort((a, b) => rank(b) - rank(a)).slice(0, limit);
   };

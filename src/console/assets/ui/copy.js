@@ -18,7 +18,11 @@ export function copyable(text) {
     setTimeout(() => show(control, icon("copy"), "Copy"), CONFIRMATION_TIME);
   };
   const control = button("Copy", run, { icon: "copy", class: "small" });
-  return h("div", { class: "command" }, h("code", { tabindex: "0" }, text), control);
+  // Browsers would break the line at the hyphens in a flag.
+  const parts = text
+    .split(/(?<= )(--[a-z-]{1,22})/)
+    .map((part, n) => (n % 2 ? h("span", { class: "nowrap" }, part) : part));
+  return h("div", { class: "command" }, h("code", { tabindex: "0" }, parts), control);
 }
 
 /**

@@ -13,7 +13,6 @@ const RING = circle(8, 8, 6.25);
 
 const PATHS = {
   activity: "M1.5 8.5h2.7L6 3l4 10 1.8-4.5h2.7",
-  "arrow-down": "M8 3v10M4 9l4 4 4-4",
   "arrow-right": "M3 8h10M9 4l4 4-4 4",
   "arrow-up": "M8 13V3M4 7l4-4 4 4",
   book: "M8 4Q5.5 2 1.75 3v9.5Q5.5 11.5 8 13.5q2.5-2 6.25-1V3Q10.5 2 8 4v9.5",
@@ -22,7 +21,6 @@ const PATHS = {
   "chevron-down": "M4 6l4 4 4-4",
   "chevron-left": "M10 4 6 8l4 4",
   "chevron-right": "M6 4l4 4-4 4",
-  "chevron-up": "M4 10l4-4 4 4",
   circle: RING,
   clock: `${RING}M8 4.5V8l2.3 1.5`,
   cluster: `${circle(8, 3.8, 2)}${circle(3.5, 12, 2)}${circle(12.5, 12, 2)}M7 5.6l-2.5 4.6M9 5.6l2.5 4.6M5.5 12h5`,
@@ -32,7 +30,6 @@ const PATHS = {
   download: "M8 2v8M4.8 7 8 10.2 11.2 7M2.5 11v2.5h11V11",
   edit: "M2.5 13.5 3 10l8-8 3 3-8 8zM9.3 3.7l3 3",
   exit: "M11.5 3.3a5.8 5.8 0 1 0 0 9.4M7 8h7.5M12.3 5.8 14.5 8l-2.2 2.2",
-  external: "M6.5 3.5H3V13h9.5V9.5M9.5 2.5h4v4M13.5 2.5 8 8",
   filter: "M2 4h12M4.5 8h7M6.5 12h3",
   globe: `${RING}M1.75 8h12.5M8 1.75q-5.4 6.25 0 12.5 5.4-6.25 0-12.5`,
   inbox: "M1.75 9 4 3h8l2.25 6v4H1.75zM1.75 9H5.5l1 1.5h3l1-1.5h3.75",
@@ -48,7 +45,6 @@ const PATHS = {
   moon: "M6.5 2.2a6 6 0 1 0 7.3 7.3A5.5 5.5 0 0 1 6.5 2.2",
   more: circle(3, 8, 0.6) + circle(8, 8, 0.6) + circle(13, 8, 0.6),
   overview: box(2, 2, 12, 4.75) + box(2, 9.25, 4.75, 4.75) + box(9.25, 9.25, 4.75, 4.75),
-  phone: `${box(4.25, 1.5, 7.5, 13)}M7.3 12h1.4`,
   plus: "M3 8h10M8 3v10",
   refresh: "M13.5 9.5a5.7 5.7 0 1 1-.4-4M13.5 2v3.7H9.8",
   route: `${circle(3.5, 8, 1.7)}M5.2 8H8M14 3.5H9.5Q8 3.5 8 5v6q0 1.5 1.5 1.5H14M8 8h6`,

@@ -103,17 +103,6 @@ export function definitions(entries) {
   );
 }
 
-/** @param {{ label: string, value: Children, note?: Children, href?: string, icon?: IconName }} options */
-export function stat(options) {
-  return h(
-    options.href ? "a" : "div",
-    { class: "stat", href: options.href },
-    h("span", { class: "row soft" }, options.icon && icon(options.icon), options.label),
-    h("strong", {}, options.value),
-    options.note && h("small", {}, options.note),
-  );
-}
-
 /**
  * Renders links to the views of a page.
  * @param {string} label
