@@ -277,20 +277,20 @@ async fn console_shows_health_as_text_and_starts_updates() {
     let open_machine = async |role: &str| {
         browser.visit("about:blank").await;
         browser.visit(cluster.cli(1, &format!("console --role {role}")).lines().next().expect("a link")).await;
-        browser.shows("Replicas", PAGE_TIMEOUT).await;
+        browser.until("document.querySelector('main h1')", PAGE_TIMEOUT).await;
         browser.run("location.hash = '#/machines/1'").await;
         browser.shows("Check again", PAGE_TIMEOUT).await;
         browser.press("Check again").await;
         browser.shows("<b>DNS</b>", PAGE_TIMEOUT).await;
     };
     open_machine("auditor").await;
-    assert_eq!(browser.run("return document.body.textContent.includes('Update client')").await, false);
+    assert_eq!(browser.run("return Boolean(document.querySelector('.machine [aria-haspopup]'))").await, false);
 
     open_machine("admin").await;
-    browser.press("Update client").await;
+    browser.choose("Actions for laptop", "Update client").await;
     browser.press("Start update").await;
     browser.shows("Tailscale SSH sessions are open", PAGE_TIMEOUT).await;
-    browser.run("document.querySelector('dialog select').value = 'close them'").await;
+    browser.fill("#field-force", "true").await;
     browser.press("Start update").await;
     browser.shows("laptop is updating its client", PAGE_TIMEOUT).await;
     browser.shows(NEW_VERSION, PAGE_TIMEOUT).await;

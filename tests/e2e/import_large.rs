@@ -26,7 +26,7 @@ async fn imports_10k_nodes_atomically() {
 }
 
 /// Writes a large Headscale database and its configuration file, and returns the configuration file's path.
-pub fn headscale(dir: &Path) -> String {
+fn headscale(dir: &Path) -> String {
     std::fs::write(dir.join("noise_private.key"), PrivateKey::generate().reveal()).expect("a key");
     let config = "server_url: https://hs.example.com\n\
         prefixes: { v4: 100.64.0.0/10, v6: fd7a:115c:a1e0::/48 }\n\

@@ -102,7 +102,7 @@ async fn console_edits_attributes() {
     let _laptop = join(&cluster, 1, "laptop").await;
     let browser = Chromium::start().await;
     browser.visit(cluster.cli(1, "console --role admin").lines().next().expect("a link")).await;
-    browser.shows("Replicas", TIMEOUT).await;
+    browser.until("document.querySelector('main h1')", TIMEOUT).await;
     browser.visit(&format!("{}/console/#/machines/1", cluster.url(1))).await;
     browser.shows("node:tsVersion", TIMEOUT).await;
 
@@ -115,7 +115,7 @@ async fn console_edits_attributes() {
     let stored = &attributes(&cluster, 1)[0];
     assert!(stored["value"] == true && stored["expiry"].is_string(), "{stored}");
 
-    browser.press("Remove").await;
+    browser.choose("Actions for custom:oncall", "Remove").await;
     browser.press("Remove custom:oncall").await;
     browser.shows("custom:oncall was removed", TIMEOUT).await;
     assert_eq!(attributes(&cluster, 1), Value::Null);

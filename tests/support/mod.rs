@@ -44,7 +44,7 @@ pub use disk::Disk;
 pub use failing_disk::{Failing, FailingDisk};
 pub use fleet::{Fleet, Tsnet, Up};
 pub use gated_proxy::GatedProxy;
-pub use http::{Reply, request};
+pub use http::{Reply, request, request_within};
 pub use knot::{Knot, TSIG_SECRET, dig};
 pub use network::Network;
 pub use pebble::{HTTP_PORT, Pebble, TLS_PORT};

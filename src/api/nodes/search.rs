@@ -78,6 +78,7 @@ impl Word {
         self.is_in(&node.given_name)
             || self.is_in(&node.hostinfo.hostname)
             || self.is_in(&node.hostinfo.os)
+            || distro(node).is_some_and(|distro| self.is_in(distro))
             || self.is_in_owner(view, &node.owner)
             || self.is_in_dns_name(view, node)
     }
@@ -138,6 +139,12 @@ impl Word {
                 self.text.chars().all(|letter| rest.next() == Some(letter))
             })
     }
+}
+
+/// Returns the Linux distribution without parsing the stored JSON, which has no whitespace.
+fn distro(node: &Node) -> Option<&str> {
+    let json = (node.hostinfo.os == "linux").then_some(&node.hostinfo.json)?;
+    json.split_once(r#""Distro":""#)?.1.split('"').next()
 }
 
 fn lowercase(text: &str) -> impl Iterator<Item = char> {

@@ -1,0 +1,98 @@
+// The actions on one machine, for its row in the list and for its page.
+
+import { request } from "../../core/api.js";
+import { confirm } from "../../ui/dialog.js";
+import { notify } from "../../ui/toast.js";
+import { updateClient } from "./client.js";
+import { changeOwner, editAddresses, editExpiry, editTags, rename } from "./edit.js";
+import { post } from "./requests.js";
+
+/** @typedef {import("./types").Machine} Machine */
+/** @typedef {import("./types").Context} Context */
+/** @typedef {import("../../ui/types").MenuItem} MenuItem */
+/** @typedef {(machine: Machine) => Promise<unknown>} Action Resolves to a message, unless the user cancels. */
+
+/**
+ * Returns a click handler that runs an action, reports its result and refreshes the page.
+ * @param {Context} context
+ * @param {Machine} machine
+ * @param {Action} action
+ */
+export function handler(context, machine, action) {
+  return async () => {
+    const message = await action(machine);
+    if (typeof message !== "string") return;
+    await context.refresh();
+    notify(message);
+  };
+}
+
+/**
+ * Returns the menu items that the session may use, in groups.
+ * @param {Context} context
+ * @param {Machine} machine
+ * @param {MenuItem[]} first The page's own group of items.
+ * @returns {MenuItem[]}
+ */
+export function menuItems(context, machine, first) {
+  const { canWrite, canChangeNetwork, isMember } = context.app;
+  const canEdit = canWrite || isMember;
+  /** @type {(label: string, icon: import("../../ui/types").IconName, action: Action, danger?: boolean) => MenuItem} */
+  const item = (label, icon, action, danger) => ({
+    label,
+    icon,
+    danger,
+    writes: true,
+    action: handler(context, machine, action),
+  });
+  const edits = [
+    canWrite && machine.awaitsApproval && item("Approve", "check", approve),
+    canEdit && item("Rename", "edit", rename),
+    canWrite && item("Edit tags", "tag", editTags),
+    canWrite && item("Change owner", "user", changeOwner),
+    canChangeNetwork && item("Edit addresses", "globe", editAddresses),
+    canWrite && item("Key expiry", "clock", editExpiry),
+    canWrite && machine.online && item("Update client", "arrow-up", updateClient),
+  ];
+  const removals = [
+    canWrite && !machine.awaitsApproval && item("Revoke access", "lock", revoke, true),
+    canEdit && !machine.wireguard && item("Expire key", "sign-out", expire, true),
+    canEdit && item("Delete", "trash", remove, true),
+  ];
+  const groups = [first, edits, removals].filter((group) => group.some(Boolean));
+  return groups.flatMap((group, index) => [index > 0 && "separator", ...group]);
+}
+
+/** @type {Action} */
+export async function approve(machine) {
+  await post(machine, "approve");
+  return `${machine.givenName} was approved.`;
+}
+
+/** @type {Action} */
+async function revoke(machine) {
+  const name = machine.givenName;
+  const text = "The machine stays logged in, but cannot reach other machines until an admin approves it again.";
+  if (!(await confirm({ title: `Revoke access for ${name}?`, text, action: "Revoke access" }))) return null;
+  await post(machine, "approve", { revoke: true });
+  return `Revoked access for ${name}.`;
+}
+
+/** @type {Action} */
+async function expire(machine) {
+  const name = machine.givenName;
+  const text = "The machine is disconnected until it logs in again. It keeps its name and addresses.";
+  if (!(await confirm({ title: `Expire the key of ${name}?`, text, action: "Expire key" }))) return null;
+  await post(machine, "expire");
+  return `${name} was logged out.`;
+}
+
+/** @type {Action} */
+async function remove(machine) {
+  const name = machine.givenName;
+  const text = "The machine is disconnected and loses its addresses. To rejoin, it must register again.";
+  if (!(await confirm({ title: `Delete ${name}?`, text, action: "Delete machine" }))) return null;
+  await request("DELETE", `/node/${machine.id}`);
+  if (location.hash === `#/machines/${machine.id}`) location.hash = "#/machines";
+  return `${name} was deleted.`;
+}

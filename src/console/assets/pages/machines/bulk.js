@@ -1,0 +1,157 @@
+// The actions on the selected machines.
+
+import { request } from "../../core/api.js";
+import { writeButton } from "../../ui/buttons.js";
+import { confirm } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
+import { form } from "../../ui/form.js";
+import { count } from "../../ui/format.js";
+import { runBatch } from "./batch.js";
+import { tagField } from "./edit.js";
+import { EXIT_ROUTES, few } from "./labels.js";
+import { definedTags, post, reread, setRouteApproval } from "./requests.js";
+
+/** @typedef {import("./types").Machine} Machine */
+/** @typedef {(machines: Machine[]) => Promise<import("./types").Batch | false>} Prompt Resolves to false if canceled. */
+
+/**
+ * Renders a button for each action that applies to some of the selected machines.
+ * @param {import("./types").Context} context
+ * @param {Machine[]} selected
+ * @param {() => void} clearSelection
+ */
+export function bulkButtons({ app, refresh }, selected, clearSelection) {
+  /** @type {(label: string, icon: import("../../ui/types").IconName, prompt: Prompt, machines: Machine[]) => HTMLElement | false} */
+  const action = (label, icon, prompt, machines) => {
+    const run = async () => {
+      const batch = await prompt(machines);
+      if (!batch) return;
+      if (await runBatch(batch, machines)) clearSelection();
+      await refresh();
+    };
+    return machines.length > 0 && writeButton(label, run, { icon, class: prompt === remove && "danger" });
+  };
+  const canEdit = app.canWrite || app.isMember;
+  return [
+    app.canWrite &&
+      action(
+        "Approve",
+        "check",
+        approve,
+        selected.filter((machine) => machine.awaitsApproval),
+      ),
+    app.canChangeNetwork &&
+      action(
+        "Approve routes",
+        "route",
+        approveRoutes,
+        selected.filter((machine) => machine.pendingRoutes.length),
+      ),
+    app.canWrite && action("Edit tags", "tag", editTags, selected),
+    canEdit &&
+      action(
+        "Expire keys",
+        "sign-out",
+        expire,
+        selected.filter((machine) => !machine.wireguard),
+      ),
+    canEdit && action("Delete", "trash", remove, selected),
+  ];
+}
+
+/**
+ * Asks for confirmation, and lists every affected machine.
+ * @param {string} verb
+ * @param {string} effect
+ * @param {string[]} lines One for each machine.
+ * @param {boolean} danger
+ */
+function ask(verb, effect, lines, danger) {
+  const action = `${verb} ${count(lines.length, "machine")}`;
+  const list = h(
+    "ul",
+    { class: "machines-affected", tabindex: "0", "aria-label": "Affected machines" },
+    lines.map((line) => h("li", {}, line)),
+  );
+  return confirm({ title: `${action}?`, text: [h("p", {}, effect), list], action, danger });
+}
+
+/** @param {Machine} machine */
+const describe = ({ givenName, tags, user }) => `${givenName} (${few(tags) || user?.name})`;
+
+/** @type {Prompt} */
+async function approve(machines) {
+  const effect = "Each machine gets the access that the policy grants to its owner.";
+  if (!(await ask("Approve", effect, machines.map(describe), false))) return false;
+  return { title: "Approving machines", done: "Approved", apply: (machine) => post(machine, "approve") };
+}
+
+/** @type {Prompt} */
+async function approveRoutes(machines) {
+  const lines = machines.map(({ givenName, pendingRoutes }) => {
+    const routes = new Set(pendingRoutes.map((route) => (EXIT_ROUTES.includes(route) ? "exit node" : route)));
+    return `${givenName}: ${[...routes].join(", ")}`;
+  });
+  if (!(await ask("Approve routes of", "Other machines can then send traffic through these routes.", lines, false)))
+    return false;
+  return {
+    title: "Approving routes",
+    done: "Approved routes of",
+    apply: (machine) => setRouteApproval(machine, machine.pendingRoutes, true),
+  };
+}
+
+/** @type {Prompt} */
+async function expire(machines) {
+  const effect = "Each machine is disconnected until it logs in again. It keeps its name and addresses.";
+  if (!(await ask("Expire", effect, machines.map(describe), true))) return false;
+  return { title: "Expiring keys", done: "Expired", apply: (machine) => post(machine, "expire") };
+}
+
+/** @type {Prompt} */
+async function remove(machines) {
+  const effect = "Each machine is disconnected and loses its addresses. To rejoin, it must register again.";
+  if (!(await ask("Delete", effect, machines.map(describe), true))) return false;
+  /** @param {Machine} machine */
+  const apply = (machine) =>
+    request("DELETE", `/node/${machine.id}`).catch((error) => {
+      // An earlier attempt or another admin has already deleted it.
+      if (error.status !== 404) throw error;
+    });
+  return { title: "Deleting machines", done: "Deleted", apply };
+}
+
+/** @type {Prompt} */
+async function editTags(machines) {
+  const personal = machines.filter((machine) => !machine.tags.length).map((machine) => machine.givenName);
+  const description = personal.length > 0 && `If tagged, ${few(personal)} will no longer belong to a user.`;
+  const tags = new Set([...(await definedTags()), ...machines.flatMap((machine) => machine.tags)]);
+  const fields = [
+    { name: "mode", label: "Change", type: "segmented", options: ["Add", "Remove", "Replace"] },
+    tagField([...tags]),
+  ];
+  const result = await form(`Edit tags for ${count(machines.length, "machine")}`, fields, "Save", (values) => values, {
+    description,
+  });
+  if (!result) return false;
+  const chosen = /** @type {{ mode: string, tags: string }} */ (result);
+  return {
+    title: "Changing tags",
+    done: "Updated",
+    apply: (machine) => retag(machine, chosen.mode, chosen.tags.split(",")),
+  };
+}
+
+/**
+ * @param {Machine} machine
+ * @param {string} mode
+ * @param {string[]} chosen
+ */
+async function retag(machine, mode, chosen) {
+  const current = mode === "Replace" ? [] : (await reread(machine)).tags;
+  const others = current.filter((tag) => !chosen.includes(tag));
+  const tags = mode === "Remove" ? others : [...others, ...chosen];
+  if (tags.length === current.length) return;
+  if (!tags.length) throw new Error("The last tag cannot be removed. Change the machine's owner to a user instead.");
+  await post(machine, "tags", { tags });
+}

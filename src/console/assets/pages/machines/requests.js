@@ -1,0 +1,44 @@
+// Requests that single and bulk actions share.
+
+import { get, request } from "../../core/api.js";
+import { activePolicy } from "../policy/active.js";
+import { definedNames } from "../policy/hujson.js";
+
+/** @typedef {import("./types").Machine} Machine */
+
+/**
+ * @param {Record<string, string | number | boolean>} parameters
+ * @returns {Promise<import("./types").MachineList>}
+ */
+export function searchMachines(parameters) {
+  const given = Object.entries(parameters).filter(([, value]) => value);
+  return get(`/machines?${new URLSearchParams(given.map(([name, value]) => [name, String(value)]))}`);
+}
+
+/**
+ * @param {Machine} machine
+ * @param {string} operation
+ * @param {object} [body]
+ */
+export const post = (machine, operation, body = {}) => request("POST", `/node/${machine.id}/${operation}`, body);
+
+/**
+ * Reads a machine again. The API replaces whole lists of tags and routes, and the page's copy may be out of date.
+ * @param {Machine} machine
+ * @returns {Promise<import("../../types").Machine>}
+ */
+export const reread = async (machine) => (await get(`/node/${machine.id}`)).node;
+
+/**
+ * Approves or revokes some routes, and keeps the others.
+ * @param {Machine} machine
+ * @param {string[]} routes
+ * @param {boolean} isApproved
+ */
+export async function setRouteApproval(machine, routes, isApproved) {
+  const changed = new Set(routes);
+  const others = (await reread(machine)).approvedRoutes.filter((route) => !changed.has(route));
+  await post(machine, "approve_routes", { routes: isApproved ? [...others, ...routes] : others });
+}
+
+export const definedTags = async () => definedNames(await activePolicy(), "tagOwners");

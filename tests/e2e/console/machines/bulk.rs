@@ -1,0 +1,71 @@
+//! Actions on several machines.
+
+use super::{Tailnet, complete, open_list};
+use crate::console::{PAGE_TIMEOUT, capture};
+use crate::support::Chromium;
+use serde_json::json;
+
+/// Selects machines and presses a button of the bulk bar.
+async fn act_on(browser: &Chromium, ids: &[u32], button: &str) {
+    for id in ids {
+        browser.click(&format!("[aria-label='Select machine-{id}']")).await;
+    }
+    browser.press(button).await;
+}
+
+pub async fn approves(browser: &Chromium, tailnet: &Tailnet) {
+    open_list(browser, "", "machine-1").await;
+    act_on(browser, &[1, 3, 4], "Approve").await;
+    complete(browser, &[], "Approved 2 machines").await;
+    assert_eq!(tailnet.count("status=needs-approval").await, 1);
+    browser.choose("Actions for machine-5", "Approve").await;
+    browser.shows("machine-5 was approved", PAGE_TIMEOUT).await;
+    assert_eq!(tailnet.count("status=needs-approval").await, 0);
+
+    act_on(browser, &[20, 30], "Approve routes").await;
+    browser.shows("machine-20: exit node, 10.0.2.0/24", PAGE_TIMEOUT).await;
+    complete(browser, &[], "Approved routes of 2 machines").await;
+    assert_eq!(tailnet.machine(30).await["approvedRoutes"], json!(["0.0.0.0/0", "10.0.3.0/24", "::/0"]));
+}
+
+pub async fn tags_and_retries_failures(browser: &Chromium, tailnet: &Tailnet) {
+    open_list(browser, "", "machine-1").await;
+    act_on(browser, &[9, 20], "Edit tags").await;
+    complete(browser, &[("tags", "tag:prod")], "Updated 2 machines").await;
+    assert_eq!(tailnet.machine(20).await["tags"], json!(["tag:prod", "tag:server"]));
+
+    act_on(browser, &[9, 20, 30], "Edit tags").await;
+    browser.click("#field-mode [value=Remove]").await;
+    complete(browser, &[("tags", "tag:prod")], "Updated 2 of 3 machines").await;
+    browser.shows("machine-9\tThe last tag cannot be removed", PAGE_TIMEOUT).await;
+    capture(browser, "machines-failures").await;
+    tailnet.call("POST", "/node/9/tags", json!({"tags": ["tag:prod", "tag:server"]})).await;
+    complete(browser, &[], "Updated 3 machines").await;
+    assert_eq!(tailnet.count("tag=prod").await, 0);
+
+    act_on(browser, &[20], "Edit tags").await;
+    browser.click("#field-mode [value=Replace]").await;
+    complete(browser, &[("tags", "tag:prod")], "Updated 1 machine.").await;
+    assert_eq!(tailnet.machine(20).await["tags"], json!(["tag:prod"]));
+}
+
+pub async fn stops_and_deletes(browser: &Chromium, tailnet: &Tailnet) {
+    open_list(browser, "os=windows", "machine-2").await;
+    let delay_writes = "const send = fetch, gate = new Promise((resolve) => { window.release = resolve });
+        window.fetch = async (url, init) => { if (init?.method === 'POST') await gate; return send(url, init) }";
+    browser.run(delay_writes).await;
+    browser.click("[aria-label='Select all']").await;
+    browser.press("Expire keys").await;
+    complete(browser, &[], "0 of 16 machines").await;
+    capture(browser, "machines-progress").await;
+    browser.press("Stop").await;
+    browser.run("release()").await;
+    browser.shows("Expired 4 of 16 machines", PAGE_TIMEOUT).await;
+    assert_eq!(tailnet.count("status=expired").await, 4);
+    browser.press("Close").await;
+
+    browser.press("Delete").await;
+    capture(browser, "machines-delete").await;
+    complete(browser, &[], "Deleted 16 machines").await;
+    browser.shows("0 of 23 machines", PAGE_TIMEOUT).await;
+}
