@@ -27,11 +27,13 @@ async fn checklist_leads_to_a_restorable_backup() {
     }
 
     browser.click(BACKUP_SWITCH).await;
+    browser.press("Download backup.key").await;
+    let key = cluster.file("backup.key", &String::from_utf8(browser.downloaded(".key").await).expect("text"));
+    // Canceling changes nothing, and the next attempt uses the key that was downloaded.
     browser.press("Cancel").await;
     assert!(!cluster.cli(1, "audit list").contains("cluster.backup"));
     browser.press("Turn on backups").await;
-    browser.press("Download backup.key").await;
-    let key = cluster.file("backup.key", &String::from_utf8(browser.downloaded(".key").await).expect("text"));
+    browser.shows("Save your backup key", PAGE_TIMEOUT).await;
     assert_eq!(browser.run("return document.querySelector('dialog form').checkValidity()").await, false);
     browser.click("#field-saved").await;
     capture(&browser, "backup-key").await;
@@ -134,6 +136,7 @@ async fn use_replica_three(cluster: &Cluster, browser: &Chromium) {
 }
 
 async fn read_the_charts(browser: &Chromium) {
+    browser.run("performance.clearResourceTimings()").await;
     browser.press("7 days").await;
     let requested = "performance.getEntriesByType('resource').some(({name}) => name.endsWith('activity?range=7d'))";
     browser.until(&format!("location.hash === '#/?range=7d' && {requested}"), PAGE_TIMEOUT).await;

@@ -106,6 +106,10 @@ impl Page {
 
     async fn saves_each_type(&self) {
         let browser = &self.browser;
+        self.fill("node.expiry", "0").await;
+        self.save().await;
+        assert_eq!(self.cluster.cli(1, "settings get node.expiry"), "0");
+
         browser.press("Cluster").await;
         self.fill("cluster.load_balancer", "true").await;
         browser.press("Discard").await;
@@ -140,6 +144,9 @@ impl Page {
         browser.press("Import from the file").await;
         browser.click("dialog .main").await;
         browser.hides("From the configuration file", PAGE_TIMEOUT).await;
+        browser.press("Reset Taildrop").await;
+        browser.click("dialog .main").await;
+        browser.shows("taildrop.enabled uses the value from this replica's file", PAGE_TIMEOUT).await;
     }
 
     async fn backups(&self) {

@@ -25,7 +25,6 @@ import { settingLink } from "./status.js";
  * @param {() => Promise<void>} refresh
  */
 export function backupCard(app, status, refresh) {
-  const { backup } = status;
   const actions = [
     linkButton("Backup settings", `#/settings/${BACKUPS_ENABLED}`),
     app.canWrite && writeButton("Download a backup", downloadBackup, { icon: "download" }),
@@ -37,12 +36,25 @@ export function backupCard(app, status, refresh) {
       manual: "guides/backups",
       actions,
     },
-    definitions([
-      ["Scheduled backups", backupSwitch(app, status, refresh)],
-      backup && ["Last backup", [lastBackup(backup), backupFailures(backup)]],
-      backup?.last && ["Location", backupLocation(backup.last)],
-    ]),
+    definitions(backupDetails(app, status, refresh)),
   );
+}
+
+/**
+ * Returns the terms and definitions for scheduled backups.
+ * @param {App} app
+ * @param {ClusterStatus} status
+ * @param {() => Promise<void>} refresh
+ */
+export function backupDetails(app, status, refresh) {
+  const { backup, members } = status;
+  // A replica that is down cannot report the backups on its disk.
+  const none = members.some(({ term }) => term === null) ? "None on the reachable replicas" : "None yet";
+  return [
+    ["Scheduled backups", backupSwitch(app, status, refresh)],
+    backup && ["Last backup", [lastBackup(backup) ?? h("span", { class: "remark" }, none), backupFailures(backup)]],
+    backup?.last && ["Location", backupLocation(backup.last)],
+  ];
 }
 
 /**
@@ -51,7 +63,7 @@ export function backupCard(app, status, refresh) {
  * @param {ClusterStatus} status
  * @param {() => Promise<void>} refresh
  */
-export function backupSwitch(app, { backup }, refresh) {
+function backupSwitch(app, { backup }, refresh) {
   const control = switchControl({
     "aria-label": "Scheduled backups",
     checked: Boolean(backup),
@@ -84,8 +96,8 @@ export async function setScheduled(enabled, refresh) {
 }
 
 /** @param {Schedule} schedule */
-export function lastBackup({ last, interval_seconds: interval }) {
-  if (!last) return badge("None yet", "warn");
+function lastBackup({ last, interval_seconds: interval }) {
+  if (!last) return null;
   return [
     relativeTime(last.time),
     h("span", { class: "soft" }, ` on replica ${last.replica}, ${size(last.size)} `),
@@ -94,7 +106,7 @@ export function lastBackup({ last, interval_seconds: interval }) {
 }
 
 /** @param {Schedule} schedule */
-export function backupFailures({ failures }) {
+function backupFailures({ failures }) {
   return failures?.map(({ replica, reason }) =>
     h("p", { class: "problem" }, `The last backup on replica ${replica} failed: ${reason}`),
   );

@@ -5,7 +5,7 @@ import { badge } from "../../ui/badges.js";
 import { copyable, copyValue } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
 import { count } from "../../ui/format.js";
-import { callout, card } from "../../ui/layout.js";
+import { callout, card, manualLink } from "../../ui/layout.js";
 import { recoverySteps } from "./recovery.js";
 
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
@@ -60,7 +60,10 @@ export function verdict(status, link) {
       status.failures_tolerated > 0
         ? `${count(unhealthy.length, "replica needs", "replicas need")} attention`
         : "The cluster cannot tolerate another failure",
-      `${tally}.`,
+      [
+        `${tally}.`,
+        status.failures_tolerated > 0 && ` The cluster tolerates ${count(status.failures_tolerated, "more failure")}.`,
+      ],
       ...unhealthy.map(remedy),
       link,
     );
@@ -79,7 +82,7 @@ function failureTolerance({ failures_tolerated: tolerated }) {
  * @param {ClusterStatus} status
  */
 export function warningList({ warnings }) {
-  const items = warnings.map((warning) => h("li", {}, warning));
+  const items = warnings.map((warning) => h("li", {}, sentence(warning)));
   return (
     items.length > 0 && callout("warn", count(items.length, "warning"), h("ul", { class: "cluster-warnings" }, items))
   );
@@ -137,7 +140,8 @@ export function singlePointOfFailure({ client_access: access }) {
       settingLink("server_url", "change the server URL"),
       ". Behind a load balancer, ",
       settingLink("cluster.load_balancer", "turn off this warning"),
-      ".",
+      ". ",
+      manualLink("guides/client-access#single-point-of-failure"),
     ])
   );
 }
@@ -197,7 +201,11 @@ function remedy({ id, address, problems, term }) {
  * @param {string} text
  */
 export function sentence(text) {
-  return text.charAt(0).toUpperCase() + text.slice(1) + (/[.?!]$/.test(text) ? "" : ".");
+  // The console links to the manual instead of naming its files, and a key such as server_url keeps its case.
+  const result = text
+    .replace(/; see docs\/\S+\.md/, "")
+    .replace(/^[a-z](?=[a-z']* )/, (letter) => letter.toUpperCase());
+  return /[.?!]$/.test(result) ? result : `${result}.`;
 }
 
 /**

@@ -103,7 +103,7 @@ function meanLatency(points) {
 function caveats({ unreachable, unsupported }, points) {
   return [
     points.some((point) => point.missing.length) &&
-      "Shaded intervals lack the writes and relay traffic of at least one replica.",
+      "Yellow intervals lack the writes and relay traffic of at least one replica.",
     unreachable.length > 0 && `There is no response from ${replicaNames(unreachable)}.`,
     unsupported.length > 0 && `Upgrade ${replicaNames(unsupported)}: older releases do not report their activity.`,
   ]

@@ -83,7 +83,7 @@ function steps({ nodes, has_policy: hasPolicy, members, client_access: access, b
       title: "Backups",
       text:
         backup && !backup.last
-          ? "Turned on, but no backup has completed yet."
+          ? "Turned on, but there is no backup yet."
           : "Save an encrypted copy of all data on a schedule.",
       isDone: Boolean(backup?.last),
       action: backup

@@ -3,7 +3,7 @@
 import { badge } from "../../ui/badges.js";
 import { relativeTime } from "../../ui/format.js";
 import { definitions } from "../../ui/layout.js";
-import { backupFailures, backupSwitch, lastBackup } from "../cluster/backups.js";
+import { backupDetails } from "../cluster/backups.js";
 import { clientAccess } from "../cluster/status.js";
 
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
@@ -23,8 +23,7 @@ export function details(app, status, refresh) {
     ...clientAccess(status),
     ["Certificate", certificate(status)],
     ["Version", versions(status)],
-    ["Scheduled backups", backupSwitch(app, status, refresh)],
-    status.backup && ["Last backup", [lastBackup(status.backup), backupFailures(status.backup)]],
+    ...backupDetails(app, status, refresh),
   ]);
 }
 

@@ -53,7 +53,7 @@ export default async function overview(app) {
  */
 function shortcuts(app, { pending }) {
   return [
-    pending > 0 && linkButton(`${count(pending, "request")} awaiting approval`, "#/approve", { icon: "inbox" }),
+    pending > 0 && linkButton(count(pending, "pending approval"), "#/approve", { icon: "inbox" }),
     app.canWrite && linkButton("Add a machine", "#/add", { class: "main", icon: "plus" }),
   ];
 }

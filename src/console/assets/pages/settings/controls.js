@@ -98,7 +98,9 @@ function duration(definition, props) {
       const text = String(value ?? "");
       const { amount, unit } = largestUnit(parseDuration(text || "1h"));
       input.value = text && !Number.isNaN(amount) ? String(amount) : text;
-      select.value = unit.symbol;
+      // Zero fits any unit, so offer the one that suits the setting.
+      const usual = parseDuration(definition.default.split(" ")[0] ?? "");
+      select.value = (amount === 0 ? largestUnit(usual).unit : unit).symbol;
     },
   };
 }

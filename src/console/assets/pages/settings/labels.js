@@ -103,7 +103,7 @@ export const LABELS = {
   "node.ephemeral.inactivity_timeout": {
     label: "Ephemeral machine timeout",
     manual: "guides/adding-nodes#use-an-auth-key",
-    help: "How long one can be offline before it is deleted.",
+    help: "Ephemeral machines are deleted after this long offline.",
   },
   "devices.messages": {
     label: "Client messages",

@@ -13,6 +13,9 @@ export const BACKUPS_ENABLED = "cluster.backup.enabled";
 export const BACKUP_KEY = "cluster.backup.key";
 export const BACKUP_DESTINATIONS = ["cluster.backup.directory", "cluster.backup.s3.url"];
 
+/** The generated key that is not stored yet. A canceled dialog offers it again, since the user may have saved it. */
+let pendingKey = "";
+
 /**
  * Applies all values or none. Returns `undefined` if the user cancels.
  * @param {Values} values
@@ -58,9 +61,15 @@ async function hasBackupKey() {
  * @param {(key: string) => Promise<Settings>} store
  */
 function withNewKey(text, action, store) {
-  const key = Array.from(crypto.getRandomValues(new Uint8Array(32)), (byte) => byte.toString(16).padStart(2, "0")).join(
-    "",
-  );
+  pendingKey ||= Array.from(crypto.getRandomValues(new Uint8Array(32)), (byte) =>
+    byte.toString(16).padStart(2, "0"),
+  ).join("");
+  const key = pendingKey;
+  const submit = async () => {
+    const result = await store(key);
+    pendingKey = "";
+    return result;
+  };
   const description = [
     `${text} You cannot restore a backup without its key, and this key will not be shown again.`,
     copyable(key),
@@ -75,6 +84,6 @@ function withNewKey(text, action, store) {
     required: true,
   };
   return /** @type {Promise<Settings | undefined>} */ (
-    form("Save your backup key", [saved], action, () => store(key), { description })
+    form("Save your backup key", [saved], action, submit, { description })
   );
 }

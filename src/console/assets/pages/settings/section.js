@@ -102,7 +102,9 @@ export class SettingsSection {
       this.#discard(saved);
       show(
         this.#remarks,
-        result.warnings.map((warning) => h("p", { class: "remark" }, warning)),
+        [...result.warnings, ...fallbacks(result.settings, keys)].map((warning) =>
+          h("p", { class: "remark" }, warning),
+        ),
       );
       notify(`Saved: ${saved.map((row) => row.label).join(", ")}.`);
     } catch (error) {
@@ -129,4 +131,18 @@ export class SettingsSection {
     this.#unsaved.textContent = count(edits, "unsaved change");
     this.#actions.hidden = this.marker.hidden = edits === 0;
   }
+}
+
+/**
+ * Explains why settings that were cleared still have a value.
+ * @param {Setting[]} settings
+ * @param {string[]} keys The settings that were saved.
+ */
+function fallbacks(settings, keys) {
+  return settings
+    .filter(({ key, source }) => keys.includes(key) && ["file", "environment"].includes(source))
+    .map(
+      ({ key, source }) =>
+        `${key} uses the value from this replica's ${source}. Remove it there, or set another value here.`,
+    );
 }
