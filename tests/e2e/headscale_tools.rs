@@ -258,8 +258,8 @@ async fn headscale_admin_api_calls_work() {
         assert!(text.contains("user not empty"), "{text}");
         let tagged = tool.call("POST", &format!("{path}/tags"), json!({"tags": ["tag:admin"]}), &response).await;
         assert_eq!(tagged["node"]["forcedTags"], json!(["tag:admin"]));
-        // Headscale has also removed moving nodes between users.
-        tool.expect_error("POST", &format!("{path}/user"), json!({"user": "1"}), 404).await;
+        let moved = tool.call("POST", &format!("{path}/user"), json!({"user": user_id}), &response).await;
+        assert_eq!(moved["node"]["forcedTags"], json!([]));
 
         tool.call("DELETE", &path, none.clone(), &empty).await;
         tool.call("POST", &format!("/api/v1/user/{user_id}/rename/{name}.x"), empty.clone(), &json!({"user": user()}))
