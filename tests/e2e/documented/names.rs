@@ -39,6 +39,7 @@ fn files(directory: &Path) -> Vec<PathBuf> {
 fn files_under(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).unwrap_or_else(|e| panic!("{}: {e}", directory.display()));
     let directories = entries.map(|entry| entry.expect("an entry").path()).filter(|path| path.is_dir());
+    let directories = directories.filter(|path| !path.ends_with("node_modules"));
     files(directory).into_iter().chain(directories.flat_map(|path| files_under(&path))).collect()
 }
 
