@@ -12,7 +12,7 @@ async fn link_is_single_use_and_read_only() {
     let browser = Chromium::start().await;
     browser.visit(link).await;
     browser.shows("auditor", PAGE_TIMEOUT).await;
-    browser.visit(&format!("{}/console/#/users", cluster.url(1))).await;
+    open_page(&browser, "#/users").await;
     browser.shows("bob", PAGE_TIMEOUT).await;
     assert_eq!(
         browser.run("return document.querySelectorAll('main [data-writes]').length").await,
