@@ -10,7 +10,7 @@ import { number } from "../../ui/format.js";
 import { emptyState, pageHeader, tabs, toolbar } from "../../ui/layout.js";
 import { dataTable, pager } from "../../ui/table.js";
 import { canDecide, decide } from "./decide.js";
-import { follow } from "./follow.js";
+import { follow } from "../../core/follow.js";
 import { COLUMNS, KINDS, keyOf, subject } from "./items.js";
 import { linkPage } from "./link.js";
 

@@ -9,7 +9,7 @@ import { errorText, relativeTime } from "../../ui/format.js";
 import { callout, card, definitions, pageHeader } from "../../ui/layout.js";
 import { osName, shortVersion } from "../machines/labels.js";
 import { joinedText, ownerLabel, register } from "./decide.js";
-import { follow } from "./follow.js";
+import { follow } from "../../core/follow.js";
 import { ownerChoice } from "./owner.js";
 
 /** @typedef {import("../../types").App} App */

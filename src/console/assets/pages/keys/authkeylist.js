@@ -12,7 +12,7 @@ import { emptyState, help, section, toolbar } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
 import { cell, dataTable, pager } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
-import { follow } from "../approve/follow.js";
+import { follow } from "../../core/follow.js";
 import { createAuthKey } from "./authkey.js";
 import { confirmedItem, createButton, identifier } from "./shared.js";
 

@@ -2,7 +2,7 @@
 
 import { ApiError, get } from "../../core/api.js";
 import { h, show } from "../../ui/dom.js";
-import { follow } from "../approve/follow.js";
+import { follow } from "../../core/follow.js";
 import { pathOf } from "./actions.js";
 import { serviceDetails } from "./details.js";
 import { serviceList } from "./list.js";

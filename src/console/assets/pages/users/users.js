@@ -9,7 +9,7 @@ import { count, errorText } from "../../ui/format.js";
 import { emptyState, pageHeader, toolbar } from "../../ui/layout.js";
 import { dataTable, pager } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
-import { follow } from "../approve/follow.js";
+import { follow } from "../../core/follow.js";
 import { ROLES, createUser } from "./actions.js";
 import { columns } from "./columns.js";
 

@@ -8,7 +8,7 @@ import { count, relativeTime } from "../../ui/format.js";
 import { emptyState, pageHeader } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
 import { cell, table } from "../../ui/table.js";
-import { follow } from "../approve/follow.js";
+import { follow } from "../../core/follow.js";
 import {
   PROVIDERS,
   WEBHOOKS,

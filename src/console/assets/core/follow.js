@@ -1,13 +1,13 @@
 // Keeps a page up to date with data that change events only partly cover, such as new logins.
 
-import { onChange } from "../../core/api.js";
+import { onChange } from "./api.js";
 
 const POLL_INTERVAL = 5000;
 
 /**
  * Reloads data until the user leaves the page, and renders it when it differs. Returns a function that does so now.
  * @template T
- * @param {import("../../types").App} app
+ * @param {import("../types").App} app
  * @param {() => Promise<T>} load
  * @param {(data: T) => void} render
  * @param {number} [tick] The minimum time between automatic reloads. A large tailnet changes constantly.
