@@ -32,4 +32,10 @@ async fn client_gets_the_new_profile_and_access() {
     client.join(&cluster.url(1), "laptop", &key, &[]);
     let nodes = cluster.nodes(1);
     assert_eq!((nodes.len(), &nodes[0]["user"]["name"]), (2, &json!("bob")));
+
+    super::policy::join(&cluster, &Machine::new("phone"), &cluster.cli(1, "preauthkeys create --user alice")).await;
+    assert!(cluster.nodes(1)[2].to_string().contains("alice"));
+    cluster.cli(1, "nodes set-owner -i phone --user bob --force");
+    let phone = cluster.nodes(1)[2].to_string();
+    assert!(!phone.contains("alice"), "the node reveals its former owner: {phone}");
 }

@@ -40,8 +40,13 @@ pub fn operations() -> Vec<Operation> {
         .description("Works without a quorum."),
         Operation::get("/cluster/events", "listClusterEvents", "Lists cluster events", history::list)
             .description("Includes events that the responding replica has not replicated yet. Works without a quorum."),
-        Operation::get("/cluster/activity", "getClusterActivity", "Shows the cluster's recent activity", activity::show)
-            .description("Includes nodes online, write latency and relay traffic. Works without a quorum."),
+        Operation::get(
+            "/cluster/activity",
+            "getClusterActivity",
+            "Shows the cluster's recent activity",
+            activity::show,
+        )
+        .description("Includes nodes online, write latency and relay traffic. Works without a quorum."),
         Operation::get(
             "/network",
             "getNetwork",

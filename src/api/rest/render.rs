@@ -41,6 +41,16 @@ pub fn pre_auth_key(view: &State, key: &PreAuthKey) -> types::PreAuthKey {
     }
 }
 
+/// Converts the auth key that a node joined with. After a transfer, the key's user is omitted, because the new owner
+/// may be a member, who cannot view other users.
+fn key_of_node(view: &State, node: &Node, key: &PreAuthKey) -> types::PreAuthKey {
+    let mut rendered = pre_auth_key(view, key);
+    if matches!(node.owner, Owner::User(_)) && node.owner != key.owner {
+        rendered.user = None;
+    }
+    rendered
+}
+
 /// Converts an API key, masking its secret. The last use is rounded down to the minute, so it is clamped to the
 /// creation time.
 pub fn api_key(view: &State, key: &ApiKey) -> types::ApiKey {
@@ -78,7 +88,7 @@ pub fn node(view: &State, node: &Node) -> types::Node {
         name: node.hostinfo.hostname.clone(),
         node_key: node.node_key.to_string(),
         online: view.is_shown_online(node),
-        pre_auth_key: node.auth_key.and_then(|id| view.pre_auth_key(id)).map(|key| pre_auth_key(view, key)),
+        pre_auth_key: node.auth_key.and_then(|id| view.pre_auth_key(id)).map(|key| key_of_node(view, node, key)),
         register_method: register_method(node.register_method).into(),
         subnet_routes: route_texts(&serving(view, node)),
         tags,

@@ -9,8 +9,9 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 20] = [
+const OPEN: [&str; 23] = [
     "authRegister",
+    "countNodes",
     "createPreAuthKey",
     "deleteNode",
     "expireNode",
@@ -20,6 +21,7 @@ const OPEN: [&str; 20] = [
     "getNode",
     "getNodeClientUpdate",
     "getNodeConnection",
+    "getNodeDetails",
     "getNodeHealth",
     "listInbox",
     "listNodes",
@@ -28,6 +30,7 @@ const OPEN: [&str; 20] = [
     "listUsers",
     "renameNode",
     "resetNodeName",
+    "searchNodes",
     "searchPreAuthKeys",
     "signOut",
 ];
