@@ -22,7 +22,7 @@ use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use quorumscale_cluster::{ClusterStatus, Rotation, Unavailable, Verification};
-use quorumscale_state::{Replica, ReplicaId};
+use quorumscale_state::{Replica, ReplicaId, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -119,6 +119,8 @@ struct ClusterAnswer {
     /// Whether an access policy is set.
     has_policy: bool,
     /// The number of pending requests in the caller's inbox.
+    inbox: usize,
+    /// The number of logins, nodes and SSH sessions awaiting approval, regardless of the caller's role.
     pending: usize,
     /// The direct URL of each replica. Omits replicas that browsers can reach only through the shared name.
     urls: Vec<ReplicaUrl>,
@@ -145,6 +147,7 @@ async fn status(
     let mut status = options.cluster.status().await;
     status.warnings.extend(local.as_ref().and_then(|local| local.delegation_problem.borrow().clone()));
     let end = local.and_then(|Extension(local)| (local.certificate_end)()).or_else(from_ca);
+    let now = Time::now().max(view.clock());
     Json(ClusterAnswer {
         status,
         server_url: options.server_url.get(),
@@ -153,7 +156,10 @@ async fn status(
         nodes: view.node_count(),
         nodes_online: view.online_count(),
         has_policy: view.policy().is_some_and(|policy| !policy.text.trim().is_empty()),
-        pending: crate::inbox::pending_count(&view, &principal),
+        inbox: crate::inbox::pending_count(&view, &principal),
+        pending: view.pending_logins(now).count()
+            + view.pending_ssh_checks(now).count()
+            + view.nodes_awaiting_approval().count(),
         urls: view.replicas().filter_map(|replica| own_url(&url, replica)).collect(),
     })
 }

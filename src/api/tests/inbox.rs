@@ -54,7 +54,8 @@ async fn list_and_count_follow_the_role() {
         assert_eq!(kinds(&inbox), expected, "{role}");
         assert_eq!(inbox["pending"], expected.split_whitespace().count());
         if role != Role::Member {
-            assert_eq!(session.ok(&api, "GET", "/cluster", Value::Null).await["pending"], inbox["pending"]);
+            let status = session.ok(&api, "GET", "/cluster", Value::Null).await;
+            assert_eq!(json!([status["inbox"], status["pending"]]), json!([inbox["pending"], 3]));
         }
     }
 }

@@ -237,7 +237,7 @@ document.addEventListener("signed-out", () => {
 /** Loads the addresses of the other replicas, and the number of pending approvals. */
 async function pollCluster() {
   if (!session || session.role === "member" || !isReadable()) return;
-  const { pending, urls } = await get("/cluster");
+  const { inbox: pending, urls } = await get("/cluster");
   remember(urls);
   showPending(pending);
 }

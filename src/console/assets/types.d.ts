@@ -142,7 +142,7 @@ export interface ClusterStatus {
   nodes: number;
   nodes_online: number;
   has_policy: boolean;
-  pending: number;
+  inbox: number;
   urls: { id: number; url: string }[];
 }
 

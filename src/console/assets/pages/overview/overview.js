@@ -51,7 +51,7 @@ export default async function overview(app) {
  * @param {import("../../types").App} app
  * @param {import("../../types").ClusterStatus} status
  */
-function shortcuts(app, { pending }) {
+function shortcuts(app, { inbox: pending }) {
   return [
     pending > 0 && linkButton(count(pending, "pending approval"), "#/approve", { icon: "inbox" }),
     app.canWrite && linkButton("Add a machine", "#/add", { class: "main", icon: "plus" }),
