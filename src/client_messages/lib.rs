@@ -91,17 +91,22 @@ fn unapproved_routes(policy: &PolicyView, node: &Node) -> Option<DisplayMessage>
         node.rejected_routes.contains(route) || !node.approved_routes.contains(route) && !policy.approves(node, *route)
     };
     let name = |route: IpNet| if route.prefix_len() == 0 { "exit node".into() } else { route.to_string() };
-    let names: BTreeSet<String> =
-        node.hostinfo.routable_ips.iter().map(IpNet::trunc).filter(is_unapproved).map(name).collect();
+    let unapproved = node.hostinfo.routable_ips.iter().map(IpNet::trunc).filter(is_unapproved);
+    let (rejected, pending): (Vec<_>, Vec<_>) = unapproved.partition(|route| node.rejected_routes.contains(route));
+    let (title, lead, routes) = if pending.is_empty() {
+        ("Routes rejected", "Stop advertising the routes that an administrator rejected", rejected)
+    } else {
+        ("Routes not approved", "Ask an administrator to approve the routes that this device advertises", pending)
+    };
+    let names: BTreeSet<String> = routes.into_iter().map(name).collect();
     let more = match names.len() {
         0 => return None,
         1..=SHOWN_ROUTES => String::new(),
         count => format!(" and {} more", count - SHOWN_ROUTES),
     };
     let shown: Vec<String> = names.into_iter().take(SHOWN_ROUTES).collect();
-    let text =
-        format!("Ask an administrator to approve the routes that this device advertises: {}{more}.", shown.join(", "));
-    Some(DisplayMessage { title: "Routes not approved", text, severity: Severity::Low, impacts_connectivity: false })
+    let text = format!("{lead}: {}{more}.", shown.join(", "));
+    Some(DisplayMessage { title, text, severity: Severity::Low, impacts_connectivity: false })
 }
 
 fn login_required(state: &State, node: &Node) -> Option<DisplayMessage> {

@@ -22,6 +22,8 @@ async fn health_messages_track_their_causes() {
     laptop.prints(STATUS, "approve the routes that this device advertises: 10.7.0.0/24").await;
     let shown = cluster.cli(2, "nodes get -i 1");
     assert!(shown.contains("Routes not approved") && shown.contains("recommends version 1.999.0"), "{shown}");
+    cluster.cli(1, "nodes reject-routes -i 1 -r 10.7.0.0/24");
+    laptop.prints(STATUS, "an administrator rejected: 10.7.0.0/24").await;
 
     // Resolve the cause while the client is suspended.
     laptop.freeze();
