@@ -45,6 +45,7 @@ pub(super) fn parse(program: &str, args: Vec<OsString>) -> Result<Parsed, Error>
         Err(error) => return explain(&error, &command, &words, program),
     };
     let ignored = ignored(&matches);
+    check_ignored(&path(&command, &words), &ignored)?;
     let cli = Cli::from_arg_matches(&matches).map_err(|error| Error::message(first_line(&error)))?;
     Ok(Parsed::Command { cli: Box::new(cli), ignored })
 }
@@ -114,6 +115,18 @@ fn ignored(matches: &ArgMatches) -> Vec<String> {
     values.map(|values| values.cloned().collect()).unwrap_or_default()
 }
 
+/// Rejects an unused argument if ignoring it would take access away, as a route without `-r` would withdraw all routes.
+fn check_ignored(path: &[&str], ignored: &[String]) -> Result<(), Error> {
+    let Some(argument) = ignored.iter().find(|argument| !argument.is_empty()) else { return Ok(()) };
+    let fix = match path {
+        ["nodes", "approve-routes" | "reject-routes"] => "list the routes after --routes, separated by commas",
+        ["nodes", "tag"] => "list the tags after --tags, separated by commas",
+        ["nodes", "expire"] => "select one node with --identifier, and set a time with --expiry",
+        _ => return Ok(()),
+    };
+    Err(Error::message(format!("unexpected argument {argument:?}: {fix}")))
+}
+
 /// Converts clap's error to cobra's wording.
 fn explain(error: &clap::Error, command: &Command, words: &[String], program: &str) -> Result<Parsed, Error> {
     let text = |kind| match error.get(kind) {
@@ -127,7 +140,11 @@ fn explain(error: &clap::Error, command: &Command, words: &[String], program: &s
             return Ok(Parsed::Help(help::of(command, &path(command, words), program)?));
         }
         ErrorKind::InvalidSubcommand => unknown_command(&text(ContextKind::InvalidSubcommand), command, words),
-        ErrorKind::UnknownArgument => unknown_flag(&text(ContextKind::InvalidArg)),
+        ErrorKind::UnknownArgument => {
+            let typed = text(ContextKind::InvalidArg);
+            let flags = leaf(command, words).get_arguments().chain(command.get_arguments());
+            unknown_flag(&typed) + &suggest::flags(flags, long_name(&typed))
+        }
         ErrorKind::ValueValidation => {
             let name = flag(&text(ContextKind::InvalidArg));
             // Clap shows positional arguments as `<NAME>` or `[NAME]`.
@@ -147,7 +164,9 @@ fn explain(error: &clap::Error, command: &Command, words: &[String], program: &s
             }
             let mut names: Vec<_> = args.iter().map(|arg| format!("{:?}", long_name(arg))).collect();
             names.sort();
-            format!("required flag(s) {} not set", names.join(", "))
+            let has_bare_name = names == ["\"identifier\""] && has_operand(command, words);
+            let hint = if has_bare_name { "; put -i before the ID or name" } else { "" };
+            format!("required flag(s) {} not set{hint}", names.join(", "))
         }
         ErrorKind::InvalidValue if text(ContextKind::InvalidValue).is_empty() => {
             format!("flag needs an argument: --{}", flag(&text(ContextKind::InvalidArg)))
@@ -159,7 +178,7 @@ fn explain(error: &clap::Error, command: &Command, words: &[String], program: &s
 
 fn unknown_command(name: &str, root: &Command, words: &[String]) -> String {
     let path = path(root, words);
-    let group = path.iter().try_fold(root, |group, name| group.find_subcommand(name)).unwrap_or(root);
+    let group = leaf(root, words);
     let full_name = [&[root.get_name()], path.as_slice()].concat().join(" ");
     // At the top level, the message is the same as Headscale's.
     let see_help = || (!path.is_empty()).then(|| format!("; run \"{full_name} --help\" to see all commands"));
@@ -183,15 +202,22 @@ fn long_name(arg: &str) -> &str {
 
 /// Returns the flag with its shorthand, such as `-u, --user`, if it has one.
 fn with_shorthand(command: &Command, words: &[String], long: &str) -> String {
-    let leaf = path(command, words).iter().try_fold(command, |command, name| command.find_subcommand(name));
-    let short = leaf.and_then(|leaf| {
-        let arg = leaf.get_arguments().chain(command.get_arguments()).find(|arg| arg.get_long() == Some(long))?;
-        arg.get_short()
-    });
-    match short {
+    let mut flags = leaf(command, words).get_arguments().chain(command.get_arguments());
+    match flags.find(|arg| arg.get_long() == Some(long)).and_then(Arg::get_short) {
         Some(short) => format!("-{short}, --{long}"),
         None => format!("--{long}"),
     }
+}
+
+/// Returns the innermost command that the arguments name.
+fn leaf<'a>(root: &'a Command, words: &[String]) -> &'a Command {
+    path(root, words).iter().try_fold(root, |group, name| group.find_subcommand(name)).unwrap_or(root)
+}
+
+/// Returns true if a command that takes only flags was given another argument.
+fn has_operand(root: &Command, words: &[String]) -> bool {
+    let matches = root.clone().no_binary_name(true).ignore_errors(true).try_get_matches_from(words);
+    matches.is_ok_and(|matches| !ignored(&matches).is_empty())
 }
 
 /// Returns the command path from the arguments, up to the first word that isn't a command.

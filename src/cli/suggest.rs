@@ -1,6 +1,6 @@
 //! Suggests the nearest match for a misspelled command or flag value.
 
-use clap::Command;
+use clap::{Arg, Command};
 use quorumscale_config::edit_distance;
 
 /// A flag value that is not one of the allowed words.
@@ -32,6 +32,14 @@ pub(super) fn subcommands(group: &Command, typed: &str) -> Option<String> {
     });
     let lines: String = nearest(ranked).iter().map(|name| format!("\t{name}\n")).collect();
     (!lines.is_empty()).then(|| format!("\n\nDid you mean this?\n{lines}"))
+}
+
+/// Returns the clause that suggests the long flag nearest to `typed`, or an empty string.
+pub(super) fn flags<'a>(known: impl Iterator<Item = &'a Arg>, typed: &str) -> String {
+    // A single letter is a shorthand, which resembles too many flags.
+    let names = known.filter(|flag| typed.len() > 1 && !flag.is_hide_set()).filter_map(Arg::get_long);
+    let nearest = nearest(names.filter_map(|name| Some((distance(typed, name)?, name))));
+    nearest.first().map(|name| format!("; did you mean --{name}?")).unwrap_or_default()
 }
 
 /// Returns the number of edits between two words if it is small enough for a typo. An abbreviation counts as one edit.

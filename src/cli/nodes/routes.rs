@@ -60,6 +60,9 @@ pub(super) async fn list(context: &mut Context<'_>, filter: &RouteFilter) -> Res
 
 pub(super) async fn approve(context: &mut Context<'_>, args: &ApproveRoutes) -> Result<(), Error> {
     const ACTION: &str = "setting approved routes";
+    if args.add && args.routes.concat().is_empty() {
+        return Err(Error::message("--add requires --routes, such as --routes 10.0.0.0/24"));
+    }
     let (client, id) = (context.client()?, args.selector.id(context).await?);
     let before = match client.get(ACTION, &node_path(id, "")).await {
         Ok(NodeResponse { node }) => Some(node.approved_routes),
