@@ -163,9 +163,11 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
     Page::new("Node registration", "Node registration")
         .watch(WAITING)
         .html(&node_details(login))
+        .text("This machine is waiting to join the network.")
+        .html(&approve)
         .text(
-            "This machine is waiting to join the network. To approve it, an administrator must run the following \
-             command, replacing USERNAME with the user who will own the machine:",
+            "An administrator can approve it with the following command, replacing USERNAME with the user who will \
+             own the machine:",
         )
         // Scripts, including Headscale's tests, expect exactly one command on the page.
         .command(&format!("{} auth register --auth-id {id} --user USERNAME", program()))
@@ -174,7 +176,6 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
              this machine, reject it by running \"auth reject\" with the same --auth-id.",
             program()
         ))
-        .html(&approve)
         .note(&format!(
             "You can run the command on any server in the cluster. Once the machine is approved, it connects and this \
              page updates automatically. {}",
@@ -185,7 +186,7 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
 /// Returns a link to the console's approval page for this login. The console prompts for sign-in if necessary.
 fn approve_link(id: &AuthId) -> String {
     let target = escape(&format!("/console/#/approve/{id}"));
-    format!("<p><a href=\"{target}\">Sign in to the console and approve</a></p>")
+    format!("<p><strong><a href=\"{target}\">Sign in to the console and approve</a></strong></p>")
 }
 
 /// Returns the name that this program was invoked with, for use in the commands that pages show.
