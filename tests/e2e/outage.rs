@@ -99,7 +99,7 @@ async fn read_only_pages(browser: &Chromium) {
     for (name, fragment) in PAGES {
         open_page(browser, fragment).await;
         let text = browser.text().await;
-        assert!(text.contains("This replica's data was last current"), "{name}: {text}");
+        assert!(text.contains("This replica's data was last updated"), "{name}: {text}");
         assert!(!text.contains("Something went wrong") && !text.contains("Try another replica"), "{name}: {text}");
         let wrong = "return [...document.querySelectorAll('[data-writes]')]
             .filter((control) => !control.disabled || !control.title.includes('no quorum')).length";

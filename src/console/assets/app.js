@@ -247,7 +247,7 @@ setInterval(() => {
 
 let hasNodeChanges = false;
 onChange(({ kinds }) => {
-  if (kinds.includes("login") || kinds.includes("service")) pollCluster().catch(() => {});
+  if (["cluster", "login", "service"].some((kind) => kinds.includes(kind))) pollCluster().catch(() => {});
   else hasNodeChanges ||= kinds.includes("node");
 });
 setInterval(() => {

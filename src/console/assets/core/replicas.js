@@ -33,6 +33,19 @@ let shownSummary = "";
 let shownAlternatives = "";
 let probes = 0;
 
+/**
+ * The origins that the content security policy keeps this page from probing: replicas that joined after the page was
+ * loaded, and IPv6 addresses.
+ * @type {Set<string>}
+ */
+const unchecked = new Set();
+document.addEventListener("securitypolicyviolation", ({ blockedURI }) => {
+  if (URL.canParse(blockedURI)) unchecked.add(new URL(blockedURI).origin);
+});
+
+/** @param {string} url */
+const isUnchecked = (url) => unchecked.has(new URL(url).origin);
+
 /** @param {Replica[]} urls */
 export function remember(urls) {
   localStorage.setItem(REPLICAS_KEY, JSON.stringify(urls));
@@ -65,7 +78,7 @@ export function updateBanner(now) {
  */
 function explanation({ state, asOf }) {
   const command = h("code", {}, "quorumscale console");
-  const staleNotice = asOf !== null && ["This page is out of date: it was last current ", age, ". "];
+  const staleNotice = asOf !== null && ["This page is out of date: it was last updated ", age, ". "];
   if (state === "offline")
     return [
       staleNotice,
@@ -76,7 +89,7 @@ function explanation({ state, asOf }) {
   if (state === "no-quorum") return [staleNotice, "Run ", command, " on a surviving replica for a read-only session."];
   if (state === "stale")
     return [
-      "This replica's data was last current ",
+      "This replica's data was last updated ",
       age,
       ". Changes are disabled. ",
       h("a", { href: "#/cluster" }, "Recovery steps"),
@@ -100,7 +113,10 @@ async function offerOthers(isNeeded) {
         "p",
         {},
         "Try another replica: ",
-        links.map(({ id, url }) => [h("a", { href: `${url}/console/${location.hash}` }, `replica ${id}`), " "]),
+        links.map(({ id, url }) => [
+          h("a", { href: `${url}/console/${location.hash}` }, `replica ${id}`),
+          isUnchecked(url) ? " (status unknown) " : " ",
+        ]),
         "(you have to sign in again there)",
       ),
       draft !== null && button("Copy your unsaved policy", () => copy(draft), { icon: "copy", class: "small" }),
@@ -108,7 +124,7 @@ async function offerOthers(isNeeded) {
   );
 }
 
-/** Returns the other replicas that this browser can reach right now. */
+/** Returns the other replicas that this browser can reach right now, or cannot check. */
 async function responding() {
   const probed = others().map((replica) =>
     fetch(`${replica.url}/livez`, {
@@ -118,7 +134,7 @@ async function responding() {
       signal: AbortSignal.timeout(PROBE_TIMEOUT),
     }).then(
       () => [replica],
-      () => [],
+      () => (isUnchecked(replica.url) ? [replica] : []),
     ),
   );
   return (await Promise.all(probed)).flat();
