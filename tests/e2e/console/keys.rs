@@ -27,8 +27,12 @@ async fn create(browser: &Chromium) -> String {
     browser.click("dialog button.main").await;
     browser.shows("It will not be shown again", PAGE_TIMEOUT).await;
     let secret = browser.run(SECRET).await;
+    let (secret, page) = (secret.as_str().expect("a secret").to_owned(), browser.text().await);
+    if page.contains("Your new auth key") {
+        assert!(page.contains("--login-server http") && page.contains(&format!("--authkey {secret}")), "{page}");
+    }
     browser.press("Done").await;
-    secret.as_str().expect("a secret").to_owned()
+    secret
 }
 
 /// Chooses an action from a row's menu and confirms it.

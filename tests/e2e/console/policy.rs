@@ -79,6 +79,11 @@ async fn policy_edit_survives_replica_loss() {
     browser.shows("No connection to the cluster", PAGE_TIMEOUT).await;
     browser.shows("Try another replica: replica 2 replica 3", PAGE_TIMEOUT).await;
     assert_eq!(text(&browser).await, policy, "the unsaved edit was lost");
+    // The content security policy doesn't list a replica that joined after the page was loaded.
+    let url = cluster.url(3).replace(".3:", ".4:");
+    let joined = format!("localStorage.replicas = JSON.stringify([{{id: 4, url: {url:?}}}])");
+    browser.run(&joined).await;
+    browser.shows("Try another replica: replica 4 (status unknown)", PAGE_TIMEOUT).await;
     cluster.start_replica(1);
     cluster.healthy().await;
     browser.until("document.querySelector('#banner').hidden", PAGE_TIMEOUT).await;

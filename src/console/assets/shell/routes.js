@@ -67,14 +67,14 @@ const ROUTES = [
     path: "users",
     title: "Users",
     icon: "users",
-    keywords: "people roles",
+    keywords: "create new add people roles",
     load: () => import("../pages/users/users.js"),
   },
   {
     path: "keys",
     title: "Keys",
     icon: "key",
-    keywords: "preauth api oauth tokens sessions",
+    keywords: "create new auth preauth api oauth tokens sessions",
     load: () => import("../pages/keys/keys.js"),
   },
   {

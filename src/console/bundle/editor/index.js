@@ -48,6 +48,7 @@ function extensions({ label, indent, isReadOnly, complete, onChange }) {
     theme,
     lintGutter(),
     lineNumbers(),
+    EditorView.lineWrapping,
     foldGutter({ markerDOM: foldMarker }),
     highlightActiveLine(),
     highlightActiveLineGutter(),

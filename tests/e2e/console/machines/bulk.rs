@@ -22,9 +22,11 @@ pub async fn approves(browser: &Chromium, tailnet: &Tailnet) {
     browser.shows("machine-5 was approved", PAGE_TIMEOUT).await;
     assert_eq!(tailnet.count("status=needs-approval").await, 0);
 
-    act_on(browser, &[20, 30], "Approve routes").await;
+    browser.choose("Actions for machine-20", "Approve routes").await;
     browser.shows("machine-20: exit node, 10.0.2.0/24", PAGE_TIMEOUT).await;
-    complete(browser, &[], "Approved routes of 2 machines").await;
+    complete(browser, &[], "Approved routes for machine-20").await;
+    act_on(browser, &[20, 30], "Approve routes").await;
+    complete(browser, &[], "Approved routes for 1 machine").await;
     assert_eq!(tailnet.machine(30).await["approvedRoutes"], json!(["0.0.0.0/0", "10.0.3.0/24", "::/0"]));
 }
 
@@ -60,7 +62,7 @@ pub async fn stops_and_deletes(browser: &Chromium, tailnet: &Tailnet) {
     capture(browser, "machines-progress").await;
     browser.press("Stop").await;
     browser.run("release()").await;
-    browser.shows("Expired 4 of 16 machines", PAGE_TIMEOUT).await;
+    browser.shows("Expired keys for 4 of 16 machines", PAGE_TIMEOUT).await;
     assert_eq!(tailnet.count("status=expired").await, 4);
     browser.press("Close").await;
 

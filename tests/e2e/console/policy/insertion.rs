@@ -62,9 +62,13 @@ pub async fn form_adds_a_grant(browser: &Chromium) {
     browser.type_text("dev").await;
     browser.key("ArrowDown").await;
     browser.key("Enter").await;
-    for (destination, ports, error) in
-        [("tag:sever", "80", r#"did you mean "tag:server"?"#), ("tag:db", "5432", "Test failed")]
-    {
+    for (destination, ports, error) in [
+        ("tag:sever", "80", r#"did you mean "tag:server"?"#),
+        ("bob", "80", r#"write "bob@""#),
+        ("tag:new", "80", r#"turn on "Define new tags""#),
+        ("tag:db", "ssh", "is not a list of ports"),
+        ("tag:db", "5432", "Test failed"),
+    ] {
         browser.fill("#field-dst", destination).await;
         browser.fill("#field-ip", ports).await;
         browser.press("Add to draft").await;

@@ -1,12 +1,11 @@
 // The "Add a machine" page.
 
-import { get } from "../../core/api.js";
 import { button, writeButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { fieldGroup } from "../../ui/form.js";
 import { card, help, pageHeader } from "../../ui/layout.js";
 import { createAuthKey } from "../keys/authkey.js";
-import { OPTIONS, hasCommand } from "./command.js";
+import { OPTIONS, hasCommand, loginServer } from "./command.js";
 import { addPeer } from "./peer.js";
 import { addPeersFromFile } from "./peerfile.js";
 import { steps } from "./steps.js";
@@ -14,7 +13,7 @@ import { steps } from "./steps.js";
 /** @type {import("../../types").Page} */
 export default async function add(app) {
   // The console may be open at one replica's address, but machines must use the shared URL.
-  const server = app.isMember ? location.origin : (await get("/cluster")).server_url.replace(/\/$/, "");
+  const server = await loginServer(app);
   const options = fieldGroup(OPTIONS);
   const instructions = h("ol", { class: "add-steps" });
   const authKey = authKeyOption(app, () => {

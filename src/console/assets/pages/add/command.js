@@ -1,5 +1,7 @@
 // Builds the `tailscale up` command from the options on the page.
 
+import { get } from "../../core/api.js";
+
 /** @typedef {Record<string, string>} Values */
 
 /**
@@ -55,6 +57,15 @@ export const OPTIONS = [
     when: hasCommand,
   },
 ];
+
+/**
+ * Returns the URL that clients log in to. Members cannot read the cluster's status.
+ * @param {import("../../types").App} app
+ * @returns {Promise<string>}
+ */
+export async function loginServer(app) {
+  return app.isMember ? location.origin : (await get("/cluster")).server_url.replace(/\/$/, "");
+}
 
 /**
  * Returns the command. It is pasted into a shell, so a route that is not a prefix is an error.

@@ -113,6 +113,12 @@ function outcome({ auth, status, node }) {
           `${node.givenName} has logged in, and connects once an admin approves it.`,
         )
       : callout("good", "Login approved", joinedText(node)),
+    node.availableRoutes.some((route) => !node.approvedRoutes.includes(route)) &&
+      callout(
+        "info",
+        "Routes need approval",
+        "This machine advertises routes, which an admin can approve on its page.",
+      ),
     h("div", { class: "actions" }, linkButton("View the machine", `#/machines/${node.id}`, { class: "main" })),
   ];
 }

@@ -29,10 +29,26 @@ export function auditSentence(record) {
  * @param {AuditRecord} record
  */
 export function auditNote(record) {
+  const pairs = settingPairs(record);
+  if (pairs) return pairs;
   const matched = choosePhrase(record).groups[0] ?? "";
   const rest = record.detail.slice(matched.length).replace(/^[,:;] /, "");
   const note = rest.replace(/^(before|was) /, "previously ").replace(/(^|, )until (?=\d{4}-)/, "$1expires ");
   return note ? withLinks(note) : null;
+}
+
+/** @param {AuditRecord} record */
+const hasSeveralSettings = ({ action, subject }) => action === "settings.set" && subject.includes(", ");
+
+/**
+ * Pairs each of several settings with its new value, unless a value contains the separator.
+ * @param {AuditRecord} record
+ */
+function settingPairs(record) {
+  const keys = record.subject.split(", ");
+  const values = record.detail.replace(/^now /, "").split(", ");
+  if (!hasSeveralSettings(record) || keys.length !== values.length) return null;
+  return keys.map((key, n) => `${key}: ${values[n]}`).join("; ");
 }
 
 /** @param {AuditRecord} record */
@@ -44,7 +60,9 @@ export function auditIcon({ action }) {
  * @param {AuditRecord} record
  * @returns {{ template: string, groups: string[] }}
  */
-function choosePhrase({ action, detail }) {
+function choosePhrase(record) {
+  const { action, detail } = record;
+  if (hasSeveralSettings(record)) return { template: "{actor} changed {subject}", groups: [] };
   // During an upgrade, a newer replica can record an action that this console has no phrase for.
   const phrase = PHRASES[action] ?? `{actor} performed ${action} on {subject}`;
   if (typeof phrase === "string") return { template: phrase, groups: [] };

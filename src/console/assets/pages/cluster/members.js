@@ -36,7 +36,7 @@ export function memberTable(context, events) {
       member.problems.map((problem) => h("p", { class: "problem" }, sentence(problem.text))),
     ],
     ...[member.clients, member.lag, member.applied, member.term].map((value) => (value === null ? "–" : number(value))),
-    cell(member.version || "–", member.secret && `Secret ${member.secret}`),
+    cell(member.version || "–", member.secret && `Secret ID ${member.secret}`),
     context.canWrite && actions(context, member),
   ]);
   return table(

@@ -5,6 +5,7 @@ import { query, setQuery } from "../../core/url.js";
 import { badges, statusDot, tagBadge } from "../../ui/badges.js";
 import { linkButton } from "../../ui/buttons.js";
 import { searchBox, select } from "../../ui/controls.js";
+import { copyable } from "../../ui/copy.js";
 import { reveal } from "../../ui/dialog.js";
 import { h, show } from "../../ui/dom.js";
 import { date, errorText, number, relativeTime } from "../../ui/format.js";
@@ -13,6 +14,7 @@ import { menu } from "../../ui/menu.js";
 import { cell, dataTable, pager } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
 import { follow } from "../../core/follow.js";
+import { loginServer, upCommand } from "../add/command.js";
 import { createAuthKey } from "./authkey.js";
 import { confirmedItem, createButton, identifier } from "./shared.js";
 
@@ -98,9 +100,13 @@ async function loadPage(offset) {
  */
 function heading(app, reload) {
   const create = async () => {
+    const server = await loginServer(app);
     const created = await createAuthKey(app);
     if (!created) return;
-    const usage = help(["Pass it to ", h("code", {}, "tailscale up --authkey"), "."], "guides/adding-nodes");
+    const usage = [
+      help("To add a machine with this key, run this command on it.", "guides/adding-nodes"),
+      copyable(upCommand(server, {}, created.key)),
+    ];
     await Promise.all([reveal("Your new auth key", created.key, usage), reload()]);
   };
   return {

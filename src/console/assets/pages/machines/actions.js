@@ -3,6 +3,7 @@
 import { request } from "../../core/api.js";
 import { confirm } from "../../ui/dialog.js";
 import { notify } from "../../ui/toast.js";
+import { approveRoutes } from "./bulk.js";
 import { updateClient } from "./client.js";
 import { changeOwner, editAddresses, editExpiry, editTags, rename } from "./edit.js";
 import { post } from "./requests.js";
@@ -47,6 +48,7 @@ export function menuItems(context, machine, first) {
   });
   const edits = [
     canWrite && machine.awaitsApproval && item("Approve", "check", approve),
+    canChangeNetwork && machine.pendingRoutes.length > 0 && item("Approve routes", "route", approvePendingRoutes),
     canEdit && item("Rename", "edit", rename),
     canWrite && item("Edit tags", "tag", editTags),
     canWrite && item("Change owner", "user", changeOwner),
@@ -67,6 +69,14 @@ export function menuItems(context, machine, first) {
 export async function approve(machine) {
   await post(machine, "approve");
   return `${machine.givenName} was approved.`;
+}
+
+/** @type {Action} */
+async function approvePendingRoutes(machine) {
+  const batch = await approveRoutes([machine]);
+  if (!batch) return null;
+  await batch.apply(machine);
+  return `Approved routes for ${machine.givenName}.`;
 }
 
 /** @type {Action} */

@@ -87,16 +87,16 @@ async function approve(machines) {
 }
 
 /** @type {Prompt} */
-async function approveRoutes(machines) {
+export async function approveRoutes(machines) {
   const lines = machines.map(({ givenName, pendingRoutes }) => {
     const routes = new Set(pendingRoutes.map((route) => (EXIT_ROUTES.includes(route) ? "exit node" : route)));
     return `${givenName}: ${[...routes].join(", ")}`;
   });
-  if (!(await ask("Approve routes of", "Other machines can then send traffic through these routes.", lines, false)))
+  if (!(await ask("Approve routes for", "Machines that the policy allows can then use these routes.", lines, false)))
     return false;
   return {
     title: "Approving routes",
-    done: "Approved routes of",
+    done: "Approved routes for",
     apply: (machine) => setRouteApproval(machine, machine.pendingRoutes, true),
   };
 }
@@ -104,8 +104,8 @@ async function approveRoutes(machines) {
 /** @type {Prompt} */
 async function expire(machines) {
   const effect = "Each machine is disconnected until it logs in again. It keeps its name and addresses.";
-  if (!(await ask("Expire", effect, machines.map(describe), true))) return false;
-  return { title: "Expiring keys", done: "Expired", apply: (machine) => post(machine, "expire") };
+  if (!(await ask("Expire keys for", effect, machines.map(describe), true))) return false;
+  return { title: "Expiring keys", done: "Expired keys for", apply: (machine) => post(machine, "expire") };
 }
 
 /** @type {Prompt} */
@@ -124,7 +124,8 @@ async function remove(machines) {
 /** @type {Prompt} */
 async function editTags(machines) {
   const personal = machines.filter((machine) => !machine.tags.length).map((machine) => machine.givenName);
-  const description = personal.length > 0 && `If tagged, ${few(personal)} will no longer belong to a user.`;
+  const description =
+    personal.length > 0 && `A tagged machine no longer belongs to a user. This affects ${few(personal)}.`;
   const tags = new Set([...(await definedTags()), ...machines.flatMap((machine) => machine.tags)]);
   const fields = [
     { name: "mode", label: "Change", type: "segmented", options: ["Add", "Remove", "Replace"] },

@@ -11,7 +11,7 @@ import { follow } from "./live.js";
 import machinePage from "./machine.js";
 
 /** The counts in the filters cost more than a page of the list, and matter less. */
-const COUNT_INTERVAL = 15000;
+const COUNT_INTERVAL = 5000;
 
 /** @type {import("../../types").Page} */
 export default async function machines(app) {

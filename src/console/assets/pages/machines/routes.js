@@ -36,7 +36,8 @@ export function routeSection(context) {
     return section(
       {
         title: "Routes",
-        description: "Other machines can reach approved subnets, or the internet, through this machine.",
+        description:
+          "Other machines can use an approved route if the policy grants them access to the subnet, or to autogroup:internet for an exit node.",
         manual: "guides/clients",
         actions,
       },

@@ -34,7 +34,20 @@ export function addRule(editor, suggest) {
     action: "Add to draft",
     controls: element,
     additions: () => additions(values()),
+    reword: (error) => reword(error, values()),
   });
+}
+
+/**
+ * Rewords the parser's errors for common mistakes in terms of the form's fields.
+ * @param {string} error
+ * @param {Values} values
+ */
+function reword(error, { ip }) {
+  const [, tag, suggestion] = /tag not found: ("[^"]*")(; did you mean .*\?)?/.exec(error) ?? [];
+  if (tag) return `${tag} is not defined${suggestion ?? "."} To create it, turn on "Define new tags".`;
+  if (error.includes("invalid first integer")) return `"${ip}" is not a list of ports. Use numbers, such as tcp:22.`;
+  return error;
 }
 
 /**

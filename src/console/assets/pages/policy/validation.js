@@ -74,9 +74,18 @@ function parseErrors(text) {
     const position =
       /^parsing HuJSON: hujson: line (\d+), column (\d+): /.exec(entry) ?? / \(line (\d+), column (\d+)\)$/.exec(entry);
     if (!position) return { severity: "error", message: entry };
-    const message = (areTests ? "Test failed: " : "") + entry.replace(position[0], "");
+    const message = (areTests ? "Test failed: " : "") + withUserHint(entry.replace(position[0], ""));
     return { severity: "error", message, line: Number(position[1]), column: Number(position[2]) };
   });
+}
+
+/**
+ * Adds the most likely fix for an unknown host, which is what a user's name without "@" is parsed as.
+ * @param {string} message
+ */
+function withUserHint(message) {
+  const name = /host not found: "([a-z][\w.-]*)": invalid address/i.exec(message)?.[1];
+  return name && !message.includes("did you mean") ? `${message}. For a user, write "${name}@".` : message;
 }
 
 /**

@@ -49,7 +49,7 @@ export function editRole(user, role) {
 
 /** @param {User} user */
 export function renameUser(user) {
-  const hint = "You must also update any policy rules that refer to this user.";
+  const hint = `If the policy refers to ${user.name}@, their machines lose that access until you update it.`;
   const field = { name: "name", label: "New name", value: user.name, hint, required: true };
   return form(`Rename ${user.name}`, [field], "Rename", async ({ name = "" }) => {
     await request("POST", `/user/${user.id}/rename/${encodeURIComponent(name)}`);
@@ -75,9 +75,11 @@ export async function disableUser(user) {
 /** @param {User} user */
 export async function deleteUser(user) {
   // The number in the table may be out of date.
-  const machines = (await get(`/user/search?id=${user.id}`)).users[0]?.nodes;
+  /** @type {{ machines: import("../machines/types").Machine[], total: number }} */
+  const { machines: first, total: machines } = await get(`/machines?userId=${user.id}&limit=5`);
+  const names = first.map(({ givenName }) => givenName).join(", ") + (machines > first.length ? " and others" : "");
   const text = machines
-    ? `The user's keys and ${count(machines, "machine")} are deleted, too. Tagged machines are not affected.`
+    ? `The user's keys and ${count(machines, "machine")} are deleted, too: ${names}. Tagged machines are not affected.`
     : "The user's keys are deleted, too.";
   if (!(await confirm({ title: `Delete ${user.name}?`, text, action: "Delete user" }))) return;
   await request("DELETE", `/user/${user.id}${machines ? "?withNodes=true" : ""}`);
