@@ -55,7 +55,8 @@ async fn list_and_count_follow_the_role() {
         assert_eq!(inbox["pending"], expected.split_whitespace().count());
         if role != Role::Member {
             let status = session.ok(&api, "GET", "/cluster", Value::Null).await;
-            assert_eq!(json!([status["inbox"], status["pending"]]), json!([inbox["pending"], 3]));
+            assert_eq!(status["inbox"], inbox["pending"]);
+            assert_eq!(status["pending"], 2, "every role should count the login and the device");
         }
     }
 }
