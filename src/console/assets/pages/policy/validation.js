@@ -80,7 +80,7 @@ function parseErrors(text) {
 }
 
 /**
- * Adds the most likely fix for an unknown host, which is what a user's name without "@" is parsed as.
+ * Suggests adding "@" to an unknown host, because the parser treats a bare user name as a host.
  * @param {string} message
  */
 function withUserHint(message) {
