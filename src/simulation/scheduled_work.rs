@@ -62,6 +62,7 @@ fn pending_login(created: Time, deadline: Time) -> PendingLogin {
         deadline,
         verdict: LoginDecision::Waiting,
         ephemeral: false,
+        lock: Default::default(),
     }
 }
 

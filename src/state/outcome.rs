@@ -168,6 +168,8 @@ pub enum Refused {
     IdempotencyKeyReused(String),
     #[error(transparent)]
     Service(#[from] super::ServiceConflict),
+    #[error(transparent)]
+    Lock(#[from] super::LockRefusal),
 }
 
 impl Refused {

@@ -18,6 +18,8 @@ pub(crate) fn describe(event: &WebhookEvent, quote: fn(&str) -> String) -> Strin
         PolicyUpdate | UserRoleUpdated | WebhookUpdated => "was updated",
         NodeNeedsApproval => "needs approval",
         NodeApproved => "was approved",
+        NodeNeedsSignature => "needs a tailnet lock signature",
+        NodeSigned => "was signed",
         NodeKeyExpiringInOneDay => "has a key that expires in less than a day",
         NodeKeyExpired => "has an expired key",
         UserSuspended => "was disabled",

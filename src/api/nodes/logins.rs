@@ -265,6 +265,7 @@ async fn debug_create(
         deadline: now + DEBUG_LOGIN_LIFETIME,
         verdict: LoginDecision::Waiting,
         ephemeral: false,
+        lock: Default::default(),
     };
     let node = types::Node {
         available_routes: login.hostinfo.routable_ips.iter().map(ToString::to_string).collect(),

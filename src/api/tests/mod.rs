@@ -9,11 +9,13 @@ mod clients;
 mod console;
 mod edges;
 mod federation;
+mod funnel;
 mod import;
 mod inbox;
 mod invitations;
 mod key_search;
 mod keys;
+mod lock;
 mod logging;
 mod logins;
 mod machines;
@@ -219,6 +221,7 @@ impl World {
             deadline: now + Duration::from_secs(900),
             verdict: LoginDecision::Waiting,
             ephemeral: false,
+            lock: Default::default(),
         };
         self.cluster.write(Command::StartLogin(login)).await.unwrap();
         id

@@ -84,6 +84,7 @@ impl World {
             deadline: now + lifetime,
             verdict: LoginDecision::Waiting,
             ephemeral: false,
+            lock: Default::default(),
         };
         self.cluster.write(Command::StartLogin(login)).await.unwrap();
         id

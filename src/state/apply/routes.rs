@@ -123,7 +123,8 @@ pub(super) fn elect(txn: &mut Transaction) {
 fn choose(txn: &Transaction, route: IpNet, old: Option<NodeId>) -> Option<NodeId> {
     let routers: Vec<NodeId> = members(&txn.indexes.router, route).collect();
     let old = old.filter(|old| routers.contains(old));
-    let is_valid = |id: &NodeId| txn.node(*id).is_some_and(|node| txn.node_access(node, txn.now()).is_granted());
+    let has_access = |id: &NodeId| txn.node(*id).is_some_and(|node| txn.node_access(node, txn.now()).is_granted());
+    let is_valid = |id: &NodeId| has_access(id) && !txn.is_locked_out(*id);
     let serves = |id: &NodeId| txn.is_reached(*id) && is_valid(id);
     // The online status of a plain WireGuard peer is unknown.
     let is_wireguard = |id: &NodeId| txn.node(*id).is_some_and(|node| node.wireguard.is_some());

@@ -48,6 +48,7 @@ pub(super) fn tick(txn: &mut Transaction) -> Outcome {
         keys::delete_pre_auth_key(txn, id)?;
     }
     super::posture::expire(txn);
+    super::lock::expire_consent(txn);
     let is_due = |invitation: &&Arc<Invitation>| invitation.expires + INVITATION_KEPT <= now;
     let due: Vec<String> = txn.invitations().filter(is_due).map(|invitation| invitation.id.clone()).collect();
     due.iter().for_each(|id| txn.delete::<Invitations>(id));
@@ -79,6 +80,7 @@ pub(crate) fn next_due(state: &State) -> Option<Time> {
         disposable_keys::next_unused(state).map(|(time, _)| time),
         ix.incarnation.get_min().map(|(time, _)| *time),
         ix.remembered_request.get_min().map(|(at, _)| *at + IDEMPOTENCY_AGE),
+        super::lock::next_due(state),
         super::webhook_events::next_due(state),
         // There are few invitations, so a scan is cheap.
         state.invitations().map(|invitation| invitation.expires + INVITATION_KEPT).min(),

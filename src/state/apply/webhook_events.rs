@@ -74,10 +74,14 @@ fn capture_node(txn: &mut Transaction, id: NodeId, actor: Option<&str>) {
     };
     let (was_awaiting, was_expired, old_expiry) =
         old.as_ref().map_or((false, false, None), |old| (old.awaits_approval, old.expired, old.expiry));
+    let was_locked_out = old.is_some() && super::lock_nodes::was_locked_out(txn, id);
+    let has_new_key = old.as_ref().is_none_or(|old| old.node_key != new.node_key);
     for (kind, has_happened) in [
         (NodeCreated, old.is_none()),
         (NodeNeedsApproval, !was_awaiting && new.awaits_approval),
         (NodeApproved, was_awaiting && !new.awaits_approval),
+        (NodeNeedsSignature, (has_new_key || !was_locked_out) && txn.is_locked_out(id)),
+        (NodeSigned, was_locked_out && txn.is_signed(id)),
         (NodeKeyExpired, !was_expired && new.expired),
     ] {
         if has_happened {

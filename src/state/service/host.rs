@@ -28,7 +28,7 @@ pub enum HostApproval {
 pub enum HostHealth {
     /// The node is waiting for approval as a host, or was rejected.
     NotApproved,
-    /// The node's key has expired, or the node is waiting for device approval.
+    /// The node's key has expired, or the node is waiting for device approval or a tailnet lock signature.
     NoAccess,
     /// The node does not advertise the service.
     NotAdvertised,
@@ -109,7 +109,7 @@ impl State {
         if !self.host_approval(&service.name, node).is_some_and(HostApproval::is_approved) {
             return HostHealth::NotApproved;
         }
-        if !self.node(node).is_some_and(|node| self.applied_node_access(node).is_granted()) {
+        if !self.node(node).is_some_and(|node| self.applied_node_access(node).is_granted()) || self.is_locked_out(node) {
             return HostHealth::NoAccess;
         }
         match self.advertised_service(node, &service.name) {

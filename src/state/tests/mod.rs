@@ -10,11 +10,13 @@ mod client_update;
 mod dedupe;
 mod dns;
 mod federation;
+mod funnel;
 mod import;
 mod invitation;
 mod key_logins;
 mod key_uses;
 mod keys;
+mod lock;
 mod log_stream;
 mod login;
 mod login_retry;
@@ -328,6 +330,7 @@ pub(super) fn login(now: Time, n: u8, id: &str) -> PendingLogin {
         deadline: now + Duration::from_secs(900),
         verdict: LoginDecision::Waiting,
         ephemeral: false,
+        lock: Default::default(),
     }
 }
 

@@ -47,6 +47,8 @@ pub enum WebhookEventKind {
     NodeCreated,
     NodeNeedsApproval,
     NodeApproved,
+    NodeNeedsSignature,
+    NodeSigned,
     NodeKeyExpiringInOneDay,
     NodeKeyExpired,
     NodeDeleted,

@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 const TAILNET_MANAGEMENT: &str = "categoryTailnetManagement";
 const DEVICE_MISCONFIGURATIONS: &str = "categoryDeviceMisconfigurations";
 
-/// Tailscale's events for user approval and tailnet lock, which this server doesn't have. Existing Terraform
-/// configurations list them, so they are accepted and reported as inactive.
-const INACTIVE: [&str; 4] = ["userNeedsApproval", "userApproved", "nodeNeedsSignature", "nodeSigned"];
+/// Tailscale's events for user approval, which this server doesn't have. Existing Terraform configurations list them,
+/// so they are accepted and reported as inactive.
+const INACTIVE: [&str; 2] = ["userNeedsApproval", "userApproved"];
 
 /// The name of an event or a category of events. Categories are not expanded, because Terraform compares the names
 /// with the ones that it sent.

@@ -198,6 +198,7 @@ impl World {
             deadline: now + LOGIN_LIFETIME,
             verdict: LoginDecision::Waiting,
             ephemeral: false,
+            lock: Default::default(),
         };
         let id = login.id.clone();
         self.cluster.write(Command::StartLogin(login)).await.unwrap();

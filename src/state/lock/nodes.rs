@@ -1,0 +1,104 @@
+//! The nodes' lock keys and signatures. They have their own tables, so that endpoint updates don't rewrite them.
+
+use crate::{Node, NodeId, STRICT_ACCESS_FORMAT, State};
+use quorumscale_tka::{LockKey, NodeKeySignature};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The tailnet lock data in a client's registration. Use [`State::lock_credentials`] to create it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LockCredentials {
+    /// The node's own lock key. Clients send it even while the lock is off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<LockKey>,
+    /// A signature for the node key, from a key rotation or a signed auth key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signature: Option<NodeKeySignature>,
+}
+
+impl LockCredentials {
+    pub fn is_empty(&self) -> bool {
+        self.key.is_none() && self.signature.is_none()
+    }
+}
+
+impl State {
+    /// Returns the credentials to include in a command. They are empty until all replicas can store them, so that
+    /// registration keeps working during an upgrade.
+    pub fn lock_credentials(&self, key: Option<LockKey>, signature: Option<NodeKeySignature>) -> LockCredentials {
+        let is_upgraded =
+            self.has_strict_access() && self.replicas().all(|replica| replica.command_format >= STRICT_ACCESS_FORMAT);
+        match is_upgraded || self.lock_log().is_some() {
+            true => LockCredentials { key: key.filter(|key| !key.is_zero()), signature },
+            false => LockCredentials::default(),
+        }
+    }
+
+    /// Returns true if [`LockEdit::Present`](super::LockEdit::Present) would change anything.
+    pub fn has_new_lock_credentials(&self, node: &Node, credentials: &LockCredentials) -> bool {
+        credentials.key.is_some_and(|key| self.lock_key(node.id) != Some(key))
+            || credentials.signature.as_ref().is_some_and(|signature| self.accepts_own_signature(node, signature))
+    }
+
+    /// Returns true if a node needs the signature that it presented, and the signature is safe to distribute.
+    pub(crate) fn accepts_own_signature(&self, node: &Node, signature: &NodeKeySignature) -> bool {
+        // Clients ignore a peer whose key another signature claims to have replaced.
+        let mut replaced = signature.previous_keys().iter().filter_map(|key| self.node_by_key(key));
+        self.is_locked_out(node.id)
+            && signature.node_key() == node.node_key
+            && self.trusts_signer_of(signature)
+            && replaced.all(|other| other.machine_key == node.machine_key && other.id != node.id)
+    }
+
+    pub(crate) fn trusts_signer_of(&self, signature: &NodeKeySignature) -> bool {
+        self.lock_log().is_some_and(|log| log.trusts(&signature.signer()))
+    }
+
+    /// Returns a node's lock key. A node that was imported or registered before 0.3.0 has none until its client
+    /// restarts or logs in.
+    pub fn lock_key(&self, node: NodeId) -> Option<LockKey> {
+        self.tables.lock_keys.get(&node).map(|key| **key)
+    }
+
+    /// Returns the signature for a node's current key, whether or not its signer is trusted.
+    pub fn node_signature(&self, node: NodeId) -> Option<&NodeKeySignature> {
+        self.tables.node_signatures.get(&node).map(|signature| &**signature)
+    }
+
+    /// Returns a node's signature if it is valid and a client with this lock key can extend it to a new node key.
+    pub fn signature_to_rotate(&self, node: NodeId, key: &LockKey) -> Option<&NodeKeySignature> {
+        self.node_signature(node).filter(|signature| signature.wrapping_key() == Some(*key) && self.is_signed(node))
+    }
+
+    /// Returns true if the lock is on and a key that is trusted at the head has signed the node.
+    pub fn is_signed(&self, node: NodeId) -> bool {
+        self.node_signature(node).is_some_and(|signature| self.trusts_signer_of(signature))
+    }
+
+    /// Returns true if the lock is on and the node is not signed, so that its peers ignore it.
+    pub fn is_locked_out(&self, node: NodeId) -> bool {
+        self.lock_log().is_some() && !self.is_signed(node)
+    }
+
+    /// Returns the number of locked-out nodes without scanning the nodes.
+    pub fn locked_out_count(&self) -> usize {
+        let Some(log) = self.lock_log() else { return 0 };
+        self.node_count() - log.keys().map(|key| self.signature_count(&key.public)).sum::<usize>()
+    }
+
+    /// Returns the locked-out nodes, sorted by ID. This scans the nodes up to the last one that it returns.
+    pub fn locked_out_nodes(&self) -> impl Iterator<Item = &Arc<Node>> + '_ {
+        self.nodes().filter(|node| self.is_locked_out(node.id)).take(self.locked_out_count())
+    }
+
+    /// Returns the signatures that depend on a key, sorted by node ID.
+    pub fn signatures_by(&self, signer: LockKey) -> impl Iterator<Item = &NodeKeySignature> + '_ {
+        let nodes = self.indexes.lock.signed_by.get(&signer).into_iter().flatten();
+        nodes.filter_map(|node| self.node_signature(*node))
+    }
+
+    /// Returns the number of signatures that depend on a key.
+    pub fn signature_count(&self, signer: &LockKey) -> usize {
+        self.indexes.lock.signed_by.get(signer).map_or(0, |nodes| nodes.len())
+    }
+}
