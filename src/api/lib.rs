@@ -14,7 +14,9 @@
 //! | `keys` | API keys, auth keys and the signing key of ID tokens |
 //! | `nodes` | nodes, addresses, routes, client health and updates, pending logins and WireGuard peers |
 //! | `inbox` | the requests that need approval, and decisions about nodes and routes |
+//! | `lock` | tailnet lock's status, and the consent to enable it |
 //! | `services` | services and their hosts |
+//! | `funnel` | enabling Funnel, its readiness and the public nodes |
 //! | `policy` | the policy, its history, tests and explanations |
 //! | `tailnet` | settings, DNS, imports and the stream of changes |
 //! | `cluster` | health, membership, invitations and backups |
@@ -42,8 +44,10 @@ mod audit;
 mod auth;
 mod cluster;
 mod console;
+mod funnel;
 mod inbox;
 mod keys;
+mod lock;
 mod nodes;
 mod openapi;
 mod policy;
@@ -168,6 +172,7 @@ fn operations() -> Vec<Operation> {
         group(policy::operations(), ReadPolicy, ManagePolicy),
         group(policy::history::operations(), ReadPolicy, ManagePolicy),
         group(policy::explain::operations(), ReadPolicy, ReadPolicy),
+        group(policy::recording::operations(), ReadRecording, ManagePolicy),
         admin(audit::operations()),
         admin(cluster::health::operations()),
         admin(cluster::operations()),
@@ -180,7 +185,9 @@ fn operations() -> Vec<Operation> {
         group(nodes::addresses::operations(), ReadTailnet, ManageNetwork),
         group(nodes::attributes::operations(), ReadAttributes, ManageAttributes),
         admin(nodes::wireguard::operations()),
+        group(lock::operations(), ReadLock, AllowLockInit),
         group(services::operations(), ReadServices, ManageServices),
+        group(funnel::operations(), ReadFunnel, ManageFunnel),
         group(settings::operations(), ReadSettings, Administer),
     ];
     groups.into_iter().flatten().collect()

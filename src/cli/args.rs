@@ -101,10 +101,23 @@ pub(super) enum Command {
     /// Manage services, which have their own name and addresses and fail over between hosts
     #[command(visible_aliases = ["service", "svc"])]
     Services(super::services::Group),
+    /// Manage Funnel, which publishes nodes' services on the internet
+    Funnel(super::funnel::Group),
+    /// Manage tailnet lock, which keeps a compromised server from adding nodes
+    Lock(super::lock::Group),
     /// List, approve or reject pending logins and SSH checks
     Auth(auth::Group),
     /// Manage the access policy
     Policy(policy::Group),
+    /// Run an SSH session recorder on this node
+    ///
+    /// The node must run tailscaled, and have a tag that an SSH rule lists as its "recorder". The recorder needs no
+    /// configuration file and no access to a replica. It stores each session as an asciinema file. With --s3, it moves
+    /// each file to the bucket when the session ends.
+    Recorder(super::recorder::RecorderArgs),
+    /// Check SSH session recording, and read stored recordings
+    #[command(visible_alias = "recording")]
+    Recordings(super::recordings::Group),
     /// Manage DNS records, name servers and the tailnet's domain
     Dns(dns::Group),
     /// Manage tailnet-wide settings
@@ -153,8 +166,12 @@ impl Command {
             Self::Console(_) => "console",
             Self::Nodes(_) => "nodes",
             Self::Services(_) => "services",
+            Self::Funnel(_) => "funnel",
+            Self::Lock(_) => "lock",
             Self::Auth(_) => "auth",
             Self::Policy(_) => "policy",
+            Self::Recorder(_) => "recorder",
+            Self::Recordings(_) => "recordings",
             Self::Dns(_) => "dns",
             Self::Settings(_) => "settings",
             Self::Addresses(_) => "addresses",

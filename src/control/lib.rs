@@ -51,6 +51,8 @@ pub struct Options {
     pub limits: Limits,
     /// Whether users log in through an identity provider.
     pub by_provider: Live<bool>,
+    /// Holds the audit entries for recording failures that could not be replicated in time.
+    pub journal: quorumscale_cluster::journal::Journal,
     /// Canceling this token closes open connections gracefully.
     pub stop: CancellationToken,
 }

@@ -80,6 +80,7 @@ impl Policy {
             let unknown = check_users(document, state, budget)?;
             warn_about_users(document, state, unknown);
             warn_about_services(document, state);
+            super::recording::warn_about_recorders(document, state);
             if policy.has_tests() && document.error_count() == 0 {
                 policy.run_tests(&Tailnet::of(state, policy), budget, document)?;
             }

@@ -354,6 +354,8 @@ impl Classes {
         let same_identity = old.as_deref().zip(new.as_deref());
         let same_identity =
             same_identity.filter(|(a, b)| a.device.ips == b.device.ips && a.device.owner == b.device.owner);
+        // SSH rules omit expired recorders.
+        let same_identity = same_identity.filter(|(a, b)| a.device.expired == b.device.expired);
         if same_identity.is_some_and(|(a, b)| a.class == b.class) {
             return;
         }

@@ -317,6 +317,7 @@ fn tailnet(capture: &Value) -> (Tailnet, Vec<String>, Vec<Vec<IpNet>>) {
             exit: !exits.is_empty(),
             posture_attrs: MachineAttributes::default(),
             connector: false,
+            expired: false,
         });
         names.push(name.clone());
     }

@@ -8,6 +8,17 @@ fn diagnose(text: &str, state: &State) -> Diagnosis {
     Policy::diagnose(text, state, &Budget::of(state))
 }
 
+#[test]
+fn warns_about_unusable_funnel_ports() {
+    for (ports, warnings) in [("443", 0), ("80,8000-9000", 0), ("80", 1), ("https", 1), ("", 1)] {
+        let attributes = ["funnel".to_owned(), format!("https://tailscale.com/cap/funnel-ports?ports={ports}")];
+        let text = serde_json::json!({"grants": [], "nodeAttrs": [{"target": ["*"], "attr": attributes}]});
+        let policy = diagnose(&text.to_string(), &State::default()).policy.unwrap();
+        let about_funnel = policy.warnings().iter().filter(|warning| warning.message.contains("funnel"));
+        assert_eq!(about_funnel.count(), warnings, "{ports}");
+    }
+}
+
 /// Returns a policy with one app connector entry.
 fn with_app(fields: &str) -> String {
     format!(
@@ -78,7 +89,6 @@ fn entries_without_effect_get_one_warning() {
         (grant(r#""src": ["group:ops@example.com"], "dst": ["*"]"#), "matches no users"),
         (grant(r#""src": ["*"]"#), "\"dst\" is empty"),
         (grant(r#""src": ["*"], "dst": ["*"], "via": ["tag:a"]"#), "\"via\" applies only to subnets"),
-        (ssh(r#""users": ["root"], "recorder": ["tag:a"]"#), "not recorded"),
         (ssh(r#""users": ["autogroup:non-root"]"#), "matches no local account"),
         (attrs(r#""attr": ["randomise-client-port"]"#), "did you mean \"randomize-client-port\"?"),
         (attrs(r#""attr": ["mullvad"]"#), "nodes add-wireguard"),

@@ -2,6 +2,7 @@
 
 use super::alias::Alias;
 use super::posture::{MachineAttributes, Postures};
+use super::recording::Recording;
 use super::users::UserToken;
 use ipnet::{IpNet, Ipv4Net};
 use quorumscale_state::Tag;
@@ -20,7 +21,7 @@ impl Ports {
     pub const ALL: Self = Self { first: 0, last: u16::MAX };
 }
 
-/// One entry of `acls` or `grants`.
+/// One entry of `acls` or `grants`, or the access to the recorders of an SSH rule.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rule {
     /// The section name and the rule's zero-based index in it.
@@ -49,11 +50,14 @@ pub(super) struct Access {
 /// One entry of `ssh`.
 #[derive(Clone, Debug)]
 pub(super) struct SshRule {
+    /// The rule's zero-based index in `ssh`.
+    pub number: usize,
     pub check: Option<CheckPeriod>,
     pub sources: Vec<Alias>,
     pub destinations: Vec<Alias>,
     pub users: Vec<SshUser>,
     pub accept_env: Vec<String>,
+    pub recording: Option<Recording>,
     /// Same as in [`Rule`].
     pub postures: Postures,
 }

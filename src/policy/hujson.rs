@@ -65,6 +65,7 @@ pub(super) enum Reference {
     },
     /// A region that `derpMap` defines.
     Region(u32),
+    Recorders(super::recording::Recording),
     Service(quorumscale_state::ServiceName),
 }
 

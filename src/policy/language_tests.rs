@@ -38,6 +38,7 @@ fn device(number: u64, owner: Owner, routes: &[&str]) -> Device {
         exit: !exits.is_empty(),
         posture_attrs: MachineAttributes::default(),
         connector: false,
+        expired: false,
     }
 }
 

@@ -14,8 +14,8 @@
 //! | Answer queries about a node ([`PolicyView`]) | `view`, `peer_visibility`, `peer_access`, `auto_approvers` |
 //! | Follow the state, and find the nodes that a change affects | `compiled_policies`, `diff` |
 //!
-//! `users`, `ipset`, `posture`, `attr_config`, `ssh`, `app_connectors` and `network_options` hold individual language
-//! features.
+//! `users`, `ipset`, `posture`, `attr_config`, `ssh`, `recording`, `funnel`, `app_connectors` and `network_options` hold
+//! individual language features.
 //!
 //! Three tools use the same steps: `policy_tests` runs a policy's own tests, [`comparison`] reports who gains and loses
 //! access under a new policy, and [`explain`] finds the rule behind a decision. The test-only `reference/` evaluates a
@@ -51,6 +51,7 @@ mod diff;
 mod document_rules;
 mod errors;
 pub mod explain;
+mod funnel;
 mod hujson;
 mod ipset;
 #[cfg(test)]
@@ -67,6 +68,7 @@ mod posture;
 mod program;
 mod ranges;
 mod reachability;
+mod recording;
 #[cfg(test)]
 mod reference;
 mod selector;
@@ -97,11 +99,13 @@ pub use check::Diagnosis;
 pub use compiled_policies::CompiledPolicies;
 pub use diagnostics::Diagnostic;
 pub use diff::{ClassDiff, ViewDiff};
+pub use funnel::{FunnelDenied, FunnelTarget};
 pub use network_options::NetworkOptions;
 pub use peer_visibility::PeerVisibility;
 pub use posture::reported_attributes;
+pub use recording::{NO_RECORDER_MESSAGE, RECORDER_PORT, RecorderAction, RuleRecording, SessionRecording};
 pub use source::SourceList;
-pub use ssh::SshAnswer;
+pub use ssh::{NO_RECORDER_URL, SshAnswer};
 pub use view::{PolicyView, RulesId, ViewerClass};
 pub use wire_filter::PacketFilter;
 

@@ -73,6 +73,7 @@ impl Device {
             exit: false,
             posture_attrs: Default::default(),
             connector: false,
+            expired: false,
         }
     }
 }

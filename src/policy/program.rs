@@ -29,6 +29,8 @@ pub(super) struct Program {
     pub rule_sources: Vec<usize>,
     /// The SSH rules, with `check` rules first and otherwise in document order.
     pub ssh: Vec<CompiledSshRule>,
+    /// Whether clients receive the recorders' IPv6 addresses instead of their IPv4 addresses.
+    pub records_over_ipv6: bool,
     index: SelectorIndex,
     known: Mutex<KnownClasses>,
 }
@@ -152,12 +154,15 @@ pub(super) struct Destination {
     pub via: Arc<[Tag]>,
     /// Whether the destination is part of the internet, reached through exit nodes.
     pub via_exit_node: bool,
+    /// Whether services are excluded even if they have a selected tag.
+    pub nodes_only: bool,
 }
 
 impl Destination {
     /// Creates a destination for the nodes that `node_selectors` selects, or for all nodes if it is `None`.
     fn at(to: DestinationMatch, ports: Arc<[Ports]>, node_selectors: Option<SelectorSet>) -> Self {
-        Self { to, ports, node_selectors, exit_selector: None, via: Arc::default(), via_exit_node: false }
+        let via = Arc::default();
+        Self { to, ports, node_selectors, exit_selector: None, via, via_exit_node: false, nodes_only: false }
     }
 
     /// Returns whether nodes with these selector bits are part of the destination.
@@ -201,6 +206,8 @@ pub(super) struct CompiledSshRule {
     pub to_self: bool,
     /// The domains whose users may log in as the local part of their email address.
     pub domains: Vec<String>,
+    /// The source set for each tag in `recorder`.
+    pub recorders: Vec<usize>,
     pub rule: SshRule,
 }
 
@@ -222,6 +229,7 @@ impl Program {
             policy.ssh.iter().filter(|rule| rule.check.is_some() == check).for_each(|rule| builder.ssh(rule));
         }
         let mut program = builder.program;
+        program.records_over_ipv6 = policy.restricts_ipv4();
         program.selectors.add_attributes(policy);
         program.index = SelectorIndex::new(&program);
         program
@@ -274,7 +282,7 @@ impl Program {
             to: rules.iter().filter(is_part).filter_map(source).chain(key.hosting.users.iter()).collect(),
             filtered: rules.iter().filter_map(source).chain(key.hosting.filtered.iter()).collect(),
             listed_in: of(&self.index.listing_sources, bits).collect(),
-            ssh: ssh.map(|compiled| compiled.source).collect(),
+            ssh: ssh.flat_map(|compiled| compiled.recorders.iter().copied().chain([compiled.source])).collect(),
             rules,
             self_rules,
             bits: key.bits.clone(),
@@ -389,7 +397,8 @@ impl Builder<'_> {
         self.program.rule_sources.push(source);
         for access in &rule.access {
             let destinations = || access.destinations.iter().map(|(alias, ports)| (alias, ports.clone()));
-            let targets = self.targets(destinations(), &rule.via);
+            let mut targets = self.targets(destinations(), &rule.via);
+            targets.iter_mut().for_each(|target| target.nodes_only = rule.is_recorder_access());
             self.push_rule(SourceMatch::Sources(source), RuleEffect::Packets(access.protocol), targets, false);
             let own = destinations().filter(|(alias, _)| **alias == Alias::SelfOwned);
             let ports: Arc<[Ports]> = own.flat_map(|(_, ports)| ports.to_vec()).collect();
@@ -551,7 +560,8 @@ impl Builder<'_> {
             // Capabilities have no ports and apply only to the nodes themselves, so exit nodes do not forward them.
             let exit_selector =
                 (via.is_empty() && !ports.is_empty() && to.is_on_internet()).then(|| self.selector(Selector::Exit));
-            targets.push(Destination { to, ports, node_selectors, exit_selector, via: via.clone(), via_exit_node });
+            let direct = Destination::at(to, ports, node_selectors);
+            targets.push(Destination { exit_selector, via: via.clone(), via_exit_node, ..direct });
         }
         targets.shrink_to_fit();
         targets
@@ -578,6 +588,7 @@ impl Builder<'_> {
             _ => None,
         };
         let postures = self.posture_list(&rule.postures);
+        let recorders = rule.recording.iter().flat_map(|recording| &recording.tags);
         let compiled = CompiledSshRule {
             source: self.source(&rule.sources, postures),
             source_owners: owners(self, &rule.sources),
@@ -585,6 +596,7 @@ impl Builder<'_> {
             to_others: rule.destinations.iter().any(|alias| *alias != Alias::SelfOwned),
             to_self: rule.destinations.contains(&Alias::SelfOwned),
             domains: rule.users.iter().filter_map(domain).collect(),
+            recorders: recorders.map(|tag| self.source(&[Alias::Tag(tag.clone())], None)).collect(),
             rule: rule.clone(),
         };
         self.program.ssh.push(compiled);

@@ -187,7 +187,8 @@ impl CompiledService {
             let Some(source) = rule.source().filter(|_| !rule.is_companion()) else { continue };
             // Capabilities are useless without a connection, so they don't reveal the service to their sources.
             let has_packets = matches!(rule.effect, RuleEffect::Packets(_));
-            for (position, target) in rule.targets.iter().enumerate().filter(|(_, target)| target.is_at(&bits)) {
+            let includes_service = |target: &Destination| !target.nodes_only && target.is_at(&bits);
+            for (position, target) in rule.targets.iter().enumerate().filter(|(_, target)| includes_service(target)) {
                 targets.push((number, position));
                 if has_packets {
                     users.set(source);

@@ -2,6 +2,7 @@
 
 use super::alias::domain_of;
 use super::document_rules::{CheckPeriod, SshRule};
+use super::recording::{NO_RECORDER_MESSAGE, SessionRecording};
 use super::tailnet::{Device, PolicyUser};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -9,7 +10,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 /// The URL that a client requests over its control connection to check whether a session may start.
-const ACTION: &str = "https://unused/machine/ssh/action/$SRC_NODE_ID/to/$DST_NODE_ID?local_user=$LOCAL_USER";
+pub(super) const ACTION: &str = "https://unused/machine/ssh/action/$SRC_NODE_ID/to/$DST_NODE_ID?local_user=$LOCAL_USER";
+/// The URL for a session that needs a recorder while there is none. It always rejects the session. Unlike a `reject`
+/// action, it lets the server add the attempt to the audit log.
+pub const NO_RECORDER_URL: &str = "https://unused/machine/ssh/unrecorded/$SRC_NODE_ID?local_user=$LOCAL_USER";
 
 /// One rule of an `SSHPolicy`.
 #[derive(Debug)]
@@ -20,18 +24,21 @@ pub(super) struct SshEntry {
     /// If set, sessions require approval, which remains valid for this period.
     pub check: Option<CheckPeriod>,
     pub accept_env: Vec<String>,
+    pub recording: SessionRecording,
 }
 
 impl SshEntry {
     pub fn new(rule: &SshRule, principals: Vec<IpAddr>, users: BTreeMap<String, String>) -> Self {
         let (check, accept_env) = (rule.check, rule.accept_env.clone());
-        Self { principals, users, check, accept_env }
+        Self { principals, users, check, accept_env, recording: SessionRecording::Off }
     }
 
     pub fn wire(&self) -> Value {
         let principals: Vec<Value> = self.principals.iter().map(|ip| json!({ "nodeIP": ip })).collect();
-        let action = if self.check.is_some() {
+        let mut action = if self.check.is_some() {
             json!({ "holdAndDelegate": ACTION })
+        } else if self.recording == SessionRecording::Impossible {
+            json!({ "holdAndDelegate": NO_RECORDER_URL, "message": NO_RECORDER_MESSAGE })
         } else {
             json!({
                 "accept": true,
@@ -40,6 +47,10 @@ impl SshEntry {
                 "allowRemotePortForwarding": true,
             })
         };
+        if let SessionRecording::To(recording) = &self.recording {
+            action["recorders"] = json!(recording.recorders);
+            action["onRecordingFailure"] = json!(recording.on_recording_failure);
+        }
         let mut rule = json!({ "principals": principals, "sshUsers": self.users, "action": action });
         if !self.accept_env.is_empty() {
             rule["acceptEnv"] = json!(self.accept_env);
@@ -66,12 +77,15 @@ pub enum SshAnswer {
     Checked(Duration),
 }
 
-/// Evaluates a session from `source` as `local_user` against the destination's entries. As in the client, the first
-/// matching entry wins.
-pub(super) fn evaluate(entries: &[SshEntry], source: &Device, local_user: &str) -> SshAnswer {
+/// Returns the entry that decides a session from `source` as `local_user`. As in the client, the first match wins.
+pub(super) fn deciding<'e>(entries: &'e [SshEntry], source: &Device, local_user: &str) -> Option<&'e SshEntry> {
     let from = |entry: &SshEntry| source.ips.iter().any(|ip| entry.principals.contains(ip));
-    let fits = |entry: &&SshEntry| from(entry) && entry.allows_local_user(local_user);
-    match entries.iter().find(fits).map(|entry| entry.check) {
+    entries.iter().find(|entry| from(entry) && entry.allows_local_user(local_user))
+}
+
+/// Evaluates a session against the destination's entries.
+pub(super) fn evaluate(entries: &[SshEntry], source: &Device, local_user: &str) -> SshAnswer {
+    match deciding(entries, source, local_user).map(|entry| entry.check) {
         None => SshAnswer::Denied,
         Some(None) => SshAnswer::Accepted,
         Some(Some(CheckPeriod::Always)) => SshAnswer::Checked(Duration::ZERO),

@@ -43,6 +43,8 @@ pub(super) struct Device {
     pub exit: bool,
     /// Whether the node is an app connector. Rules for the internet treat it like an exit node.
     pub connector: bool,
+    /// Whether the node is tagged and its key has expired. Expiry only affects the choice of recorders.
+    pub expired: bool,
     /// The reported attributes, and the custom attributes that postures test. Empty unless the policy uses postures.
     pub posture_attrs: MachineAttributes,
 }
@@ -57,6 +59,11 @@ pub(super) struct PolicyService {
     pub hosts: BTreeSet<NodeId>,
 }
 
+/// Returns true if the policy applies to a node. Other nodes match no rule, even if all traffic is allowed.
+pub(super) fn is_subject(state: &State, node: &Node) -> bool {
+    state.is_authorized(node) && !node.ingress
+}
+
 impl Tailnet {
     /// Extracts the users, authorized nodes and services from a state.
     pub fn of(state: &State, policy: &Policy) -> Self {
@@ -64,7 +71,7 @@ impl Tailnet {
             users: state.users().map(|user| PolicyUser::of(user)).collect(),
             devices: state
                 .nodes()
-                .filter(|node| state.is_authorized(node))
+                .filter(|node| is_subject(state, node))
                 .map(|node| Device::of(state, node, policy))
                 .collect(),
             services: state.services().map(|service| PolicyService::of(state, service)).collect(),
@@ -88,6 +95,7 @@ impl Tailnet {
                 exit: false,
                 posture_attrs,
                 connector: false,
+                expired: false,
             });
         }
         all
@@ -163,7 +171,8 @@ impl Device {
         } else {
             MachineAttributes::default()
         };
-        Self { id: node.id, owner: node.owner.clone(), ips, routes, exit: !exits.is_empty(), connector, posture_attrs }
+        let (exit, expired) = (!exits.is_empty(), node.expired && matches!(node.owner, Owner::Tags(_)));
+        Self { id: node.id, owner: node.owner.clone(), ips, routes, exit, connector, expired, posture_attrs }
     }
 
     /// Returns whether the node meets one of the postures.

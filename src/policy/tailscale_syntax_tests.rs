@@ -89,7 +89,7 @@ fn unsafe_or_invalid_options_are_rejected() {
         (
             r#""ssh": [{"action": "accept", "src": ["alice@"], "dst": ["alice@"], "users": ["a"], "enforceRecorder": true}]"#
                 .into(),
-            "remove it to allow sessions that are not recorded",
+            "needs a recorder",
         ),
         (r#""OneCGNATRoute": "always""#.into(), "must be \"mac-always\", \"mac-never\" or \"\""),
         (r#""extraDNSRecords": [{"Name": "*.a", "Value": "10.0.0.1"}]"#.into(), "invalid \"Name\""),

@@ -185,6 +185,7 @@ fn device(number: u64, owner: u64, routes: &[&str]) -> Device {
         exit: false,
         posture_attrs: MachineAttributes::default(),
         connector: false,
+        expired: false,
     }
 }
 

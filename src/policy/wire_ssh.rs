@@ -4,6 +4,7 @@ use super::alias::Alias;
 use super::classes::{ClassId, Classes, ClassifiedDevice};
 use super::document_rules::SshUser;
 use super::program::CompiledSshRule;
+use super::recording::SessionRecording;
 use super::ssh::{SshEntry, local_part};
 use super::tailnet::Device;
 use quorumscale_state::Owner;
@@ -52,8 +53,9 @@ fn add(classes: &Classes, classified: &ClassifiedDevice, compiled: &CompiledSshR
             SshUser::LocalPart(_) => {}
         }
     }
+    let recording = SessionRecording::of(classes, compiled);
     let mut add = |principals: Vec<IpAddr>, users: BTreeMap<String, String>| {
-        entries.push(SshEntry::new(&compiled.rule, principals, users));
+        entries.push(SshEntry { recording: recording.clone(), ..SshEntry::new(&compiled.rule, principals, users) });
     };
     let ips = |device: &Device| device.ips.clone();
     if self_only {

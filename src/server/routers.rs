@@ -60,7 +60,7 @@ impl Components<'_> {
             server_url: server_url.clone(),
             has_provider: has_provider.clone(),
             settings: settings.clone(),
-            journal,
+            journal: journal.clone(),
             outage_sessions: quorumscale_api::OutageSessions::new(config.listen_addr),
             outbound: self.outbound.clone(),
         };
@@ -82,6 +82,7 @@ impl Components<'_> {
                 server_url: server_url.clone(),
                 limits: config.limits,
                 by_provider: has_provider,
+                journal,
                 stop: stop.clone(),
             }))
             .merge(quorumscale_derp::verify_router(quorumscale_derp::verify_against(cluster)))

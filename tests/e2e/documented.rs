@@ -5,6 +5,7 @@
 //! steps that the page describes in prose, such as stopping a server, copying a file or supplying an address.
 
 mod client_access;
+mod funnel;
 mod identity;
 mod log_streaming;
 mod markdown;
@@ -12,8 +13,10 @@ mod multi_region;
 mod names;
 mod outages;
 mod page;
+mod recording;
 mod services;
 mod settings;
+mod tailnet_lock;
 mod webhooks;
 
 use crate::support::{Cluster, Machine, Network, Provider, Session, Settings, server_key};
@@ -567,8 +570,10 @@ fn every_page_with_commands_has_a_reader() {
         include_str!("documented/identity.rs"),
         include_str!("documented/multi_region.rs"),
         include_str!("documented/outages.rs"),
+        include_str!("documented/recording.rs"),
         include_str!("documented/services.rs"),
         include_str!("documented/settings.rs"),
+        include_str!("documented/tailnet_lock.rs"),
         include_str!("documented/webhooks.rs"),
     );
     for (name, text) in names::pages() {

@@ -137,7 +137,7 @@ fn time(name: &str, text: &str) -> Result<Option<Time>, ApiError> {
     }
 }
 
-fn render_record(record: &AuditRecord) -> types::AuditRecord {
+pub fn render_record(record: &AuditRecord) -> types::AuditRecord {
     let AuditRecord { id, time, by, from, action, subject, detail, .. } = record;
     types::AuditRecord {
         action: action.clone(),

@@ -70,6 +70,8 @@ permissions! {
     ManageOauthClients  ALL    NO       NO       NO      Some("oauth_keys"),             "create, update or delete OAuth clients";
     ReadFederation      ALL    ALL      ALL      NO      Some("federated_keys:read"),    "view federated identities";
     ManageFederation    ALL    NO       NO       NO      Some("federated_keys"),         "create, update or delete federated identities";
+    ReadLock            ALL    ALL      ALL      NO      Some("devices:core:read"),      "view tailnet lock's trusted keys";
+    AllowLockInit       ALL    NO       NO       NO      None,                           "allow a node to enable tailnet lock";
     ReadPolicy          ALL    ALL      ALL      NO      Some("policy_file:read"),       "view or test the policy";
     ManagePolicy        ALL    ALL      NO       NO      Some("policy_file"),            "change the policy";
     ReadRoutes          ALL    ALL      ALL      NO      Some("devices:routes:read"),    "view routes";
@@ -78,12 +80,15 @@ permissions! {
     ManageAttributes    ALL    NO       NO       NO      Some("devices:posture_attributes"), "change posture attributes";
     ReadServices        ALL    ALL      ALL      NO      Some("services:read"),          "view services and their hosts";
     ManageServices      ALL    ALL      NO       NO      Some("services"),               "change services, or approve their hosts";
+    ReadFunnel          ALL    ALL      ALL      NO      None,                           "view Funnel's status and its public nodes";
+    ManageFunnel        ALL    NO       NO       NO      None,                           "enable or disable Funnel";
     ReadDns             ALL    ALL      ALL      NO      Some("dns:read"),               "view name servers, search domains or MagicDNS";
     ManageDns           ALL    ALL      NO       NO      Some("dns"),                    "change name servers, search domains or MagicDNS";
     ManageNetwork       ALL    ALL      NO       NO      None,                           "change DNS, addresses or their settings";
     ReadSettings        ALL    ALL      ALL      NO      Some("feature_settings:read"),  "view settings";
     ManageSettings      ALL    NO       NO       NO      Some("feature_settings"),       "change feature settings, such as device approval or key expiry";
     ReadAuditLog        ALL    ALL      ALL      NO      Some("logs:configuration:read"), "view the audit log in Tailscale's format";
+    ReadRecording       ALL    ALL      ALL      NO      None,                           "view session recorders and their failures";
     ReadLogStream       ALL    ALL      ALL      NO      Some("log_streaming:read"),     "view the log stream";
     ManageLogStream     ALL    NO       NO       NO      Some("log_streaming"),          "change the log stream";
     ReadWebhooks        ALL    ALL      ALL      NO      Some("webhooks:read"),          "view webhooks and their deliveries";

@@ -2,6 +2,7 @@
 
 pub mod explain;
 pub mod history;
+pub mod recording;
 mod workers;
 
 use crate::auth::Permission;

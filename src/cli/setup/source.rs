@@ -87,7 +87,8 @@ pub(in crate::cli) async fn from_s3(
     download(context, &location, key, "").await
 }
 
-fn location(
+/// Returns an S3 location from a flag and its value, and from the `AWS_*` environment variables.
+pub(in crate::cli) fn location(
     context: &Context<'_>,
     (name, url): (&str, &str),
     endpoint: &Option<String>,
@@ -105,7 +106,7 @@ fn location(
     let region = region.map(|(name, value)| parse(name, &value)).transpose()?.unwrap_or_default();
     let (Some(id), Some(secret)) = (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")) else {
         return Err(Error::message(format!(
-            "reading {url} needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (with sudo, add -E to \
+            "using {url} needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (with sudo, add -E to \
              keep them)"
         )));
     };

@@ -25,7 +25,11 @@ mod report_order;
 mod set_device_attr;
 mod set_dns;
 mod ssh;
+mod ssh_recording;
 mod stream_limiter;
+mod tka;
+
+pub(super) use tka::extra_body_size;
 
 use super::Options;
 use super::connection::ClientMachine;
@@ -73,16 +77,19 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
         limits: options.limits,
         failed_keys: FailureLimiter::new(options.limits.failed_keys_per_minute),
         lookups: LookupLimiter::new(cluster, options.limits, "registrations"),
+        tailnet_lock: tka::LockRegistrar::new(cluster),
         time_limit: FOLLOWUP_TIMEOUT,
     };
     let hub = options.hub.clone();
     registrations(registrar)
         .merge(ssh_actions(sessions))
+        .merge(ssh_recording::router(cluster, options.policies.clone(), options.journal.clone()))
         .merge(maps(cluster, &options.hub, options.limits))
         .merge(ping_routes(&options.hub))
         .merge(set_device_attr::router(cluster, options.policies.clone(), options.limits))
-        .merge(certificates(cluster, Live::new(move || hub.certificates()), options.limits))
+        .merge(certificates(cluster, options.policies.clone(), Live::new(move || hub.certificates()), options.limits))
         .merge(id_token::router(cluster, issuer, options.limits))
+        .merge(tka::router(cluster, options.limits))
         .merge(stateless_routes())
         .layer(map_response(error_text::bound))
 }
@@ -109,9 +116,15 @@ fn ping_routes(hub: &Hub) -> Router {
         .with_state(hub.clone())
 }
 
-fn certificates(cluster: &Cluster, certificates: Live<Certificates>, limits: Limits) -> Router {
+fn certificates(
+    cluster: &Cluster,
+    policies: Arc<quorumscale_policy::CompiledPolicies>,
+    certificates: Live<Certificates>,
+    limits: Limits,
+) -> Router {
     let lookups = LookupLimiter::new(cluster, limits, "DNS records");
-    let publisher = Publisher { cluster: cluster.clone(), lookups, certificates, limiter: Default::default() };
+    let publisher =
+        Publisher { cluster: cluster.clone(), policies, lookups, certificates, limiter: Default::default() };
     Router::new()
         .route("/machine/set-dns", post(set_dns::endpoint))
         .route("/machine/feature/query", post(feature::endpoint))

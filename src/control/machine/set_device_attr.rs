@@ -158,7 +158,7 @@ fn is_unchanged(view: &View, node: &Node, update: &PostureUpdate) -> bool {
 }
 
 /// Returns the author for the audit log. The entry counts against the quota of the node's owner, as its logins do.
-fn origin(peer: &ClientMachine, node: &Node) -> Origin {
+pub(super) fn origin(peer: &ClientMachine, node: &Node) -> Origin {
     let actor = match &node.owner {
         Owner::User(user) => Actor::Member(*user),
         Owner::Tags(tags) => Actor::Tagged(tags.first().map(ToString::to_string).unwrap_or_default()),

@@ -14,7 +14,9 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use http::{StatusCode, header};
 use quorumscale_cluster::{Cluster, WriteError};
-use quorumscale_policy::{CompiledPolicies, SshAnswer};
+use quorumscale_policy::{
+    CompiledPolicies, NO_RECORDER_MESSAGE, NO_RECORDER_URL, RecorderAction, SessionRecording, SshAnswer,
+};
 use quorumscale_state::{AuthId, Command, NodeId, Refused, SshCheck, SshVerdict, State, Time};
 use quorumscale_util::live::Live;
 use serde::{Deserialize, Serialize};
@@ -69,6 +71,8 @@ struct SshAction {
     allow_remote_port_forwarding: bool,
     #[serde(skip_serializing_if = "String::is_empty")]
     hold_and_delegate: String,
+    #[serde(flatten)]
+    recording: Option<RecorderAction>,
 }
 
 fn is_false(flag: &bool) -> bool {
@@ -171,11 +175,19 @@ impl SshSessions {
         approved: bool,
     ) -> Result<SshAction, SshActionError> {
         let policy = self.policies.in_force(view);
+        let recording = match policy.ssh_recording(session.source, session.destination, session.local_user) {
+            SessionRecording::Off => None,
+            SessionRecording::To(recording) => Some(recording),
+            SessionRecording::Impossible => {
+                let (message, hold_and_delegate) = (NO_RECORDER_MESSAGE.into(), NO_RECORDER_URL.into());
+                return Ok(SshAction { message, hold_and_delegate, ..SshAction::default() });
+            }
+        };
         match policy.ssh_answer(session.source, session.destination, session.local_user) {
             SshAnswer::Denied => Ok(refuse("The policy does not allow this session.")),
-            SshAnswer::Accepted => Ok(accept()),
-            SshAnswer::Checked(_) if approved => Ok(accept()),
-            SshAnswer::Checked(period) if session.is_approved(view, period) => Ok(accept()),
+            SshAnswer::Accepted => Ok(accept(recording)),
+            SshAnswer::Checked(_) if approved => Ok(accept(recording)),
+            SshAnswer::Checked(period) if session.is_approved(view, period) => Ok(accept(recording)),
             SshAnswer::Checked(period) => self.start_check(view, session, period).await,
         }
     }
@@ -271,8 +283,9 @@ fn escape(byte: u8) -> String {
     }
 }
 
-fn accept() -> SshAction {
+fn accept(recording: Option<RecorderAction>) -> SshAction {
     SshAction {
+        recording,
         accept: true,
         allow_agent_forwarding: true,
         allow_local_port_forwarding: true,

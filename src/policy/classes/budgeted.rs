@@ -162,7 +162,7 @@ impl Classes {
             let own = traits.own.map_or(0, |user| 2 * self.devices_of(user).count());
             // Each principal is a JSON object in memory.
             search
-                + entries * (1000 + texts)
+                + entries * (if compiled.recorders.is_empty() { 1000 } else { 4000 } + texts)
                 + 700 * (own + if to_others { self.address_count(compiled.source) } else { 0 })
         });
         bytes.sum::<usize>() + self.program.ssh.len()

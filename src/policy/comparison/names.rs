@@ -196,7 +196,7 @@ impl<'e> Names<'e> {
 pub(super) fn change(kind: &Kind, from: &Side, to: &Side) -> AccessChange {
     let access = match &kind.service {
         Service::Packets(_) => kind.ports.clone(),
-        Service::Ssh(user, is_checked) => format!("ssh as {user}{}", if *is_checked { " after a check" } else { "" }),
+        Service::Ssh(user, conditions) => format!("ssh as {user}{conditions}"),
         Service::App(name) => name.to_string(),
     };
     let verb = match (kind.is_gain, from.is_singular && from.more == 0 && from.names.len() == 1) {

@@ -3,7 +3,7 @@
 use super::super::bit_set::BitSet;
 use super::super::budget::{Budget, OverBudget};
 use super::super::classes::Classes;
-use super::super::document_rules::{Ports, SshUser};
+use super::super::document_rules::{Ports, SshRule, SshUser};
 use super::super::program::{COMPANIONS, Destination, DestinationMatch, RuleEffect, SourceSpec};
 use super::super::ranges::{INTERNET, Range};
 use super::endpoints::{Endpoint, EndpointKind, Endpoints};
@@ -28,8 +28,8 @@ pub(super) struct Permit {
 pub(super) enum Service {
     /// IP packets of one protocol. Protocols are merged when the ports are formatted.
     Packets(u8),
-    /// An SSH login as this user, and whether it requires approval.
-    Ssh(Arc<str>, bool),
+    /// An SSH login as this user, and its [conditions](SshRule::conditions).
+    Ssh(Arc<str>, &'static str),
     App(Arc<str>),
 }
 
@@ -241,13 +241,7 @@ impl<'p> Permits<'p> {
         for compiled in
             program.ssh.iter().filter(|compiled| compiled.to_others && compiled.destinations.intersects(&traits.bits))
         {
-            let logins = ssh(
-                &mut self.services,
-                &compiled.rule.users,
-                compiled.rule.check.is_some(),
-                sources[compiled.source],
-                self.budget,
-            )?;
+            let logins = ssh(&mut self.services, &compiled.rule, sources[compiled.source], self.budget)?;
             append(&mut found, logins, self.budget)?;
         }
         Ok(found)
@@ -285,8 +279,7 @@ impl<'p> Permits<'p> {
             for compiled in
                 program.ssh.iter().filter(|compiled| compiled.to_self && compiled.is_from(program, &traits.bits))
             {
-                let logins =
-                    ssh(&mut self.services, &compiled.rule.users, compiled.rule.check.is_some(), 0, self.budget)?;
+                let logins = ssh(&mut self.services, &compiled.rule, 0, self.budget)?;
                 append(&mut found, logins, self.budget)?;
             }
         }
@@ -337,8 +330,7 @@ fn permits(
 
 fn ssh(
     services: &mut Numbered<Service>,
-    users: &[SshUser],
-    is_checked: bool,
+    rule: &SshRule,
     from: usize,
     budget: &Budget,
 ) -> Result<Vec<Permit>, OverBudget> {
@@ -350,10 +342,10 @@ fn ssh(
     let login = |user| {
         let name: String = name(user);
         budget.spend(name.len())?;
-        let service = services.number(Service::Ssh(name.into(), is_checked));
+        let service = services.number(Service::Ssh(name.into(), rule.conditions()));
         Ok(Permit { from, service, first: Ports::ALL.first, last: Ports::ALL.last })
     };
-    users.iter().map(login).collect()
+    rule.users.iter().map(login).collect()
 }
 
 /// Returns whether a destination includes the endpoint.

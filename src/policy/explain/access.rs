@@ -140,7 +140,7 @@ pub(super) fn explain(
         }
         Some(Outcome { pair, .. }) => {
             let devices = pair.devices(explainer)?;
-            for rule in explainer.policy.rules.iter().flatten() {
+            for rule in explainer.policy.rules.iter().flatten().filter(|rule| !rule.is_recorder_access()) {
                 near.extend(missed(explainer, &locations, &devices, rule, pair)?);
             }
         }
@@ -324,6 +324,10 @@ fn matched(
     pair: &PacketQuery,
 ) -> Result<RuleMatch, OverBudget> {
     let (section, number) = rule.number;
+    if rule.is_recorder_access() {
+        let [sources, destinations] = ["dst", "recorder"].map(|field| locations.texts(section, number, field));
+        return Ok(RuleMatch { rule: locations.entry(section, number), sources, destinations });
+    }
     let names = |field: &str, count: usize, variant: &dyn Fn(usize) -> Rule| {
         let texts = locations.texts(section, number, field);
         if texts.len() != count {

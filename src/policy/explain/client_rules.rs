@@ -203,6 +203,6 @@ impl ClientSshRule {
 
     /// Returns whether sessions require approval.
     pub fn requires_check(&self) -> bool {
-        self.action.get("holdAndDelegate").is_some()
+        self.action["holdAndDelegate"] == crate::ssh::ACTION
     }
 }

@@ -28,7 +28,7 @@ pub use route::{RouteApprover, RouteExplanation, RouteUse};
 pub use rule_location::Place;
 pub use separate_tests::run_separate_tests;
 pub use service::ServiceExplanation;
-pub use ssh::{SshExplanation, SshPair};
+pub use ssh::{SshExplanation, SshPair, SshRuleText};
 pub use subject::End;
 pub use tag::{TagExplanation, TagOwner};
 pub use test_report::{Trial, Trials, trials, trials_within};

@@ -93,7 +93,7 @@ pub fn preview(
 
     let locations = RuleLocations::of(text);
     let mut matches = Vec::new();
-    for rule in rules.iter().filter(|rule| !rule.access.is_empty()) {
+    for rule in rules.iter().filter(|rule| !rule.access.is_empty() && !rule.is_recorder_access()) {
         let applies = match subject {
             PreviewSubject::User(_) => endpoint.is_source(rule)?,
             PreviewSubject::Destination(to) => endpoint.is_destination(rule, to.port())?,

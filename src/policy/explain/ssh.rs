@@ -5,15 +5,17 @@ use super::super::budget::OverBudget;
 use super::super::classes::Classes;
 use super::super::document_rules::{CheckPeriod, SshRule, SshUser};
 use super::super::errors::shortened;
+use super::super::recording::active_tags;
 use super::super::tailnet::Device;
 use super::client_rules::{ClientSshRule, FilterPacket, FilterRule};
 use super::rule_location::{Place, RuleLocations};
 use super::subject::{End, Subject};
 use super::wireguard::{Exception, Exceptions};
 use super::{AccessVerdict, ExplainError, Explainer, MAX_NEAR_MISSES, NearMiss, few, verdict};
-use quorumscale_state::NodeId;
+use quorumscale_state::{NodeId, Tag};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -59,6 +61,28 @@ pub struct SshPair {
     pub packets: bool,
 }
 
+/// The line of an SSH rule, and its lists as they appear in the text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SshRuleText {
+    pub line: usize,
+    pub sources: Vec<String>,
+    pub destinations: Vec<String>,
+    pub users: Vec<String>,
+}
+
+impl SshRuleText {
+    /// Returns the first `count` SSH rules of a valid policy.
+    pub fn list(text: &str, count: usize) -> Vec<Self> {
+        let locations = RuleLocations::of(text);
+        let rule = |number| {
+            let [sources, destinations, users] =
+                ["src", "dst", "users"].map(|field| locations.texts("ssh", number, field));
+            Self { line: locations.line("ssh", number), sources, destinations, users }
+        };
+        (0..count).map(rule).collect()
+    }
+}
+
 pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) -> Result<SshExplanation, ExplainError> {
     let parts = destination.split_once('@').filter(|(user, name)| !user.is_empty() && !name.is_empty());
     let Some((user, name)) = parts else {
@@ -78,6 +102,7 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
     let evaluator = SshEvaluator { explainer, locations: RuleLocations::of(explainer.text), user };
     let mut sessions = evaluator.sessions(&classes, &sources, &destinations)?;
     notes.extend(apply_exceptions(explainer, &devices, &mut sessions)?);
+    notes.extend(evaluator.apply_recording(&mut sessions)?);
     let allowed = sessions.iter().filter(|session| session.decision.is_some()).count();
     let queried = sessions.len();
     if queried == 0 {
@@ -95,7 +120,7 @@ pub(super) fn explain(explainer: &Explainer, source: &str, destination: &str) ->
     sessions.sort_by_key(|session| (session.decision.is_some(), session.position));
     let near =
         sessions.first().filter(|session| session.decision.is_none() && explainer.wireguard_peer(session.to).is_none());
-    let near = near.map(|session| evaluator.near(session));
+    let near = near.filter(|session| !session.lacks_recorder).map(|session| evaluator.near(session));
     let pairs = sessions.iter().take(MAX_SHOWN).map(|session| evaluator.pair(session));
     let pairs: Vec<SshPair> = pairs.collect::<Result<_, _>>()?;
     let rule_names = pairs.iter().filter_map(|pair| Some(pair.rule.as_ref()?.name.as_str())).collect();
@@ -154,6 +179,8 @@ struct Session<'s> {
     decision: Option<(String, bool)>,
     /// Whether packets reach the SSH port.
     packets: bool,
+    /// Whether the session is denied only because it cannot be recorded.
+    lacks_recorder: bool,
 }
 
 impl SshEvaluator<'_> {
@@ -180,10 +207,43 @@ impl SshEvaluator<'_> {
                 let mut packets = all.map(|(from, to)| FilterPacket { from, to, protocol: 6, port: PORT });
                 let packets = packets.any(|packet| filter.iter().any(|rule| rule.allows_packet(&packet)));
                 let decision = decide(&rules, &from.ips, self.user);
-                sessions.push(Session { from, to, node, position: (row, column), decision, packets });
+                sessions.push(Session {
+                    from,
+                    to,
+                    node,
+                    position: (row, column),
+                    decision,
+                    packets,
+                    lacks_recorder: false,
+                });
             }
         }
         Ok(sessions)
+    }
+
+    /// Denies the sessions that need a recorder while there is none. Returns a note on each deciding rule's recording.
+    fn apply_recording(&self, sessions: &mut [Session]) -> Result<Vec<String>, OverBudget> {
+        let rules = &self.explainer.policy.ssh;
+        if rules.iter().all(|rule| rule.recording.is_none()) {
+            return Ok(Vec::new());
+        }
+        let (active, mut notes) = (active_tags(self.explainer.state), BTreeMap::new());
+        for session in sessions.iter_mut().filter(|session| session.decision.is_some()) {
+            let Some(number) = self.deciding(session)? else { continue };
+            let Some(recording) = &rules[number].recording else {
+                notes.insert(number, "sessions are not recorded".to_owned());
+                continue;
+            };
+            let problem = recording.lacks_recorder(&active);
+            if problem.is_some() && recording.is_enforced {
+                (session.decision, session.lacks_recorder) = (None, true);
+            }
+            let tags = recording.tags.iter().map(Tag::as_str).collect::<Vec<_>>().join(" or ");
+            let outcome = if recording.is_enforced { "are refused" } else { "continue" };
+            let normal = || format!("sessions are recorded by {tags}, and {outcome} if recording fails");
+            notes.insert(number, shortened(problem.unwrap_or_else(normal)));
+        }
+        Ok(notes.into_iter().map(|(number, note)| format!("ssh[{number}]: {note}")).collect())
     }
 
     fn pair(&self, session: &Session) -> Result<SshPair, OverBudget> {

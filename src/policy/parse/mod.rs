@@ -133,6 +133,7 @@ fn sections<'a>(
     let postures = policy.rules.iter().flatten().map(|rule| &rule.postures);
     policy.has_postures = postures.chain(policy.ssh.iter().map(|rule| &rule.postures)).any(|list| !list.is_empty());
     policy.uses_new_syntax = document.findings.borrow().new_syntax.is_some();
+    policy.add_recorder_access();
     policy.size = expansion.size();
     policy.names = Arc::new(names);
     Ok(policy)

@@ -2,13 +2,15 @@
 
 use super::super::alias::{Alias, AliasError, InvalidAlias, NameKind, Names, UndefinedName};
 use super::super::document_rules::{CheckPeriod, SshRule, SshUser};
-use super::super::hujson::Document;
+use super::super::hujson::{Document, Reference};
+use super::super::recording::{MAX_RECORDERS, Recording};
 use super::expansion::Expansion;
 use super::fields::Fields;
 use super::names::{check_domain, resolve_in};
 use super::rules::required_lists;
 use super::{Stopped, postures};
 use jsonc_parser::ast::Value;
+use quorumscale_state::Tag;
 use std::time::Duration;
 
 const MAX_CHECK_PERIOD: i128 = 168 * HOUR;
@@ -41,6 +43,14 @@ enum SshRuleError {
     TagsToUser,
     #[error("user destination requires source to contain only that same user: {SAME_USER}")]
     OthersToUser,
+    #[error("recorder {0:?} is not a tag: tag the recorder's node, and list the tag, such as \"tag:recorder\"")]
+    InvalidRecorder(String),
+    #[error("recorder {0:?} is not defined: add it to \"tagOwners\"")]
+    UndefinedRecorder(String),
+    #[error("\"recorder\" has {0} tags, but the limit is {MAX_RECORDERS}: give several recorders the same tag")]
+    TooManyRecorders(usize),
+    #[error("\"enforceRecorder\" needs a recorder: add one to the rule, such as \"recorder\": [\"tag:recorder\"]")]
+    EnforcedWithoutRecorder,
     #[error("user {0:?} is not valid")]
     InvalidLogin(String),
     #[error("checkPeriod: {0}; use a duration such as \"12h\" or \"30m\", or \"always\"")]
@@ -71,15 +81,17 @@ pub(super) fn ssh<'a>(
 ) -> Result<Vec<SshRule>, Stopped> {
     let mut rules = Vec::new();
     for (number, value) in document.list(value, "\"ssh\"").iter().enumerate() {
-        let Some(rule) = rule(document, names, value) else { continue };
-        let counted = expansion.add_postures(&rule.postures);
+        let Some(rule) = rule(document, names, value, number) else { continue };
+        let recorders =
+            rule.recording.as_ref().map_or(0, |_| MAX_RECORDERS + rule.sources.len() + rule.destinations.len());
+        let counted = expansion.add_postures(&rule.postures).and_then(|()| expansion.add(2 * recorders));
         counted.map_err(|error| Stopped::at(document, value, format_args!("ssh[{number}]: {error}")))?;
         rules.push(rule);
     }
     Ok(rules)
 }
 
-fn rule<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Option<SshRule> {
+fn rule<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>, number: usize) -> Option<SshRule> {
     let mut fields = Fields::of(document, value, "a rule in \"ssh\"")?;
     let check = action(document, &mut fields, value);
     let (errors, logins) = (document.error_count(), fields.texts("users"));
@@ -101,15 +113,43 @@ fn rule<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Option
         dst.into_iter().filter_map(|entry| resolve_in(true, document, names, entry, destination)).collect();
     // `defaultSrcPosture` does not apply to SSH rules, because the packet filter already enforces it.
     let postures = fields.take("srcPosture").map(|value| postures::named(document, names, value, "srcPosture"));
-    fields.added_after_0_2(&["enforceRecorder"]);
-    fields.ignore("recorder", "SSH sessions are not recorded");
-    if fields.flag("enforceRecorder") {
-        let fix = "remove it to allow sessions that are not recorded, or remove the rule";
-        document.error(value, format_args!("\"enforceRecorder\" is not supported: {fix}"));
-    }
+    let recording = recording(document, names, &mut fields, value);
     fields.finish();
     document.ok(value, check_direction(&sources, &destinations));
-    Some(SshRule { check, sources, destinations, users, accept_env, postures: postures.unwrap_or_default() })
+    let postures = postures.unwrap_or_default();
+    Some(SshRule { number, check, sources, destinations, users, accept_env, recording, postures })
+}
+
+/// Parses `recorder` and `enforceRecorder`.
+fn recording<'a>(
+    document: &Document<'a>,
+    names: &Names,
+    fields: &mut Fields<'_, '_, 'a>,
+    rule: &Value<'a>,
+) -> Option<Recording> {
+    // A 0.2.0 replica would keep serving the previous policy, and its clients would not record.
+    fields.added_after_0_2(&["recorder", "enforceRecorder"]);
+    let (errors, texts) = (document.error_count(), fields.texts("recorder"));
+    let is_enforced = fields.flag("enforceRecorder");
+    if texts.len() > MAX_RECORDERS {
+        document.error(rule, SshRuleError::TooManyRecorders(texts.len()));
+    }
+    if is_enforced && texts.is_empty() && document.error_count() == errors {
+        document.error(rule, SshRuleError::EnforcedWithoutRecorder);
+    }
+    let tags: Vec<Tag> =
+        texts.into_iter().filter_map(|entry| resolve_in(true, document, names, entry, recorder)).collect();
+    let recording = (!tags.is_empty()).then_some(Recording { tags, is_enforced })?;
+    document.refer(rule, Reference::Recorders(recording.clone()));
+    Some(recording)
+}
+
+fn recorder(names: &Names, text: &str) -> Result<Tag, SshRuleError> {
+    match names.alias(text) {
+        Ok(Alias::Tag(tag)) => Ok(tag),
+        Err(AliasError::NotFound(NameKind::Tag)) => Err(SshRuleError::UndefinedRecorder(text.into())),
+        _ => Err(SshRuleError::InvalidRecorder(text.into())),
+    }
 }
 
 /// Parses `action` and `checkPeriod`. Returns `None` for `accept`.

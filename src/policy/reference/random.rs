@@ -258,6 +258,7 @@ impl World {
             exit: choices.next_below(4) == 0,
             posture_attrs: MachineAttributes::default(),
             connector: false,
+            expired: false,
         };
         self.devices.insert(device.id, device.clone());
         (device.id, Some(device))

@@ -6,6 +6,9 @@
  * @typedef {string | [string, ...[RegExp, string][]]} Phrase
  */
 
+/** Matches the local account of an SSH session. */
+const LOGIN = /^as "((?:[^"\\]|\\.)*)"/;
+
 /** Matches the owner of a node or key: a user, or a list of tags. */
 const OWNER = /^of (user \d+ \(\S*\)|tag:[^\s,]+(?:, tag:[^\s,]+)*)/;
 
@@ -67,6 +70,9 @@ export const PHRASES = {
   "federatedidentity.create": "{actor} created the federated identity {subject}",
   "federatedidentity.delete": "{actor} deleted the federated identity {subject}",
   "federatedidentity.update": "{actor} edited the federated identity {subject}",
+  "funnel.disable": "{actor} disabled {subject}",
+  "funnel.enable": "{actor} enabled {subject}",
+  "funnel.join": extended("{subject} joined as a Funnel ingress", /^as the ingress of (replica \d+)/, "for {1}"),
   "idtoken.rotate": "{actor} created {subject} for ID tokens",
   "invitation.accept": [
     "A server accepted {subject}",
@@ -75,6 +81,14 @@ export const PHRASES = {
   "invitation.create": "{actor} created {subject} for a new replica",
   "invitation.revoke": "{actor} revoked {subject}",
   "leader.transfer": "{actor} transferred leadership to {subject}",
+  "lock.allow": [
+    "{actor} allowed enabling {subject}",
+    [/^for (.+), until (.+)/, "{actor} allowed {1} to enable {subject} until {2}"],
+  ],
+  "lock.disable": "{actor} disabled {subject}",
+  "lock.disallow": "{actor} withdrew the consent to enable {subject}",
+  "lock.init": "{actor} enabled {subject}",
+  "lock.update": "{actor} updated the trusted keys of {subject}",
   "login.approve": [
     "{actor} approved the login of {subject}",
     [OWNER, "{actor} approved the login of {subject} as {1}"],
@@ -108,6 +122,7 @@ export const PHRASES = {
   ],
   "node.routes.approve": routeDecision("approved"),
   "node.routes.reject": routeDecision("rejected"),
+  "node.sign": "{actor} signed the machine {subject}",
   "node.tags": extended("{actor} changed the tags of {subject}", /^(.+)/, "to {1}"),
   "node.unapprove": "{actor} revoked the approval of {subject}",
   "node.update_client": [
@@ -131,6 +146,9 @@ export const PHRASES = {
   "preauthkey.delete": "{actor} deleted the auth key {subject}",
   "preauthkey.expire": "{actor} expired the auth key {subject}",
   "preauthkey.revoke": "{actor} revoked the auth key {subject}",
+  "recording.fail": extended("{actor} allowed an unrecorded SSH session from {subject}", LOGIN, "as {1}"),
+  "recording.reject": extended("{actor} refused an unrecorded SSH session from {subject}", LOGIN, "as {1}"),
+  "recording.terminate": extended("{actor} closed an unrecorded SSH session from {subject}", LOGIN, "as {1}"),
   "replica.add": staged("add {subject} to the cluster", "added {subject} to the cluster"),
   "replica.promote": staged("promote {subject} to a voter", "promoted {subject} to a voter"),
   "replica.remove": staged("remove {subject} from the cluster", "removed {subject} from the cluster"),
@@ -184,6 +202,7 @@ export const CATEGORIES = {
   console: ["Console sessions", "lock"],
   dns: ["DNS", "globe"],
   federatedidentity: ["Federated identities", "key"],
+  funnel: ["Funnel", "funnel"],
   idtoken: ["ID tokens", "key"],
   cluster: ["Imports", "upload"],
   invitation: ["Invitations", "cluster"],
@@ -192,10 +211,12 @@ export const CATEGORIES = {
   login: ["Logins", "inbox"],
   node: ["Machines", "machine"],
   oauthclient: ["OAuth clients", "key"],
+  recording: ["Session recording", "terminal"],
   replica: ["Replicas", "cluster"],
   service: ["Services", "service"],
   settings: ["Settings", "settings"],
   ssh: ["SSH checks", "terminal"],
+  lock: ["Tailnet lock", "lock"],
   user: ["Users", "user"],
   webhook: ["Webhooks", "webhook"],
 };

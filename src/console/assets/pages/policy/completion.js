@@ -27,7 +27,7 @@ const FIELDS = new Map([
   ],
   ["grants/", ["src", "dst", "ip", "app", "via", "srcPosture"]],
   ["acls/", ["action", "src", "dst", "proto", "srcPosture"]],
-  ["ssh/", ["action", "src", "dst", "users", "checkPeriod", "acceptEnv", "srcPosture"]],
+  ["ssh/", ["action", "src", "dst", "users", "checkPeriod", "acceptEnv", "srcPosture", "recorder", "enforceRecorder"]],
   ["tests/", ["src", "proto", "accept", "deny", "srcPostureAttrs"]],
   ["sshtests/", ["src", "dst", "accept", "check", "deny"]],
   ["nodeattrs/", ["target", "attr", "app"]],
@@ -46,7 +46,7 @@ const WITH_PORTS = /^(acls\/\/(dst|ports)|tests\/\/(accept|deny))\/$/;
 /** @type {[RegExp, import("./types").Usage][]} */
 const USAGES = [
   [/^groups\/.+\/$/, "member"],
-  [/^(grants\/\/via|autoapprovers\/services\/.+)\/$/, "via"],
+  [/^(grants\/\/via|ssh\/\/recorder|autoapprovers\/services\/.+)\/$/, "via"],
   [/^(tagowners|autoapprovers)\/.+\/$/, "owner"],
   [/srcposture\/$/, "posture"],
   [/^ssh(\/\/src\/|tests\/\/src)$/, "sshSrc"],

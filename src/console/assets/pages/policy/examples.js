@@ -58,6 +58,27 @@ export const EXAMPLES = [
     ],
   },
   {
+    title: "Recorded SSH sessions",
+    description: "Records SSH sessions on production servers. Sessions are refused unless a recorder is running.",
+    additions: [
+      defineTag("tag:production"),
+      defineTag("tag:recorder"),
+      grant("Admins can reach SSH on production servers.", ADMINS, "tag:production", ["tcp:22"]),
+      {
+        path: ["ssh"],
+        comment: "Sessions on production servers must be recorded.",
+        value: {
+          action: "accept",
+          src: [ADMINS],
+          dst: ["tag:production"],
+          users: ["root", "autogroup:nonroot"],
+          recorder: ["tag:recorder"],
+          enforceRecorder: true,
+        },
+      },
+    ],
+  },
+  {
     title: "Subnet router",
     description: "Auto-approves a subnet and opens it to all users. Replace the subnet with your own.",
     additions: [
@@ -73,6 +94,18 @@ export const EXAMPLES = [
       defineTag("tag:exit"),
       { path: ["autoApprovers", "exitNode"], value: "tag:exit" },
       grant("Users can use exit nodes.", MEMBERS, "autogroup:internet", ["*"]),
+    ],
+  },
+  {
+    title: "Funnel",
+    description: "Lets tagged machines publish services on the internet while Funnel is enabled.",
+    additions: [
+      defineTag("tag:public"),
+      {
+        path: ["nodeAttrs"],
+        comment: "These machines can publish services on the internet.",
+        value: { target: ["tag:public"], attr: ["funnel"] },
+      },
     ],
   },
   {

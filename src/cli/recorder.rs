@@ -1,0 +1,118 @@
+//! The `recorder` command.
+
+use super::context::Context;
+use super::error::Error;
+use super::setup::source::location;
+use clap::{Args, value_parser};
+use quorumscale_policy::RECORDER_PORT;
+use quorumscale_recorder::{Archive, Bucket, Limits, Listen, Options};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::io::{self, IsTerminal};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio_util::sync::CancellationToken;
+
+const DEFAULT_DIRECTORY: &str = "/var/lib/quorumscale-recorder";
+
+#[derive(Debug, Args)]
+pub(super) struct RecorderArgs {
+    #[command(flatten)]
+    storage: StorageArgs,
+    /// Path of tailscaled's socket
+    #[arg(long, value_name = "string", default_value = "/var/run/tailscale/tailscaled.sock")]
+    socket: PathBuf,
+    /// IP address and port to listen on (default: port 80 on this node's tailnet addresses)
+    #[arg(long, value_name = "address")]
+    listen: Option<SocketAddr>,
+    /// Maximum number of concurrent sessions
+    #[arg(long, value_name = "uint", default_value_t = 1000, value_parser = value_parser!(u16).range(1..))]
+    max_sessions: u16,
+    /// Maximum number of concurrent sessions on one destination node
+    #[arg(long, value_name = "uint", default_value_t = 200, value_parser = value_parser!(u16).range(1..))]
+    max_sessions_per_node: u16,
+    /// Maximum size of one recording in MiB, up to 5120
+    #[arg(long, value_name = "uint", default_value_t = 1024, value_parser = value_parser!(u32).range(1..=5120))]
+    max_recording_mib: u32,
+    /// Stop recording when the disk has fewer than this many MiB free
+    #[arg(long, value_name = "uint", default_value_t = 512)]
+    min_free_mib: u32,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct StorageArgs {
+    /// Directory for recordings (default: /var/lib/quorumscale-recorder)
+    #[arg(long, value_name = "string")]
+    dir: Option<PathBuf>,
+    /// Bucket for recordings, as s3://BUCKET/PREFIX. The access key is read from $AWS_ACCESS_KEY_ID and
+    /// $AWS_SECRET_ACCESS_KEY
+    #[arg(long, value_name = "url")]
+    s3: Option<String>,
+    /// URL of the S3-compatible storage (default: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, or Amazon S3)
+    #[arg(long, value_name = "url", requires = "s3")]
+    s3_endpoint: Option<String>,
+    /// Region of the bucket (default: $AWS_REGION, $AWS_DEFAULT_REGION, or us-east-1)
+    #[arg(long, value_name = "string", requires = "s3")]
+    s3_region: Option<String>,
+}
+
+impl StorageArgs {
+    /// Returns the place to read recordings from.
+    pub(super) fn archive(&self, context: &Context<'_>) -> Result<Archive, Error> {
+        if self.dir.is_some() && self.s3.is_some() {
+            return Err(Error::message("cannot read from both --dir and --s3: use only one of them"));
+        }
+        let bucket = self.bucket(context)?.map(Box::new);
+        Ok(bucket.map_or_else(|| Archive::Directory(self.directory()), Archive::Bucket))
+    }
+
+    fn directory(&self) -> PathBuf {
+        self.dir.clone().unwrap_or_else(|| DEFAULT_DIRECTORY.into())
+    }
+
+    fn bucket(&self, context: &Context<'_>) -> Result<Option<Bucket>, Error> {
+        let Some(url) = &self.s3 else { return Ok(None) };
+        let location = location(context, ("--s3", url), &self.s3_endpoint, &self.s3_region)?;
+        Bucket::new(&location).map(Some).map_err(|error| Error::message(error.to_string()))
+    }
+}
+
+pub(super) fn run(context: &mut Context<'_>, args: RecorderArgs) -> Result<(), Error> {
+    let options = Options {
+        directory: args.storage.directory(),
+        bucket: args.storage.bucket(context)?,
+        socket: args.socket,
+        listen: args.listen.map_or(Listen::Tailnet(RECORDER_PORT), Listen::Address),
+        limits: Limits {
+            sessions: args.max_sessions.into(),
+            sessions_per_node: args.max_sessions_per_node.into(),
+            recording_bytes: u64::from(args.max_recording_mib) << 20,
+            free_bytes: u64::from(args.min_free_mib) << 20,
+        },
+    };
+    if let Some(port) = args.listen.map(|address| address.port()).filter(|port| *port != RECORDER_PORT) {
+        context.warn(&format!("nodes always connect to port {RECORDER_PORT}: forward it to port {port}"));
+    }
+    let log = tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(io::stderr().is_terminal());
+    let _ = log.with_target(false).try_init();
+    // Each session uses a socket and a file, which would exceed the usual soft limit of 1,024.
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    let cannot_start = |error: io::Error| Error::message(format!("cannot start the recorder: {error}"));
+    tokio::runtime::Runtime::new().map_err(cannot_start)?.block_on(async {
+        let stop = stop_on_signal().map_err(cannot_start)?;
+        quorumscale_recorder::run(options, stop).await.map_err(|error| Error::message(error.to_string()))
+    })
+}
+
+fn stop_on_signal() -> io::Result<CancellationToken> {
+    let stop = CancellationToken::new();
+    for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
+        let (mut signal, stop) = (signal(kind)?, stop.clone());
+        tokio::spawn(async move {
+            signal.recv().await;
+            stop.cancel();
+        });
+    }
+    Ok(stop)
+}

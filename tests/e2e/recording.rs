@@ -1,0 +1,226 @@
+//! SSH session recording, with OpenSSH and stock clients.
+
+pub mod reports;
+pub mod tailnet;
+
+use crate::support::minio::{ACCESS_KEY_ID, BUCKET, Minio, SECRET_ACCESS_KEY};
+use crate::support::{Cluster, Settings, eventually, eventually_some};
+use std::process::Command;
+use tailnet::{TAGS, TIMEOUT, Tailnet, exits, policy, reaches, stored};
+
+const NO_RECORDER: &str = "the tailnet has no recorder";
+const UNAVAILABLE: &str = "no recorder is available";
+const CLOSED: &str = "its recording failed";
+const DEVICE: Option<&str> = Some("tailscale0");
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for a TUN device"]
+async fn enforced_sessions_are_recorded_or_refused() {
+    let net = Tailnet::start(&policy("accept", true)).await;
+    net.refuses(NO_RECORDER).await;
+    net.audits(1, "recording.reject", "as \"root\": no active node").await;
+
+    let mut node = net.add_recorder(13, DEVICE).await;
+    net.uses(&node).await;
+    net.refuses(UNAVAILABLE).await;
+    net.audits(2, "recording.reject", "recorder 100.64.0.3").await;
+
+    let mut recorder = node.start().await;
+    net.echo("hello").await;
+    let entry = node.stores("complete", "hello").await;
+    assert!(entry["srcNodeUser"] == "alice" && entry["localUser"] == "root", "{entry}");
+    assert!(entry["dstNode"].as_str().is_some_and(|name| name.starts_with("web")), "{entry}");
+    assert!(recorder.output().contains("address=100.64.0.3:80"), "{}", recorder.output());
+    net.laptop.omits(&["status"], "recorder13").await;
+
+    let ssh = net.hold("crash").await;
+    node.stores("active", "crash").await;
+    recorder.kill();
+    exits(ssh, false, CLOSED).await;
+    net.audits(3, "recording.terminate", "recorder 100.64.0.3").await;
+    let _recorder = node.start().await;
+    node.stores("partial", "crash").await;
+
+    net.cluster.cli(1, "nodes expire --identifier 3 --force");
+    net.has_rule(NO_RECORDER).await;
+    net.refuses(NO_RECORDER).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tools/slow-test"]
+async fn unenforced_sessions_fail_open() {
+    let net = Tailnet::start(&policy("accept", false)).await;
+    net.echo("no-node").await;
+    let mut node = net.add_recorder(13, None).await;
+    net.uses(&node).await;
+    net.echo("no-process").await;
+    net.audits(1, "recording.fail", "recorder 100.64.0.3").await;
+
+    let recorder = node.start().await;
+    let ssh = net.hold("stop").await;
+    node.stores("active", "stop").await;
+    recorder.signal("TERM");
+    exits(recorder, true, "recording interrupted").await;
+    net.audits(1, "recording.fail", "the recorder was stopped").await;
+    net.release(ssh, "stop").await;
+    node.stores("partial", "stop").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tools/slow-test"]
+async fn second_recorder_takes_new_sessions() {
+    let net = Tailnet::start(&policy("accept", true)).await;
+    let mut older = net.add_recorder(13, DEVICE).await;
+    let recorder = older.start().await;
+    net.uses(&older).await;
+    // This session stays quiet for longer than the client waits for an acknowledgment.
+    let quiet = net.hold("quiet").await;
+
+    let mut newer = net.add_recorder(14, None).await;
+    let _recorder = newer.start().await;
+    net.uses(&newer).await;
+    let ssh = net.hold("vanish").await;
+    newer.stores("active", "vanish").await;
+    newer.daemon.freeze();
+    net.echo("fallback").await;
+    older.stores("complete", "fallback").await;
+    exits(ssh, false, CLOSED).await;
+    net.release(quiet, "quiet").await;
+    older.stores("complete", "after-quiet").await;
+
+    net.cluster.cli(1, "nodes delete --identifier 4 --force");
+    net.cluster.cli(1, "nodes set-ip --identifier 3 100.64.0.77");
+    eventually("the recorder follows its address", TIMEOUT, || recorder.output().contains("address=100.64.0.77:80"))
+        .await;
+    net.has_rule("100.64.0.77:80").await;
+    net.echo("moved").await;
+    older.stores("complete", "moved").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tools/slow-test"]
+async fn checked_sessions_are_recorded() {
+    let net = Tailnet::start(&policy("check", true)).await;
+    net.refuses(NO_RECORDER).await;
+    net.audits(1, "recording.reject", "as \"root\": no active node").await;
+    let mut node = net.add_recorder(13, None).await;
+    let mut recorder = node.start().await;
+    net.uses(&node).await;
+
+    let ssh = net.start_ssh(&[], "echo approved; sleep 0.3");
+    let find_id = || ssh.output().split_whitespace().find_map(|word| Some(word.split_once("/auth/")?.1.to_owned()));
+    let id = eventually_some("ssh prints the link", TIMEOUT, find_id).await;
+    net.cluster.cli(2, &format!("auth approve --auth-id {id}"));
+    exits(ssh, true, "approved").await;
+    node.stores("complete", "approved").await;
+
+    // The approval is still valid, but it does not waive recording.
+    recorder.kill();
+    net.refuses(UNAVAILABLE).await;
+    net.cluster.cli(1, "nodes tag --identifier 3 --tags tag:server");
+    net.refuses(NO_RECORDER).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tools/slow-test"]
+async fn recording_survives_outages_and_restore() {
+    let mut net = Tailnet::start(&policy("accept", true)).await;
+    let mut node = net.add_recorder(13, DEVICE).await;
+    net.uses(&node).await;
+    net.refuses(UNAVAILABLE).await;
+    net.audits(1, "recording.reject", "recorder 100.64.0.3").await;
+    let passphrase = net.cluster.file("passphrase", "correct horse battery");
+    let backup = format!("{} --passphrase-file {passphrase}", net.cluster.dir().join("backup").display());
+    net.cluster.cli(1, &format!("cluster snapshot save {backup}"));
+
+    let mut recorder = node.start().await;
+    let ssh = net.hold("outage").await;
+    let survivor = net.cluster.kill_leader().await;
+    net.echo("new-leader").await;
+    net.cluster.kill(survivor);
+    let last = survivor % 3 + 1;
+    eventually("the quorum is lost", TIMEOUT, || !net.cluster.run(last, &["health"]).status.success()).await;
+    net.echo("no-quorum").await;
+    net.release(ssh, "outage").await;
+    for word in ["new-leader", "no-quorum", "after-outage"] {
+        node.stores("complete", word).await;
+    }
+    recorder.kill();
+    net.refuses(UNAVAILABLE).await;
+
+    net.cluster.kill(last);
+    std::fs::remove_dir_all(net.cluster.replica_dir(1).join("data")).expect("the data can be removed");
+    net.cluster.cli(1, &format!("cluster snapshot restore {backup} --force"));
+    net.cluster.start_replica(1);
+    net.cluster.healthy().await;
+    net.audits(1, "recording.reject", "recorder 100.64.0.3").await;
+    let _recorder = node.start().await;
+    for daemon in [&mut node.daemon, &mut net.web, &mut net.laptop] {
+        daemon.restart().await;
+        eventually("the client reconnects", TIMEOUT, || daemon.is_connected()).await;
+    }
+    net.uses(&node).await;
+    reaches(&net.laptop, "100.64.0.2").await;
+    net.echo("restored").await;
+    node.stores("complete", "restored").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the previous release: make check-all"]
+async fn rolling_upgrade_delays_recording() {
+    let release = std::env::var_os("QUORUMSCALE_PREVIOUS").expect("QUORUMSCALE_PREVIOUS is set");
+    let settings = Settings { release: Some(release.into()), network: true, ..Settings::default() };
+    let mut net = Tailnet::on(Cluster::start_with(3, settings).await, TAGS).await;
+    let mut node = net.add_recorder(13, None).await;
+    let _recorder = node.start().await;
+    let set = format!("policy set -f {}", net.cluster.file("recorded.hujson", &policy("accept", true)));
+    for id in [3, 2] {
+        net.cluster.upgrade(id).await;
+        net.cluster.refuses(id, &set, "upgrade it first");
+        net.cluster.refuses(1, &set, "ecorder");
+    }
+    net.cluster.upgrade(1).await;
+    net.cluster.cli(1, &set);
+    net.uses(&node).await;
+    net.echo("upgraded").await;
+    node.stores("complete", "upgraded").await;
+    net.cluster.cli(2, "cluster verify");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MinIO: tools/minio-test"]
+async fn minio_outage_and_crash_lose_nothing() {
+    let net = Tailnet::start(&policy("accept", true)).await;
+    let mut node = net.add_recorder(13, None).await;
+    // MinIO listens on the test's end of the link to the recorder's namespace.
+    net.cluster.network().shell(13, "ip link set clients up");
+    let mut minio = Minio::start(net.cluster.network().client_address(113)).await;
+    let endpoint = minio.endpoint();
+    let bucket = |command: &mut Command| {
+        command.args(["--s3", &format!("s3://{BUCKET}/ssh"), "--s3-endpoint", &endpoint]);
+        command.env("AWS_ACCESS_KEY_ID", ACCESS_KEY_ID).env("AWS_SECRET_ACCESS_KEY", SECRET_ACCESS_KEY);
+        command.env_remove("AWS_SESSION_TOKEN");
+    };
+    bucket(&mut node.command);
+    let mut recorder = node.start().await;
+    net.uses(&node).await;
+    net.echo("first").await;
+    assert_eq!(stored(bucket, "complete", "first").await["srcNodeUser"], "alice");
+
+    minio.kill();
+    net.echo("spooled").await;
+    let spooled = node.stores("complete", "spooled").await;
+    let ssh = net.hold("crash").await;
+    node.stores("active", "crash").await;
+    recorder.kill();
+    exits(ssh, false, CLOSED).await;
+    let recorder = node.start().await;
+    eventually("the recorder logs the outage", TIMEOUT, || recorder.output().contains("Recordings stay in")).await;
+
+    minio.restart();
+    assert_eq!(stored(bucket, "complete", "spooled").await, spooled);
+    stored(bucket, "partial", "crash").await;
+    let file = node.dir.join(spooled["path"].as_str().expect("a path"));
+    eventually("the local copy is deleted", TIMEOUT, || !file.exists()).await;
+    assert!(!recorder.output().contains(SECRET_ACCESS_KEY));
+}
