@@ -15,8 +15,10 @@
 //! | [`tailcfg`] | The types of Tailscale's client protocol | `util` |
 //! | `http2` | The HTTP/2 server inside Noise connections | `util` |
 //! | `udp` | A UDP socket that replies from the address that a request was sent to | |
-//! | [`state`] | The replicated state and the commands that change it; no I/O | `tailcfg` |
+//! | `tka` | The signed log and node key signatures of tailnet lock; no I/O | `tailcfg` |
+//! | [`state`] | The replicated state and the commands that change it; no I/O | `tka` |
 //! | [`policy`] | The access policy: which nodes can reach which; no I/O | `state` |
+//! | `inventory` | Searches, sorts and counts nodes for the API; no I/O | `state` |
 //! | [`limits`] | Rate and connection limits for unauthenticated clients | `state` |
 //! | `jwt` | Signs and verifies tokens, and caches issuers' keys | `state` |
 //! | [`client_messages`] | The warnings that clients show to their users | `policy` |
@@ -25,6 +27,7 @@
 //! | `log_stream` | Streams the audit log to a collector or to S3 | `cluster` |
 //! | [`netmap`] | Renders network maps and streams them to clients | `cluster`, `client_messages`, `dns` |
 //! | [`web`] | Client addresses, host checks, request IDs and HTML for every listener | `cluster` |
+//! | `recorder` | Stores SSH session recordings; runs on a node, as a separate process | `cluster` |
 //! | `webhooks` | Delivers webhook events from their replicated queues | `cluster` |
 //! | `id_token` | The signing key and public metadata for nodes' ID tokens | `cluster`, `jwt` |
 //! | [`control`] | The client protocol: Noise, registration and map requests | `netmap`, `web`, `http2` |
@@ -33,6 +36,7 @@
 //! | [`swarm`] | A load generator that simulates many clients | `control` |
 //! | [`config`] | Loads and validates the configuration | `derp`, `dns`, `client_messages` |
 //! | [`import`] | Imports Headscale's data | `config` |
+//! | `funnel` | Forwards public TLS connections to nodes through a supervised `tailscaled` | `config` |
 //! | `client_access` | The virtual IP address | `config` |
 //! | [`settings`] | Tailnet-wide settings that the cluster stores | `client_access` |
 //! | [`api`] | The admin REST API | `settings`, `web` |

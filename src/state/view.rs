@@ -260,6 +260,11 @@ impl State {
         self.node(*self.indexes.node_by_key.get(key)?)
     }
 
+    /// Returns the names of all nodes, without reading their records.
+    pub fn node_names(&self) -> impl Iterator<Item = &str> + '_ {
+        self.indexes.node_by_name.keys().map(|name| name.as_str())
+    }
+
     pub fn node_by_name(&self, given_name: &str) -> Option<&Arc<Node>> {
         self.node(*self.indexes.node_by_name.get(given_name)?)
     }

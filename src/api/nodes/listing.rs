@@ -4,6 +4,7 @@ use crate::rest::problem::ApiError;
 use crate::rest::request::{invalid_param, read_id};
 use crate::rest::task;
 use axum::http::StatusCode;
+use quorumscale_inventory::Search;
 use std::ops::Range;
 use std::str::FromStr;
 use tokio::sync::Semaphore;
@@ -55,6 +56,11 @@ pub fn text<'t>(name: &str, text: &'t str) -> Result<Option<&'t str>, ApiError> 
         1..=MAX_TEXT => Ok(Some(text)),
         _ => Err(invalid_param(name, &format!("at most {MAX_TEXT} characters"), text)),
     }
+}
+
+/// Parses the `search` parameter.
+pub fn search(words: &str) -> Result<Search, ApiError> {
+    Ok(Search::new(text("search", words)?.unwrap_or_default()))
 }
 
 /// Runs a scan on a blocking thread. A scan that is still waiting is dropped with its request.

@@ -6,14 +6,13 @@ pub mod client_update;
 mod connection;
 pub mod defaults;
 pub mod health;
-mod listing;
+pub mod listing;
 pub mod logins;
 pub mod machines;
 mod owner;
 mod peers;
 pub mod pending;
 pub mod routes;
-mod search;
 pub mod wireguard;
 
 use crate::auth::{self, Permission, Principal, members};

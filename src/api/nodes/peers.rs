@@ -1,8 +1,7 @@
 //! Lists a node's peers and the ports that are open in each direction.
 
-use super::listing::{MAX_TEXT, Page, scan};
+use super::listing::{MAX_TEXT, Page, scan, search};
 use super::node_id;
-use super::search::Search;
 use crate::Options;
 use crate::rest::formats;
 use crate::rest::problem::ApiError;
@@ -10,6 +9,7 @@ use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::{Path, State};
+use quorumscale_inventory::Search;
 use quorumscale_state::{NodeId, State as View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -65,7 +65,7 @@ pub async fn show(
     Query(query): Query<PeerQuery>,
 ) -> Result<Json<NodePeers>, ApiError> {
     let id = view.node(node_id(&id)?).ok_or_else(|| ApiError::not_found("node not found"))?.id;
-    let (page, search) = (Page::parse(&query.offset, &query.limit, MAX_LIMIT)?, Search::parse(&query.search)?);
+    let (page, search) = (Page::parse(&query.offset, &query.limit, MAX_LIMIT)?, search(&query.search)?);
     scan(move || Ok(Json(list(&options, &view, id, search, page)))).await
 }
 

@@ -1,8 +1,7 @@
 //! Searches, sorts and pages nodes. These operations are separate from `GET /node`, whose format is Headscale's.
 
-mod inventory;
-mod order;
 mod query;
+mod render;
 mod summary;
 pub mod types;
 
@@ -16,8 +15,9 @@ use crate::rest::query::Query;
 use crate::rest::request::ReadState;
 use axum::Json;
 use axum::extract::{Path, State};
-use inventory::Inventory;
 use query::MachineQuery;
+use quorumscale_inventory::Inventory;
+use quorumscale_state::{State as View, Time};
 use std::sync::Arc;
 use summary::MachineSummary;
 use types::{MachineDetails, MachineList};
@@ -38,7 +38,7 @@ async fn list(
     Query(query): Query<MachineQuery>,
     ReadState(view): ReadState,
 ) -> Result<Json<MachineList>, ApiError> {
-    scan(move || query.run(&Inventory::new(&options, &view, principal.member()))).await.map(Json)
+    scan(move || query.run(&inventory(&options, &view, &principal))).await.map(Json)
 }
 
 async fn count(
@@ -46,7 +46,7 @@ async fn count(
     principal: Principal,
     ReadState(view): ReadState,
 ) -> Result<Json<MachineSummary>, ApiError> {
-    scan(move || Ok(Json(MachineSummary::of(&Inventory::new(&options, &view, principal.member()))))).await
+    scan(move || Ok(Json(MachineSummary::of(&inventory(&options, &view, &principal))))).await
 }
 
 async fn show(
@@ -56,5 +56,15 @@ async fn show(
     ReadState(view): ReadState,
 ) -> Result<Json<MachineDetails>, ApiError> {
     let node = view.node(node_id(&node)?).ok_or_else(|| ApiError::not_found("node not found"))?;
-    Ok(Json(MachineDetails { machine: Inventory::new(&options, &view, principal.member()).render(node) }))
+    Ok(Json(MachineDetails { machine: render::machine(&inventory(&options, &view, &principal), node) }))
+}
+
+fn inventory<'v>(options: &Options, view: &'v View, principal: &Principal) -> Inventory<'v> {
+    let latest_version = options.settings.value(view, "devices.latest_version");
+    let latest_version = latest_version.and_then(|version| version.as_str()?.parse().ok());
+    let inventory = Inventory::new(view, principal.member(), Time::now(), latest_version);
+    if !view.is_funnel_enabled() {
+        return inventory;
+    }
+    inventory.with_published(options.policies.in_force(view).published(view).map(|node| node.id).collect())
 }

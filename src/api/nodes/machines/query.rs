@@ -1,15 +1,14 @@
-//! Selects the nodes that match a request's filters.
+//! Parses a request for one page of nodes.
 
-use super::inventory::Inventory;
-use super::order;
-use super::types::{MachineList, MachineProperty, MachineSort, MachineStatus};
-use crate::nodes::listing::{MAX_TEXT, Page, number, text};
-use crate::nodes::search::Search;
+use super::render;
+use super::types::MachineList;
+use crate::nodes::listing::{MAX_TEXT, Page, number, search, text};
 use crate::rest::formats;
 use crate::rest::problem::ApiError;
 use crate::rest::request::{invalid_param, read_id};
-use quorumscale_state::{Node, NodeId, Owner, State as View, UserId, tagged_devices};
-use schemars::JsonSchema;
+use quorumscale_inventory::{Choice, Filter, Inventory, MachineProperty, MachineSort, MachineStatus, Order};
+use quorumscale_state::{NodeId, State as View, UserId, tagged_devices};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
@@ -43,16 +42,16 @@ pub struct MachineQuery {
     #[schemars(length(max = MAX_TEXT))]
     os: String,
     /// Filters by status. A key is `expiring` during its last seven days.
-    #[schemars(schema_with = "MachineStatus::schema")]
+    #[schemars(schema_with = "choice_schema::<MachineStatus>")]
     status: String,
     /// Filters by property. `exit-node` and `subnets` include routes that are not approved.
-    #[schemars(schema_with = "MachineProperty::schema")]
+    #[schemars(schema_with = "choice_schema::<MachineProperty>")]
     property: String,
     /// Returns only nodes with a higher ID. With `sort=id`, this pages through a changing tailnet without gaps.
     #[schemars(with = "formats::IdOrEmpty")]
     after: String,
     /// The sort order. The default is `name`, which also breaks ties.
-    #[schemars(schema_with = "MachineSort::schema")]
+    #[schemars(schema_with = "choice_schema::<MachineSort>")]
     sort: String,
     /// Sorts in descending order.
     descending: bool,
@@ -68,65 +67,46 @@ impl MachineQuery {
     /// Returns the requested page. Only the nodes on that page are rendered.
     pub fn run(&self, inventory: &Inventory) -> Result<MachineList, ApiError> {
         let page = Page::parse(&self.offset, &self.limit, MAX_LIMIT)?;
-        let sort = MachineSort::parse(&self.sort)?.unwrap_or(MachineSort::Name);
-        let mut filter = Filter::parse(self, inventory.view)?;
-        let matching: Vec<&Node> = match text("name", &self.name)? {
-            Some(name) => inventory.find(name).into_iter().filter(|node| filter.matches(inventory, node)).collect(),
-            None => inventory.nodes().filter(|node| filter.matches(inventory, node)).collect(),
-        };
-        let shown = order::page(inventory, &matching, sort, self.descending, page.within(matching.len()));
+        let order = Order { by: choice(&self.sort)?.unwrap_or(MachineSort::Name), descending: self.descending };
+        let found = inventory.page(self.filter(inventory.view)?, order, page.within(inventory.count()));
         Ok(MachineList {
-            machines: shown.into_iter().map(|node| inventory.render(node)).collect(),
-            total: matching.len(),
+            machines: found.page.into_iter().map(|node| render::machine(inventory, node)).collect(),
+            total: found.total,
             unfiltered: inventory.count(),
         })
     }
-}
 
-struct Filter<'q> {
-    after: Option<NodeId>,
-    ids: Option<BTreeSet<NodeId>>,
-    /// The users with the requested name, which is not unique.
-    named_users: Option<Vec<UserId>>,
-    user: Option<UserId>,
-    /// The tag without its prefix.
-    tag: Option<&'q str>,
-    os: Option<&'q str>,
-    status: Option<MachineStatus>,
-    property: Option<MachineProperty>,
-    search: Search,
-}
-
-impl<'q> Filter<'q> {
-    fn parse(query: &'q MachineQuery, view: &View) -> Result<Self, ApiError> {
-        Ok(Self {
-            after: number("after", &query.after)?,
-            ids: ids(&query.ids)?,
-            named_users: text("user", &query.user)?.map(|name| users_named(view, name)),
-            user: number("userId", &query.user_id)?,
-            tag: text("tag", &query.tag)?.map(without_prefix),
-            os: text("os", &query.os)?,
-            status: MachineStatus::parse(&query.status)?,
-            property: MachineProperty::parse(&query.property)?,
-            search: Search::parse(&query.search)?,
+    fn filter(&self, view: &View) -> Result<Filter<'_>, ApiError> {
+        Ok(Filter {
+            name: text("name", &self.name)?,
+            after: number("after", &self.after)?,
+            ids: ids(&self.ids)?,
+            named_users: text("user", &self.user)?.map(|name| users_named(view, name)),
+            user: number("userId", &self.user_id)?,
+            tag: text("tag", &self.tag)?,
+            os: text("os", &self.os)?,
+            status: choice(&self.status)?,
+            property: choice(&self.property)?,
+            search: search(&self.search)?,
         })
     }
+}
 
-    fn matches(&mut self, inventory: &Inventory, node: &Node) -> bool {
-        let (user, tags) = match &node.owner {
-            Owner::User(user) => (*user, None),
-            Owner::Tags(tags) => (UserId::TAGGED_DEVICES, Some(tags)),
-        };
-        self.after.is_none_or(|after| node.id > after)
-            && self.ids.as_ref().is_none_or(|ids| ids.contains(&node.id))
-            && self.named_users.as_ref().is_none_or(|users| users.contains(&user))
-            && self.user.is_none_or(|wanted| wanted == user)
-            && self.tag.is_none_or(|name| tags.into_iter().flatten().any(|tag| without_prefix(tag.as_str()) == name))
-            && self.os.is_none_or(|os| os.eq_ignore_ascii_case(&node.hostinfo.os))
-            && self.status.is_none_or(|status| inventory.has_status(node, status))
-            && self.property.is_none_or(|property| inventory.has_property(node, property))
-            && self.search.matches(inventory.view, node)
+fn choice<T: Choice>(text: &str) -> Result<Option<T>, ApiError> {
+    match T::ALL.iter().find(|(name, _)| *name == text) {
+        Some((_, value)) => Ok(Some(*value)),
+        None if text.is_empty() => Ok(None),
+        None => Err(invalid_param(T::PARAMETER, &format!("one of {}", names::<T>().join(", ")), text)),
     }
+}
+
+fn choice_schema<T: Choice>(_: &mut SchemaGenerator) -> Schema {
+    let values = [vec![""], names::<T>()].concat();
+    json_schema!({"type": "string", "enum": values})
+}
+
+fn names<T: Choice>() -> Vec<&'static str> {
+    T::ALL.iter().map(|(name, _)| *name).collect()
 }
 
 fn ids(list: &str) -> Result<Option<BTreeSet<NodeId>>, ApiError> {
@@ -142,8 +122,4 @@ fn users_named(view: &View, name: &str) -> Vec<UserId> {
         return vec![UserId::TAGGED_DEVICES];
     }
     view.users().filter(|user| user.name == name).map(|user| user.id).collect()
-}
-
-fn without_prefix(tag: &str) -> &str {
-    tag.strip_prefix("tag:").unwrap_or(tag)
 }

@@ -1,8 +1,7 @@
-//! Counts the nodes for each value of each filter.
+//! The response that counts the nodes for each value of each filter.
 
-use super::inventory::Inventory;
-use super::types::{MachineProperty, MachineStatus};
-use quorumscale_state::{Owner, UserId};
+use quorumscale_inventory::{Counts, Inventory, MachineProperty, MachineStatus};
+use quorumscale_state::UserId;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -31,22 +30,7 @@ struct UserMachines {
 
 impl MachineSummary {
     pub fn of(inventory: &Inventory) -> Self {
-        let (mut statuses, mut properties) = ([0; MachineStatus::ALL.len()], [0; MachineProperty::ALL.len()]);
-        let (mut os, mut tags, mut users) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        for node in inventory.nodes() {
-            for (count, status) in statuses.iter_mut().zip(MachineStatus::ALL) {
-                *count += usize::from(inventory.has_status(node, *status));
-            }
-            for (count, property) in properties.iter_mut().zip(MachineProperty::ALL) {
-                *count += usize::from(inventory.has_property(node, *property));
-            }
-            *os.entry(node.hostinfo.os.as_str()).or_insert(0) += 1;
-            match &node.owner {
-                Owner::User(user) => *users.entry(*user).or_insert(0) += 1,
-                Owner::Tags(own) => own.iter().for_each(|tag| *tags.entry(tag.as_str()).or_insert(0) += 1),
-            }
-        }
-        os.remove("");
+        let Counts { statuses, properties, os, tags, users } = Counts::of(inventory);
         let owned = |(name, count): (&str, usize)| (name.to_owned(), count);
         let with_name = |(id, total): (UserId, usize)| {
             Some((id.to_string(), UserMachines { name: inventory.view.user(id)?.name.clone(), total }))

@@ -1,9 +1,8 @@
 //! The JSON objects and parameter values of the node search.
 
-use crate::rest::problem::ApiError;
-use crate::rest::request::invalid_param;
 use crate::types::Node;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+pub use quorumscale_inventory::{MachineProperty, MachineSort, MachineStatus};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A node, with the details that Headscale's format lacks.
@@ -22,6 +21,14 @@ pub struct Machine {
     /// Whether the key expires within seven days.
     pub expiring: bool,
     pub expiry_disabled: bool,
+    /// Whether the node publishes a service on the internet with Funnel.
+    pub funnel: bool,
+    /// Whether a replica manages this node as its Funnel ingress.
+    pub funnel_ingress: bool,
+    /// The node's own tailnet lock key, if it has reported one.
+    pub lock_key: Option<String>,
+    /// Whether tailnet lock is enabled and no trusted key has signed the node.
+    pub locked_out: bool,
     pub os: String,
     /// The distribution and its version on Linux, and the version of the operating system elsewhere.
     pub os_version: String,
@@ -29,6 +36,10 @@ pub struct Machine {
     pub pending_routes: Vec<String>,
     /// Whether an admin rejected the node, which then still awaits approval.
     pub rejected: bool,
+    /// The command to run on a signing node, if this node is locked out or will be at its next login.
+    pub sign_command: Option<String>,
+    /// The trusted key that signed the node.
+    pub signed_by: Option<String>,
     /// Whether the node runs the Tailscale SSH server.
     pub ssh: bool,
     /// Whether the client is older than the setting `devices.latest_version`.
@@ -53,67 +64,4 @@ pub struct MachineList {
 #[serde(default)]
 pub struct MachineDetails {
     pub machine: Machine,
-}
-
-/// Declares the values of an optional query parameter.
-macro_rules! choices {
-    ($($(#[$doc:meta])* $name:ident $parameter:literal { $($variant:ident $text:literal,)* })*) => {$(
-        $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
-        pub enum $name {
-            $($variant,)*
-        }
-
-        impl $name {
-            /// The values as the API spells them.
-            pub const NAMES: &'static [&'static str] = &[$($text,)*];
-            pub(super) const ALL: &'static [Self] = &[$(Self::$variant,)*];
-
-            pub(super) fn parse(text: &str) -> Result<Option<Self>, ApiError> {
-                match Self::NAMES.iter().position(|name| *name == text) {
-                    Some(index) => Ok(Some(Self::ALL[index])),
-                    None if text.is_empty() => Ok(None),
-                    None => Err(invalid_param($parameter, &format!("one of {}", Self::NAMES.join(", ")), text)),
-                }
-            }
-
-            pub(super) fn schema(_: &mut SchemaGenerator) -> Schema {
-                json_schema!({"type": "string", "enum": ["", $($text),*]})
-            }
-        }
-    )*};
-}
-
-choices! {
-    /// A value of the `status` filter. A node can have several.
-    MachineStatus "status" {
-        Online "online",
-        Offline "offline",
-        Expired "expired",
-        Expiring "expiring",
-        NeedsApproval "needs-approval",
-        PendingRoutes "pending-routes",
-    }
-    /// A value of the `property` filter.
-    MachineProperty "property" {
-        ExitNode "exit-node",
-        Subnets "subnets",
-        Ssh "ssh",
-        Ephemeral "ephemeral",
-        UpdateAvailable "update-available",
-        ExpiryDisabled "expiry-disabled",
-        Wireguard "wireguard",
-    }
-    /// A sort order.
-    MachineSort "sort" {
-        Name "name",
-        Id "id",
-        Owner "owner",
-        Address "address",
-        Os "os",
-        Version "version",
-        LastSeen "last-seen",
-        Expiry "expiry",
-    }
 }

@@ -1,11 +1,26 @@
-//! Derives a node's statuses and properties. Filters, counts and responses all use these definitions.
+//! Searches, sorts and counts nodes for the admin API. [`Inventory`] defines a node's statuses and properties, which
+//! filters, counts and responses all use.
+//!
+//! Queries scan the state and keep no index of their own, so they add no cost to writes. This is a separate crate
+//! because the scans need full optimization, unlike the rest of the API.
 
-use super::types::{Machine, MachineProperty, MachineStatus};
-use crate::Options;
-use crate::rest::render;
+#![forbid(unsafe_code)]
+
+mod address_prefix;
+mod choices;
+mod counts;
+mod filter;
+mod order;
+mod search;
+
+pub use choices::{Choice, MachineProperty, MachineSort, MachineStatus};
+pub use counts::Counts;
+pub use filter::Filter;
+pub use order::{Found, Order};
+pub use search::Search;
+
 use quorumscale_state::{Node, NodeId, Owner, State as View, Time, UserId};
 use quorumscale_tailcfg::ClientRelease;
-use serde::Deserialize;
 use std::cell::OnceCell;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,26 +31,27 @@ const EXPIRING_WITHIN: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 pub struct Inventory<'v> {
     pub view: &'v View,
     member: Option<UserId>,
-    now: Time,
+    pub now: Time,
     latest_version: Option<ClientRelease>,
+    /// The sorted IDs of the nodes that are public through Funnel.
+    published: Vec<NodeId>,
     /// The sorted IDs of the nodes with a session. One pass over the sessions replaces a range query for each node.
     connected: OnceCell<Vec<NodeId>>,
 }
 
 impl<'v> Inventory<'v> {
-    pub fn new(options: &Options, view: &'v View, member: Option<UserId>) -> Self {
-        let latest_version = options.settings.value(view, "devices.latest_version");
-        Self {
-            view,
-            member,
-            now: Time::now(),
-            latest_version: latest_version.and_then(|version| version.as_str()?.parse().ok()),
-            connected: OnceCell::new(),
-        }
+    /// Creates the inventory of all nodes, or of a member's own.
+    pub fn new(view: &'v View, member: Option<UserId>, now: Time, latest_version: Option<ClientRelease>) -> Self {
+        Self { view, member, now, latest_version, published: Vec::new(), connected: OnceCell::new() }
+    }
+
+    /// Sets the sorted IDs of the nodes that are public through Funnel, which depend on the policy.
+    pub fn with_published(self, published: Vec<NodeId>) -> Self {
+        Self { published, ..self }
     }
 
     /// Returns the nodes, sorted by ID.
-    pub fn nodes(&self) -> Box<dyn Iterator<Item = &'v Node> + 'v> {
+    fn nodes(&self) -> Box<dyn Iterator<Item = &'v Node> + 'v> {
         match self.member {
             Some(user) => Box::new(self.view.nodes_of_user(user).map(Arc::as_ref)),
             None => Box::new(self.view.nodes().map(Arc::as_ref)),
@@ -47,7 +63,7 @@ impl<'v> Inventory<'v> {
     }
 
     /// Looks up a node by its name, MagicDNS name or address.
-    pub fn find(&self, name: &str) -> Option<&'v Node> {
+    fn find(&self, name: &str) -> Option<&'v Node> {
         let name = name.trim_end_matches('.').to_ascii_lowercase();
         let node = match (name.parse(), name.split_once('.')) {
             (Ok(address), _) => self.view.node_by_ip(address),
@@ -59,7 +75,7 @@ impl<'v> Inventory<'v> {
         node.map(Arc::as_ref).filter(|node| self.member.is_none_or(|user| node.owner == Owner::User(user)))
     }
 
-    pub fn is_online(&self, node: &Node) -> bool {
+    fn is_online(&self, node: &Node) -> bool {
         let connected = self.connected.get_or_init(|| self.view.sessions().map(|session| session.node).collect());
         !node.expired && connected.binary_search(&node.id).is_ok()
     }
@@ -73,6 +89,7 @@ impl<'v> Inventory<'v> {
                 node.is_expired(self.now + EXPIRING_WITHIN) && !self.view.needs_login(node, self.now)
             }
             MachineStatus::NeedsApproval => node.awaits_approval && !node.rejected,
+            MachineStatus::LockedOut => self.view.is_locked_out(node.id),
             MachineStatus::PendingRoutes => node.pending_routes().next().is_some(),
         }
     }
@@ -84,6 +101,7 @@ impl<'v> Inventory<'v> {
             MachineProperty::Subnets => host.routable_ips.iter().any(|route| route.prefix_len() > 0),
             // Parsing would be too slow for a scan. The stored JSON has no whitespace.
             MachineProperty::Ssh => host.json.contains(r#""sshHostKeys":[""#),
+            MachineProperty::Funnel => self.published.binary_search(&node.id).is_ok(),
             MachineProperty::Ephemeral => node.ephemeral,
             MachineProperty::UpdateAvailable => self
                 .latest_version
@@ -91,40 +109,5 @@ impl<'v> Inventory<'v> {
             MachineProperty::ExpiryDisabled => self.view.is_expiry_disabled(node),
             MachineProperty::Wireguard => node.wireguard.is_some(),
         }
-    }
-
-    pub fn render(&self, node: &Node) -> Machine {
-        Machine {
-            node: render::node(self.view, node),
-            client_version: node.hostinfo.ipn_version.clone(),
-            dns_name: self.view.domain_name(node).unwrap_or_default(),
-            ephemeral: node.ephemeral,
-            expired: self.has_status(node, MachineStatus::Expired),
-            expiring: self.has_status(node, MachineStatus::Expiring),
-            expiry_disabled: self.has_property(node, MachineProperty::ExpiryDisabled),
-            os: node.hostinfo.os.clone(),
-            os_version: os_version(node),
-            pending_routes: node.pending_routes().map(|route| route.to_string()).collect(),
-            rejected: node.rejected,
-            ssh: self.has_property(node, MachineProperty::Ssh),
-            update_available: self.has_property(node, MachineProperty::UpdateAvailable),
-            updating: self.view.is_updating_client(node, self.now),
-        }
-    }
-}
-
-fn os_version(node: &Node) -> String {
-    #[derive(Default, Deserialize)]
-    #[serde(default, rename_all = "PascalCase")]
-    struct Reported {
-        distro: String,
-        distro_version: String,
-        #[serde(rename = "OSVersion")]
-        os_version: String,
-    }
-    let host: Reported = serde_json::from_str(&node.hostinfo.json).unwrap_or_default();
-    match host.distro.as_str() {
-        "" => host.os_version,
-        distro => format!("{distro} {}", host.distro_version).trim_end().to_owned(),
     }
 }
