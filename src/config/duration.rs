@@ -88,6 +88,25 @@ pub fn go(text: &str) -> Result<Duration, DurationError> {
     from_nanos(nanos)
 }
 
+/// Rewrites `1 day 12 hours` as `1d12h`. Unknown units are kept, including months, whose length varies.
+pub(crate) fn abbreviate(text: &str) -> String {
+    let (mut rest, mut short) = (text, String::new());
+    while !rest.is_empty() {
+        let (number, after) = split_at(rest, |c| !c.is_ascii_digit());
+        let (unit, after) = split_at(after, |c| c.is_ascii_digit());
+        let word = unit.trim().to_ascii_lowercase();
+        short += number;
+        short += match word.strip_suffix('s').unwrap_or(&word) {
+            "year" | "week" | "day" | "hour" | "minute" | "min" | "second" | "sec" => &word[..1],
+            // Removing a space between two numbers would join them.
+            _ if word.is_empty() => unit,
+            _ => unit.trim(),
+        };
+        rest = after;
+    }
+    short
+}
+
 /// Formats a duration like Go, with millisecond precision: `1h30m0s`, `250ms`.
 pub fn display(duration: Duration) -> String {
     let (seconds, millis) = (duration.as_secs(), duration.subsec_millis());
@@ -163,6 +182,16 @@ mod tests {
         assert_eq!(refused("99999999y"), "duration out of range");
         for text in ["1", "h", "1h1d", "1h1h", "1.5h", "-1h", "1 h", "1h ", "ms", "1x", "¼h"] {
             assert!(prometheus(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn abbreviates_only_unambiguous_units() {
+        for (text, short) in [("90 days", "90d"), ("1 Day 12 hours", "1d12h"), ("5 ms", "5ms"), ("2min 1 s", "2m1s")] {
+            assert_eq!(abbreviate(text), short);
+        }
+        for text in ["3 months", "3M", "1 2 days", "1.5 days", "days", "90"] {
+            assert!(prometheus(&abbreviate(text)).is_err(), "{text}");
         }
     }
 

@@ -171,7 +171,7 @@ fn number(text: &str) -> Result<u32, Reason> {
 }
 
 fn period(text: &str) -> Result<Duration, Reason> {
-    let parsed = duration::go(text).or_else(|_| duration::prometheus(text));
+    let parsed = duration::go(text).or_else(|_| duration::prometheus(&duration::abbreviate(text)));
     parsed.map_err(|_| Reason::NotDuration)
 }
 
