@@ -50,7 +50,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
                     go_format::table_time(&reservation.created_at).into(),
                 ]);
             }
-            context.show(table.render(context.terminal.color), &reservations)
+            context.show(table.render(context.terminal.style()), &reservations)
         }
         Command::Reserve { prefix, comment } => {
             let response: Value =

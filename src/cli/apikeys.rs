@@ -133,7 +133,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
             key.last_seen.as_deref().map_or_else(|| "-".into(), go_format::table_time).into(),
         ]);
     }
-    context.show(table.render(context.terminal.color), &keys)
+    context.show(table.render(context.terminal.style()), &keys)
 }
 
 /// Returns the key's label, and the user whose access the key depends on.

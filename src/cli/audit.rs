@@ -6,7 +6,7 @@ use super::client::with_query;
 use super::context::Context;
 use super::error::Error;
 use super::identifier::{self, Identifier};
-use super::table::Table;
+use super::table::{Column, FittedTable};
 use super::{go_format, nodes, users};
 use clap::{Args, Subcommand};
 use jiff::Timestamp;
@@ -16,6 +16,16 @@ use serde::Deserialize;
 use std::time::Duration;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+const COLUMNS: &[Column] = &[
+    Column::new("ID"),
+    Column::new("Time"),
+    Column::new("Who").min_width(10),
+    Column::new("From").min_width(15).priority(1),
+    Column::new("Action").min_width(18),
+    Column::new("Subject").min_width(12),
+    Column::new("Detail").min_width(16).priority(2),
+];
 
 #[derive(Debug, Args)]
 pub(super) struct Group {
@@ -93,7 +103,7 @@ async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
     if (filter.node.is_some() || filter.user.is_some()) && response.resource.is_none() {
         return Err(Error::needs_upgrade("--node or --user"));
     }
-    let mut table = Table::new(&["ID", "Time", "Who", "From", "Action", "Subject", "Detail"]);
+    let mut table = FittedTable::new(COLUMNS);
     for record in &response.records {
         table.row(vec![
             record.id.as_str().into(),
@@ -105,7 +115,7 @@ async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
             record.detail.as_str().into(),
         ]);
     }
-    context.show(table.render(context.terminal.color), &response.records)
+    context.show(table.text(context.terminal.style(), Vec::new()), &response.records)
 }
 
 impl Filter {

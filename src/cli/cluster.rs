@@ -185,7 +185,7 @@ async fn get_status(client: &Client) -> Result<ClusterStatus, Error> {
 /// Shows the status. Fails if the cluster cannot write, so that scripts notice.
 async fn status(context: &mut Context<'_>) -> Result<(), Error> {
     let status = get_status(&context.client()?).await?;
-    let text = show::status(&status, context.terminal.color, &context.invocation());
+    let text = show::status(&status, context.terminal.style(), &context.invocation());
     context.show(text.trim_end_matches('\n'), &status)?;
     if show::can_write(&status) && status.leader.is_some() && status.writes_refused.is_none() {
         Ok(())
@@ -196,7 +196,7 @@ async fn status(context: &mut Context<'_>) -> Result<(), Error> {
 
 async fn members(context: &mut Context<'_>) -> Result<(), Error> {
     let status = get_status(&context.client()?).await?;
-    let text = show::members(&status).render(context.terminal.color);
+    let text = show::members(&status).text(context.terminal.style(), Vec::new());
     context.show(text.trim_end_matches('\n'), &status.members)
 }
 
@@ -204,7 +204,7 @@ async fn members(context: &mut Context<'_>) -> Result<(), Error> {
 async fn verify(context: &mut Context<'_>) -> Result<(), Error> {
     let client = context.client()?.with_min_timeout(VERIFY_TIMEOUT);
     let verification: Verification = client.get("verifying the replicas", "/api/v1/cluster/verify").await?;
-    let text = show::verification(&verification, context.terminal.color);
+    let text = show::verification(&verification, context.terminal.style());
     context.show(text.trim_end_matches('\n'), &verification)?;
     if verification.equal { Ok(()) } else { Err(Error::Shown) }
 }

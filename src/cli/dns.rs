@@ -110,7 +110,7 @@ async fn records(context: &mut Context<'_>, command: Records) -> Result<(), Erro
                 let cells = [&record.name, &record.kind, &record.value, &record.public.to_string(), &record.source];
                 table.row(cells.map(|text| text.as_str().into()).into());
             }
-            context.show(table.render(context.terminal.color), &records)
+            context.show(table.render(context.terminal.style()), &records)
         }
         Records::Add { record: Record { name, kind, value }, public, any_domain } => {
             let body = json!({ "name": name, "type": kind, "value": value, "public": public, "anyDomain": any_domain });
@@ -152,7 +152,7 @@ async fn nameservers(context: &mut Context<'_>, command: Nameservers) -> Result<
                         .into(),
                 );
             }
-            context.show(table.render(context.terminal.color), &nameservers)
+            context.show(table.render(context.terminal.style()), &nameservers)
         }
         Nameservers::Add { server: Nameserver { address, domain }, use_with_exit_node } => {
             let body = json!({ "address": address, "domain": domain, "useWithExitNode": use_with_exit_node });

@@ -177,7 +177,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
             key.description.as_str().into(),
         ]);
     }
-    context.show(table.render(context.terminal.color), &identities)
+    context.show(table.render(context.terminal.style()), &identities)
 }
 
 fn parse_claims(rules: &[String]) -> Result<BTreeMap<String, String>, Error> {

@@ -2,7 +2,7 @@
 
 use super::context::Context;
 use super::error::Error;
-use super::table::Table;
+use super::table::{Table, TableStyle};
 use clap::{Args, Subcommand};
 use quorumscale_api::import::{self, MAX_IMPORT};
 use quorumscale_api::types::error_text::few;
@@ -99,7 +99,7 @@ async fn import(context: &mut Context<'_>, args: Headscale) -> Result<(), Error>
         notes: data.report.notes.clone(),
     };
     outcome.notes.extend(checked.notes);
-    context.eprintln(&plan(&outcome, &data, context.terminal.color));
+    context.eprintln(&plan(&outcome, &data, context.terminal.style()));
     if checked.repeated {
         return context.show(outcome.result, &outcome);
     }
@@ -187,7 +187,7 @@ impl Counts {
     }
 }
 
-fn plan(outcome: &Outcome, data: &HeadscaleData, color: bool) -> String {
+fn plan(outcome: &Outcome, data: &HeadscaleData, style: TableStyle) -> String {
     let mut table = Table::new(&["Item", "Count", "Result"]);
     let counts = &outcome.counts;
     let policy = match counts.policy_bytes {
@@ -214,7 +214,7 @@ fn plan(outcome: &Outcome, data: &HeadscaleData, color: bool) -> String {
         "{}, from\n{origins}\n{}\nThe cluster will adopt Headscale's server key, {}, so that clients continue to \
          trust it.\n{notes}",
         outcome.source,
-        table.render(color),
+        table.render(style),
         outcome.noise_key
     )
 }

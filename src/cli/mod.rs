@@ -30,6 +30,7 @@ mod dns;
 mod error;
 mod examples;
 mod federated_identities;
+mod funnel;
 mod generate;
 mod go_format;
 mod help;
@@ -38,6 +39,7 @@ mod identifier;
 mod import;
 mod join;
 mod legacy_json;
+mod lock;
 mod machine;
 mod man;
 mod nodes;
@@ -46,6 +48,8 @@ mod output;
 mod parse;
 mod policy;
 mod preauthkeys;
+mod recorder;
+mod recordings;
 mod reference;
 mod relative_time;
 mod server;
@@ -54,6 +58,7 @@ mod settings;
 mod setup;
 mod suggest;
 mod table;
+mod tags;
 mod terminal;
 mod users;
 mod webhooks;
@@ -124,6 +129,7 @@ fn dispatch(cli: Cli, context: &mut Context<'_>, serve: Serve) -> Result<(), Err
         Command::Join(args) => runtime()?.block_on(join::run(context, &args)),
         Command::Configtest => runtime()?.block_on(server::configtest(context)),
         Command::Check(group) => runtime()?.block_on(check::run(context, group)),
+        Command::Recorder(args) => recorder::run(context, args),
         Command::Version => server::version(context),
         Command::Generate(group) => generate::run(context, group),
         Command::Completion(group) => completion::run(context, group),
@@ -158,12 +164,15 @@ async fn dispatch_remote(command: Command, context: &mut Context<'_>) -> Result<
         Command::OauthClients(group) => oauth_clients::run(context, group).await,
         Command::Webhooks(group) => webhooks::run(context, group).await,
         Command::FederatedIdentities(group) => federated_identities::run(context, group).await,
+        Command::Funnel(group) => funnel::run(context, group).await,
         Command::IdTokens(group) => id_tokens::run(context, group).await,
         Command::Audit(group) => audit::run(context, group).await,
         Command::Console(args) => console::run(context, &args).await,
         Command::Nodes(group) => nodes::run(context, group).await,
         Command::Services(group) => services::run(context, group).await,
+        Command::Lock(group) => lock::run(context, group).await,
         Command::Auth(group) => auth::run(context, group).await,
+        Command::Recordings(group) => recordings::run(context, group).await,
         Command::Policy(group) => policy::run(context, group).await,
         Command::Dns(group) => dns::run(context, group).await,
         Command::Settings(group) => settings::run(context, group).await,

@@ -4,6 +4,7 @@ use super::context::Context;
 use super::error::Error;
 use super::go_format;
 use super::table::Table;
+use super::tags;
 use clap::{Args, Subcommand};
 use quorumscale_api::types::TailnetKey;
 use quorumscale_state::Scope;
@@ -140,6 +141,7 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
         "keyType": KEY_TYPE, "scopes": args.scope, "tags": args.tag, "description": args.description,
     });
     let client: TailnetKey = context.client()?.post("creating OAuth client", KEYS, &body).await?;
+    tags::warn_if_undefined(context, &args.tag).await;
     let secret = client.key.as_deref().unwrap_or_default();
     let summary = format!("OAuth client {} created.\nSecret (shown once, store it now): {secret}", client.id);
     context.show(summary, &client)
@@ -170,7 +172,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
             go_format::table_time(&client.created).into(),
         ]);
     }
-    context.show(table.render(context.terminal.color), &clients)
+    context.show(table.render(context.terminal.style()), &clients)
 }
 
 pub(super) fn key_path(id: &str) -> String {

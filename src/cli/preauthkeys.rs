@@ -7,7 +7,7 @@ use super::error::Error;
 use super::go_format;
 use super::identifier::Identifier;
 use super::table::Cell;
-use super::users;
+use super::{tags, users};
 use clap::{Args, Subcommand};
 use quorumscale_api::types::PreAuthKey;
 use quorumscale_config::duration;
@@ -133,7 +133,9 @@ async fn create(context: &mut Context<'_>, args: &Create) -> Result<(), Error> {
             "User {name} is disabled, so this key works only after \"{program} users enable --identifier {id}\"."
         ));
     }
-    context.show(key.key.clone(), key)
+    tags::warn_if_undefined(context, &args.tags.concat()).await;
+    let hint = if context.is_on_screen() { super::lock::auth_key_hint(&client, &key.key).await } else { None };
+    context.show(hint.map_or_else(|| key.key.clone(), |hint| format!("{}\n\n{hint}", key.key)), key)
 }
 
 /// Parses a duration and returns the time that far in the future.

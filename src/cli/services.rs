@@ -149,7 +149,7 @@ impl Fields {
 
 pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), Error> {
     let client = context.client()?;
-    let style = show::Style { program: context.invocation(), color: context.terminal.color };
+    let style = show::Style { program: context.invocation(), table: context.terminal.style() };
     match group.command {
         Command::Create { service, fields } => {
             let created = client.post("creating service", SERVICES, &fields.body(Some(&service.name))).await?;

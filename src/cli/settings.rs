@@ -115,7 +115,7 @@ async fn list(context: &mut Context<'_>, filter: &str, changed: bool) -> Result<
     }
     let is_default = |entry: &SettingEntry| entry.source == ValueSource::Default || entry.display == entry.default;
     list.settings.retain(|entry| !changed || !is_default(entry));
-    context.show(table(&list.settings).render(context.terminal.color).trim_end(), &list.settings)?;
+    context.show(table(&list.settings).render(context.terminal.style()).trim_end(), &list.settings)?;
     warn(context, &list.warnings);
     Ok(())
 }
@@ -152,7 +152,7 @@ async fn change(context: &mut Context<'_>, values: Map<String, Value>) -> Result
     }
     let mut list: SettingList = client.patch("changing settings", PATH, &json!({ "values": values })).await?;
     list.settings.retain(|entry| values.contains_key(&entry.key));
-    context.show(table(&list.settings).render(context.terminal.color).trim_end(), &list.settings)?;
+    context.show(table(&list.settings).render(context.terminal.style()).trim_end(), &list.settings)?;
     warn(context, &list.warnings);
     if ["dns.nameservers.global", "dns.override_local_dns"].iter().any(|key| values.contains_key(*key)) {
         warn_about_peer_dns(context, &client).await;

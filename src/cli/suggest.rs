@@ -1,7 +1,12 @@
-//! Suggests the nearest match for a misspelled command or flag value.
+//! Suggests the nearest match for a misspelled command, flag value or name.
 
+use super::table::sanitize;
 use clap::{Arg, Command};
 use quorumscale_config::edit_distance;
+use std::collections::BTreeSet;
+
+/// Numbered nodes can have dozens of equally similar names.
+const MAX_NAMES: usize = 3;
 
 /// A flag value that is not one of the allowed words.
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +45,22 @@ pub(super) fn flags<'a>(known: impl Iterator<Item = &'a Arg>, typed: &str) -> St
     let names = known.filter(|flag| typed.len() > 1 && !flag.is_hide_set()).filter_map(Arg::get_long);
     let nearest = nearest(names.filter_map(|name| Some((distance(typed, name)?, name))));
     nearest.first().map(|name| format!("; did you mean --{name}?")).unwrap_or_default()
+}
+
+/// Returns the two ends of a name, for finding similar names without listing all of them. One typo, including two
+/// swapped letters, leaves at least one end intact.
+pub(super) fn search_terms(typed: &str) -> [String; 2] {
+    let letters: Vec<char> = typed.chars().collect();
+    let middle = letters.len() / 2;
+    [letters[..middle].iter().collect(), letters.iter().skip(middle + 1).collect()]
+}
+
+/// Returns the clause that suggests the names nearest to `typed`, if any is close enough.
+pub(super) fn names(typed: &str, known: &BTreeSet<String>) -> Option<String> {
+    let ranked = known.iter().filter_map(|name| Some((distance(typed, &name.to_lowercase())?, name.as_str())));
+    let mut nearest = nearest(ranked);
+    nearest.truncate(MAX_NAMES);
+    (!nearest.is_empty()).then(|| sanitize(&hint(&nearest)))
 }
 
 /// Returns the number of edits between two words if it is small enough for a typo. An abbreviation counts as one edit.

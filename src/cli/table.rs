@@ -1,16 +1,25 @@
-//! Formats tables like Headscale's commands: columns are padded to their widest cell and separated by ` | `, and a cell
-//! with several values uses several lines.
+//! Formats tables. Piped tables look like Headscale's: columns are padded to their widest cell and separated by ` | `,
+//! and a cell with several values uses several lines. On a terminal, tables fit the window.
 //!
 //! Some values, such as names and descriptions, are untrusted. They are sanitized so that they can't break out of their
 //! line or column, or inject escape sequences.
 
 mod fit;
+mod flow;
 
 pub(super) use fit::{Column, FittedTable, wrap};
 
 use unicode_width::UnicodeWidthStr;
 
-/// A table with a header.
+/// The properties of the output that a table's layout depends on.
+#[derive(Clone, Copy)]
+pub(super) struct TableStyle {
+    /// The width of the terminal, or `None` if the output is piped.
+    pub width: Option<usize>,
+    pub color: bool,
+}
+
+/// A table that always shows every value in full. See [`FittedTable`] for one that may omit some.
 pub(super) struct Table {
     header: Vec<&'static str>,
     rows: Vec<Vec<Cell>>,
@@ -65,23 +74,28 @@ impl Table {
     }
 
     /// Returns the lines of the table. Each ends with a newline.
-    pub(super) fn render(&self, color: bool) -> String {
+    pub(super) fn render(&self, style: TableStyle) -> String {
+        match style.width {
+            Some(width) => flow::lines(self, width, style.color).join("\n") + "\n",
+            None => self.piped(),
+        }
+    }
+
+    /// Returns the table in the format that scripts can depend on.
+    pub(super) fn piped(&self) -> String {
         let width = |column: usize| {
             let cells = self.rows.iter().flat_map(|row| &row[column].lines).map(|line| line.width());
             cells.chain([self.header[column].width()]).max().unwrap_or(0)
         };
         let widths: Vec<usize> = (0..self.header.len()).map(width).collect();
-        let header = self.header.iter().zip(&widths).map(|(name, width)| {
-            let name = padded(name, *width);
-            if color { format!("\x1b[96m{name}\x1b[0m") } else { name }
-        });
+        let header = self.header.iter().zip(&widths).map(|(name, width)| padded(name, *width));
         let mut text = header.collect::<Vec<_>>().join(" | ") + "\n";
         for row in &self.rows {
             let height = row.iter().map(|cell| cell.lines.len()).max().unwrap_or(0).max(1);
             for line in 0..height {
                 let cells = row.iter().zip(&widths).map(|(cell, width)| {
                     let part = cell.lines.get(line).map_or("", String::as_str);
-                    paint(&padded(part, *width), cell.color.filter(|_| color))
+                    padded(part, *width)
                 });
                 text.push_str(&cells.collect::<Vec<_>>().join(" | "));
                 text.push('\n');
@@ -125,7 +139,7 @@ mod tests {
         table.row(vec!["2".into(), "ü".into(), Cell::list(&["tag:db".into(), "tag:web".into()])]);
         let lines =
             ["ID | Key    | Owner  ", "1  | abcdef | alice  ", "2  | ü      | tag:db ", "   |        | tag:web"];
-        assert_eq!(table.render(false), lines.join("\n") + "\n");
+        assert_eq!(table.piped(), lines.join("\n") + "\n");
     }
 
     #[test]
@@ -134,26 +148,26 @@ mod tests {
         for name in ["東京", "🦀 web", "e\u{301}"] {
             table.row(vec![name.into(), "1".into()]);
         }
-        assert_eq!(table.render(false), "Name   | ID\n東京   | 1 \n🦀 web | 1 \ne\u{301}      | 1 \n");
+        assert_eq!(table.piped(), "Name   | ID\n東京   | 1 \n🦀 web | 1 \ne\u{301}      | 1 \n");
     }
 
     #[test]
     fn control_characters_are_sanitized() {
         let mut table = Table::new(&["Name", "Result"]);
         table.row(vec!["a\n2 | b".into(), Cell::good("\x1b[2J\u{9b}\u{202e}\t", true)]);
-        assert_eq!(table.render(false), "Name    | Result \na�2 | b | �[2J���\n");
+        assert_eq!(table.piped(), "Name    | Result \na�2 | b | �[2J���\n");
     }
 
     #[test]
     fn empty_table_prints_only_header() {
-        assert_eq!(Table::new(&["ID", "Name"]).render(false), "ID | Name\n");
+        assert_eq!(Table::new(&["ID", "Name"]).piped(), "ID | Name\n");
     }
 
     #[test]
     fn colors_do_not_change_widths() {
         let mut table = Table::new(&["Connected", "x"]);
         table.row(vec![Cell::good("online", true), "1".into()]);
-        let text = table.render(true);
-        assert!(text.contains("\x1b[92monline   \x1b[0m | 1"), "{text:?}");
+        let text = table.render(TableStyle { width: Some(80), color: true });
+        assert!(text.contains("\x1b[92monline\x1b[0m     1"), "{text:?}");
     }
 }

@@ -1,6 +1,7 @@
 //! The input and output of a command.
 
 use super::error::Error;
+use super::table::TableStyle;
 use std::io::{BufRead, ErrorKind, IsTerminal, Write};
 
 /// The streams for prompts and output.
@@ -28,6 +29,10 @@ impl Terminal {
             columns: std::io::stdout().is_terminal().then(columns),
             is_interactive: std::io::stdin().is_terminal() && std::io::stderr().is_terminal(),
         }
+    }
+
+    pub(super) fn style(&self) -> TableStyle {
+        TableStyle { width: self.columns, color: self.color }
     }
 
     /// Prints text without adding a newline. A closed pipe is not an error.

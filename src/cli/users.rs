@@ -131,7 +131,7 @@ async fn list(context: &mut Context<'_>, filter: &Filter) -> Result<(), Error> {
             go_format::table_time(&user.created_at).into(),
         ]);
     }
-    context.show(table.render(context.terminal.color), &users)?;
+    context.show(table.render(context.terminal.style()), &users)?;
     // The table has Headscale's columns, which scripts parse.
     let disabled = users.iter().filter(|user| user.disabled).count();
     if disabled > 0 && context.format == Format::Human {
@@ -211,7 +211,7 @@ async fn roles(context: &mut Context<'_>) -> Result<(), Error> {
             user.refreshed_at.as_deref().map(go_format::table_time).unwrap_or_default().into(),
         ]);
     }
-    context.show(table.render(context.terminal.color), &users)
+    context.show(table.render(context.terminal.style()), &users)
 }
 
 fn status(user: &UserRole) -> Cell {

@@ -90,7 +90,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::List => {
             let WebhookList { webhooks } = client.get("listing webhooks", WEBHOOKS).await?;
-            context.show(webhook_table(&webhooks).render(context.terminal.color), &webhooks)
+            context.show(webhook_table(&webhooks).render(context.terminal.style()), &webhooks)
         }
         Command::Create(Create { url, provider, subscriptions }) => {
             let body = json!({"endpointUrl": url, "providerType": provider, "subscriptions": subscriptions.events});
@@ -110,7 +110,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Deliveries(webhook) => {
             let response: WebhookDeliveries = client.get("listing deliveries", &webhook.path("/deliveries")).await?;
-            context.show(delivery_table(&response).render(context.terminal.color), &response.deliveries)
+            context.show(delivery_table(&response).render(context.terminal.style()), &response.deliveries)
         }
         Command::Rotate(webhook) => {
             let webhook = client.post("rotating webhook secret", &webhook.path("/rotate"), &json!({})).await?;
@@ -127,7 +127,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
 
 fn show_change(context: &mut Context<'_>, change: &str, webhook: &Webhook) -> Result<(), Error> {
     for event in &webhook.inactive_subscriptions {
-        context.warn(&format!("this server never sends {event}, because it has no user approval or tailnet lock"));
+        context.warn(&format!("this server never sends {event}, because it has no user approval"));
     }
     let mut summary = format!("Webhook {} {change}", webhook.endpoint_id);
     if let Some(secret) = &webhook.secret {

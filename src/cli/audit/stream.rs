@@ -142,7 +142,7 @@ async fn status(context: &mut Context<'_>) -> Result<(), Error> {
         result => result?,
     };
     let status: Value = client.get(ACTION, &format!("{STREAM}/status")).await?;
-    let table = status_table(&config, &status).render(context.terminal.color);
+    let table = status_table(&config, &status).render(context.terminal.style());
     context.show(table, &json!({"configuration": config, "status": status}))
 }
 

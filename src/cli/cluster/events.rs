@@ -3,7 +3,7 @@
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::go_format::{self, table_time};
-use crate::cli::table::{Cell, Color, Table};
+use crate::cli::table::{Cell, Color, Table, TableStyle};
 use clap::Args;
 use quorumscale_api::types::{ClusterEvent, ClusterEventList};
 use quorumscale_config::duration::display_prometheus;
@@ -19,12 +19,12 @@ pub(super) struct Events {
 pub(super) async fn list(context: &mut Context<'_>, args: &Events) -> Result<(), Error> {
     let path = format!("/api/v1/cluster/events?limit={}", args.limit);
     let list: ClusterEventList = context.client()?.get("listing cluster events", &path).await?;
-    let text = render(&list, context.terminal.color);
+    let text = render(&list, context.terminal.style());
     context.show(text.trim_end_matches('\n'), &list)
 }
 
 /// Renders the ongoing faults, followed by the table of events.
-fn render(list: &ClusterEventList, color: bool) -> String {
+fn render(list: &ClusterEventList, style: TableStyle) -> String {
     let mut lines: Vec<String> = list.faults.iter().map(fault).collect();
     lines.extend(list.stale_since.as_ref().map(|time| {
         format!("Replica {} has no quorum, so it may have missed events since {}.", list.answered_by, since(time))
@@ -42,7 +42,7 @@ fn render(list: &ClusterEventList, color: bool) -> String {
             format!("replica {}{pending}", event.observed_by).into(),
         ]);
     }
-    lines.push(if list.events.is_empty() { "No events have been recorded yet.".into() } else { table.render(color) });
+    lines.push(if list.events.is_empty() { "No events have been recorded yet.".into() } else { table.render(style) });
     lines.join("\n")
 }
 

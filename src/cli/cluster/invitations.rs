@@ -60,7 +60,7 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
             invitation.address.as_deref().unwrap_or("-").into(),
         ]);
     }
-    context.show(table.render(context.terminal.color).trim_end_matches('\n'), &invitations)
+    context.show(table.render(context.terminal.style()).trim_end_matches('\n'), &invitations)
 }
 
 pub(super) async fn revoke(context: &mut Context<'_>, id: u64) -> Result<(), Error> {

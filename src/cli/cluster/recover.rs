@@ -4,7 +4,7 @@
 use super::{check_data_dir_owner, get_status, show, stateful_set};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
-use crate::cli::table::{Cell, Table};
+use crate::cli::table::{Cell, Table, TableStyle};
 use quorumscale_cluster::recover::{Recovery, RecoveryPlan, Survivors};
 use quorumscale_cluster::stateful_set::stored_id;
 use quorumscale_state::ReplicaId;
@@ -33,7 +33,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     };
     let recovery = Recovery::plan_recovery(survivor).await.map_err(|error| Error::message(error.to_string()))?;
     let plan = recovery.plan().clone();
-    context.eprintln(describe(&plan, context.terminal.color).trim_end());
+    context.eprintln(describe(&plan, context.terminal.style()).trim_end());
     if let Some(refusal) = plan.refusal() {
         return Err(Error::message(refusal));
     }
@@ -84,7 +84,7 @@ async fn running_pod(context: &Context<'_>, config: &quorumscale_config::Config)
 }
 
 /// Describes the data of each member, and the effects of the recovery.
-fn describe(plan: &RecoveryPlan, color: bool) -> String {
+fn describe(plan: &RecoveryPlan, style: TableStyle) -> String {
     let mut table = Table::new(&["ID", "ADDRESS", "VOTES", "ALIVE", "LAST TERM", "LAST ENTRY", "APPLIED"]);
     let number = |number: Option<u64>| number.map_or("-".into(), |number| number.to_string());
     for member in &plan.members {
@@ -98,7 +98,7 @@ fn describe(plan: &RecoveryPlan, color: bool) -> String {
             number(member.applied).into(),
         ]);
     }
-    let mut text = table.render(color) + "\n";
+    let mut text = table.render(style) + "\n";
     for member in &plan.members {
         if let Some(problem) = &member.problem {
             text += &format!("{problem}\n");

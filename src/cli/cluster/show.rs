@@ -2,21 +2,21 @@
 
 use crate::cli::error::Error;
 use crate::cli::go_format::table_time;
-use crate::cli::table::{Cell, Color, Table, paint};
+use crate::cli::table::{Cell, Color, Column, FittedTable, Table, TableStyle, paint};
 use quorumscale_cluster::{ClusterStatus, MemberStatus, PodStatus, Rejoin, Verification, VerifiedReplica};
 use std::collections::BTreeMap;
 
 /// Returns the status: a headline, the next steps if there is a problem, the replicas, and the
 /// warnings.
-pub(super) fn status(status: &ClusterStatus, color: bool, program: &str) -> String {
+pub(super) fn status(status: &ClusterStatus, style: TableStyle, program: &str) -> String {
     let (headline, status_color) = headline(status);
-    let mut text = paint(&headline, Some(status_color).filter(|_| color)) + "\n";
+    let mut text = paint(&headline, Some(status_color).filter(|_| style.color)) + "\n";
     for step in next_steps(status, program).iter().chain(&status.unstable) {
         text += &format!("{step}\n");
     }
     if !status.members.is_empty() {
         text += "\n";
-        text += &members(status).render(color);
+        text += &members(status).text(style, Vec::new());
     }
     text += &round_trips(status);
     text += &rejoined_pods(status);
@@ -26,12 +26,12 @@ pub(super) fn status(status: &ClusterStatus, color: bool, program: &str) -> Stri
     if let Some(backup) = &status.backup {
         text += &format!("\n{}\n", super::backup_status::last_backup(backup));
     }
-    text += &super::client_access::summary(status, color, program);
+    text += &super::client_access::summary(status, style.color, program);
     if !status.warnings.is_empty() {
         text += "\n";
     }
     for warning in &status.warnings {
-        text += &format!("{} {warning}\n", paint("Warning:", Some(Color::Yellow).filter(|_| color)));
+        text += &format!("{} {warning}\n", paint("Warning:", Some(Color::Yellow).filter(|_| style.color)));
     }
     text
 }
@@ -120,9 +120,20 @@ fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {
         .collect()
 }
 
-pub(super) fn members(status: &ClusterStatus) -> Table {
-    let mut table =
-        Table::new(&["ID", "ADDRESS", "ROLE", "HEALTH", "TERM", "APPLIED", "LAG", "CLIENTS", "VERSION", "SECRET"]);
+pub(super) fn members(status: &ClusterStatus) -> FittedTable {
+    const COLUMNS: &[Column] = &[
+        Column::new("ID"),
+        Column::new("ADDRESS").min_width(21),
+        Column::new("ROLE"),
+        Column::new("HEALTH"),
+        Column::new("TERM").priority(1),
+        Column::new("APPLIED").priority(2),
+        Column::new("LAG").priority(6),
+        Column::new("CLIENTS").priority(4),
+        Column::new("VERSION").priority(5),
+        Column::new("SECRET").priority(3),
+    ];
+    let mut table = FittedTable::new(COLUMNS);
     let number = |number: Option<u64>| number.map_or("-".into(), |number| number.to_string());
     let text = |text: &str| if text.is_empty() { "-".to_owned() } else { text.to_owned() };
     for member in &status.members {
@@ -162,7 +173,7 @@ fn round_trips(status: &ClusterStatus) -> String {
 }
 
 /// Returns a headline, and each replica with its differences.
-pub(super) fn verification(verification: &Verification, color: bool) -> String {
+pub(super) fn verification(verification: &Verification, style: TableStyle) -> String {
     let replicas = &verification.replicas;
     let differ = |r: &&VerifiedReplica| !r.differs.is_empty() || !r.differs_on_disk.is_empty();
     let (count, differing) = (replicas.len(), replicas.iter().filter(differ).count());
@@ -191,11 +202,14 @@ pub(super) fn verification(verification: &Verification, color: bool) -> String {
             verdict(&replica.differs_on_disk, "as in memory"),
         ]);
     }
-    let mut text = paint(&headline, Some(status_color).filter(|_| color)) + "\n\n" + &table.render(color);
+    let mut text = paint(&headline, Some(status_color).filter(|_| style.color)) + "\n\n" + &table.render(style);
     let problems = replicas.iter().filter_map(|r| Some((r.id, r.problem.as_ref()?)));
     for (n, (id, problem)) in problems.enumerate() {
         let gap = if n == 0 { "\n" } else { "" };
-        text += &format!("{gap}{} replica {id}: {problem}\n", paint("Warning:", Some(Color::Yellow).filter(|_| color)));
+        text += &format!(
+            "{gap}{} replica {id}: {problem}\n",
+            paint("Warning:", Some(Color::Yellow).filter(|_| style.color))
+        );
     }
     text
 }

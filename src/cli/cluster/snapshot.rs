@@ -5,7 +5,7 @@ use super::encryption::EncryptionArgs;
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::setup::source::from_s3;
-use crate::cli::table::Table;
+use crate::cli::table::{Table, TableStyle};
 use clap::{Args, Subcommand};
 use quorumscale_cluster::backup::{Backup, BackupWriter, Contents, Restore, RestoreTarget, inspect};
 use quorumscale_state::ReplicaId;
@@ -82,7 +82,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
         }
         Command::Inspect { file } => {
             let contents = inspect(file.path()?, &file.encryption.key(context)?).map_err(backup_error)?;
-            let text = describe(&contents, context.terminal.color);
+            let text = describe(&contents, context.terminal.style());
             context.show(text.trim_end(), &contents)
         }
         Command::Restore { file } => restore(context, &file).await,
@@ -174,7 +174,7 @@ async fn restore(context: &mut Context<'_>, file: &File) -> Result<(), Error> {
     context.show(line, &json!({ "cluster_id": cluster, "snapshot": contents }))
 }
 
-fn describe(contents: &Contents, color: bool) -> String {
+fn describe(contents: &Contents, style: TableStyle) -> String {
     let mut table = Table::new(&["KIND", "RECORDS", "HASH"]);
     for kind in &contents.kinds {
         let hash = kind.hash.get(..16).unwrap_or(&kind.hash);
@@ -191,7 +191,7 @@ fn describe(contents: &Contents, color: bool) -> String {
         contents.index,
         contents.term,
         contents.hash,
-        table.render(color)
+        table.render(style)
     )
 }
 

@@ -157,7 +157,7 @@ async fn perform(context: &mut Context<'_>, args: Swarm) -> Result<(), Error> {
     };
     let report = quorumscale_swarm::run(plan, set_policy, &Progress::on_terminal()).await;
     let is_clean = clean_up(context, created.as_ref(), &args, &report, &prefix).await;
-    context.show(table(&report, context.terminal.color).trim_end(), &report)?;
+    context.show(table(&report, context.terminal.style()).trim_end(), &report)?;
     is_clean
 }
 

@@ -1,15 +1,15 @@
 //! Formats the results of a swarm as tables.
 
-use crate::cli::table::Table;
+use crate::cli::table::{Table, TableStyle};
 use quorumscale_swarm::{Kind, Phase, Quantiles, Report};
 
 /// Returns a line for each result, followed by the errors.
-pub(super) fn table(report: &Report, color: bool) -> String {
+pub(super) fn table(report: &Report, style: TableStyle) -> String {
     let mut table = Table::new(&["Phase", "Measured", "Value"]);
     for Row { phase, label, value } in rows(report) {
         table.row(vec![phase.into(), label.into(), value.into()]);
     }
-    let mut text = table.render(color);
+    let mut text = table.render(style);
     for error in &report.complaints {
         text += &format!("! {error}\n");
     }
@@ -189,7 +189,10 @@ mod tests {
         let join = Join { per_s: 1234.4, failed: 1, latency: Quantiles::default() };
         let join = Phase { wall_s: 1.0, server_cpu_s: Some(0.5), server_rss_mib: None, result: join };
         let complaints = vec!["a node could not register: no".into()];
-        let text = table(&Report { nodes: 10, join: Some(join), complaints, ..Report::default() }, false);
+        let text = table(
+            &Report { nodes: 10, join: Some(join), complaints, ..Report::default() },
+            TableStyle { width: None, color: false },
+        );
         let line = |label: &str| text.lines().find(|line| line.contains(label)).map(|line| line.trim_end().to_owned());
         let second = line("registrations per second").unwrap();
         assert!(second.starts_with("join  | ") && second.ends_with("| 1234"), "{text}");

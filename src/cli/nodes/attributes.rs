@@ -62,7 +62,7 @@ pub(super) async fn run(context: &mut Context<'_>, group: Group) -> Result<(), E
     match group.command {
         Command::List(selector) => {
             let attributes = list(&context.client()?, selector.id(context).await?).await?;
-            context.show(table(&attributes).render(context.terminal.color), &attributes)
+            context.show(table(&attributes).render(context.terminal.style()), &attributes)
         }
         Command::Set(args) => set(context, &args).await,
         Command::Delete { name, selector } => {

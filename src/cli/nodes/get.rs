@@ -75,7 +75,7 @@ impl NodeInfo {
     /// Returns the node's row of Headscale's table, followed by one line for each message.
     fn piped_text(&self, now: Timestamp) -> String {
         let (node, connection) = (&self.machine.node, &self.connection);
-        let mut lines = vec![show::nodes(std::slice::from_ref(node), now).render(false)];
+        let mut lines = vec![show::nodes(std::slice::from_ref(node), now).piped()];
         lines.extend(connection.messages.iter().cloned());
         if node.wireguard {
             lines.push(format!("Endpoint: {}", connection.endpoints.join(", ")));

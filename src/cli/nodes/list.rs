@@ -82,7 +82,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &List) -> Result<(), Er
         return context.show(summary::render(&list, context.terminal, Timestamp::now()), &list.machines);
     }
     let nodes: Vec<Node> = list.machines.into_iter().map(|machine| machine.node).collect();
-    context.show(show::nodes(&nodes, Timestamp::now()).render(false), &nodes)
+    context.show(show::nodes(&nodes, Timestamp::now()).render(context.terminal.style()), &nodes)
 }
 
 async fn fetch(context: &Context<'_>, args: &List) -> Result<MachineList, Error> {

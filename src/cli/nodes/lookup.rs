@@ -8,9 +8,11 @@ use crate::cli::client::{Client, with_query};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
+use crate::cli::suggest;
 use crate::cli::table::sanitize;
 use clap::Args;
 use quorumscale_api::types::{MachineList, Node};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// The path of the paged list of nodes, which release 0.2.0 does not have.
@@ -54,7 +56,10 @@ pub(in crate::cli) async fn id_of(context: &Context<'_>, node: &Identifier) -> R
         }
         // The suggestions are optional, so a failed search doesn't replace the error.
         [] => match search(&client, "search", name).await.unwrap_or_default().as_slice() {
-            [] => format!("node not found; run \"{} nodes list\" to see all nodes", context.invocation()),
+            [] => match suggestion(&client, name).await {
+                Some(hint) => format!("node not found{hint}"),
+                None => format!("node not found; run \"{} nodes list\" to see all nodes", context.invocation()),
+            },
             similar => {
                 format!("node not found; specify the full name or the ID. Similar nodes:{}", candidates(similar))
             }
@@ -81,6 +86,16 @@ async fn find(client: &Client, name: &str) -> Result<Vec<Node>, Error> {
 async fn search(client: &Client, filter: &str, text: &str) -> Result<Vec<Node>, Error> {
     let found: MachineList = client.get(ACTION, &with_query(MACHINES, &[(filter, text), ("limit", "5")])).await?;
     Ok(found.machines.into_iter().map(|machine| machine.node).collect())
+}
+
+async fn suggestion(client: &Client, typed: &str) -> Option<String> {
+    let mut names = BTreeSet::new();
+    for term in suggest::search_terms(typed) {
+        let path = with_query(MACHINES, &[("search", term.as_str()), ("limit", "1000")]);
+        let found: MachineList = client.get(ACTION, &path).await.ok()?;
+        names.extend(found.machines.into_iter().map(|machine| machine.node.given_name));
+    }
+    suggest::names(typed, &names)
 }
 
 fn candidates(nodes: &[Node]) -> String {

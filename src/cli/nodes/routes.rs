@@ -55,7 +55,7 @@ pub(super) async fn list(context: &mut Context<'_>, filter: &RouteFilter) -> Res
     nodes.retain(|node| {
         !(node.approved_routes.is_empty() && node.available_routes.is_empty() && node.subnet_routes.is_empty())
     });
-    context.show(show::routes(&nodes).render(context.terminal.color), &nodes)
+    context.show(show::routes(&nodes).render(context.terminal.style()), &nodes)
 }
 
 pub(super) async fn approve(context: &mut Context<'_>, args: &ApproveRoutes) -> Result<(), Error> {

@@ -87,7 +87,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &UpdateClient) -> Resul
         }
         rollout.run(context, &mut report).await;
     }
-    context.show(report.render(context.terminal.color), &report)?;
+    context.show(report.render(context.terminal.style()), &report)?;
 
     let (failed, remaining) = (report.count(Outcome::Failed), report.count(Outcome::NotAttempted));
     if remaining > 0 {

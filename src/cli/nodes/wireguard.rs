@@ -139,7 +139,7 @@ pub(super) async fn add(context: &mut Context<'_>, args: &Add) -> Result<(), Err
     let print_notes = |context: &mut Context| notes.iter().for_each(|note| context.eprintln(&format!("Note: {note}")));
     if args.dry_run {
         print_notes(context);
-        let table = table(&peers).render(context.terminal.color);
+        let table = table(&peers).render(context.terminal.style());
         return context.show(format!("{table}Nothing was added: --dry-run"), &peers);
     }
     let body = json!({ "peers": peers, "replace": args.replace });
@@ -160,7 +160,7 @@ pub(super) async fn add(context: &mut Context<'_>, args: &Add) -> Result<(), Err
         _ => {
             let mut table = Table::new(&["ID", "Name"]);
             nodes.iter().for_each(|node| table.row(vec![node.id.as_str().into(), node.given_name.as_str().into()]));
-            (format!("Added {} WireGuard peers.\n{}", nodes.len(), table.render(context.terminal.color)), "ID")
+            (format!("Added {} WireGuard peers.\n{}", nodes.len(), table.render(context.terminal.style())), "ID")
         }
     };
     context.show(

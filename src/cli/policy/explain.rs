@@ -4,7 +4,7 @@ use super::super::context::Context;
 use super::super::error::Error;
 use super::super::identifier::Identifier;
 use super::super::nodes;
-use super::super::table::{Cell, Table};
+use super::super::table::{Cell, Table, TableStyle};
 use super::read;
 use clap::Args;
 use quorumscale_policy::explain::{
@@ -55,7 +55,7 @@ pub(super) async fn test(context: &mut Context<'_>, args: TestArgs) -> Result<()
             Cell::good(result, test.passed),
         ]);
     }
-    let table = table.render(context.terminal.color);
+    let table = table.render(context.terminal.style());
     context.show(format!("{table}{} passed, {} failed", trials.passed, trials.failed), &trials)?;
     if trials.failed == 0 { Ok(()) } else { Err(Error::Shown) }
 }
@@ -96,10 +96,10 @@ pub(super) async fn explain(context: &mut Context<'_>, args: ExplainArgs) -> Res
     let path = format!("/api/v1/policy/explain/{path}");
     let explanation: Explanation = context.client()?.post("explaining policy", &path, &body).await?;
     let text = match &explanation {
-        Explanation::Access(report) => access(report),
-        Explanation::Ssh(report) => ssh(report),
-        Explanation::Route(report) => route(report),
-        Explanation::Service(report) => service(report),
+        Explanation::Access(report) => access(report, context.terminal.style()),
+        Explanation::Ssh(report) => ssh(report, context.terminal.style()),
+        Explanation::Route(report) => route(report, context.terminal.style()),
+        Explanation::Service(report) => service(report, context.terminal.style()),
         Explanation::Tag(report) => tag(report),
     };
     context.show(text.trim_end(), &explanation)
@@ -112,13 +112,13 @@ fn with_policy(mut body: Value, file: Option<PathBuf>) -> Result<Value, Error> {
     Ok(body)
 }
 
-fn access(report: &AccessExplanation) -> String {
+fn access(report: &AccessExplanation, style: TableStyle) -> String {
     let AccessExplanation { source, destination, protocol, port, .. } = report;
     let mut text = format!("{} {source} -> {destination} {protocol}/{port}", word(report.verdict));
     text += &pair_count(report.verdict, report.allowed, report.asked);
     let shown =
         report.pairs.iter().map(|pair| (&pair.source, &pair.destination, verdict_text(pair.allowed).to_owned()));
-    text += &pairs(shown, report.asked);
+    text += &pairs(shown, report.asked, style);
     for rule in &report.rules {
         text += &matching_rule(rule);
     }
@@ -126,7 +126,7 @@ fn access(report: &AccessExplanation) -> String {
     text + &notes(&report.notes)
 }
 
-fn ssh(report: &SshExplanation) -> String {
+fn ssh(report: &SshExplanation, style: TableStyle) -> String {
     let SshExplanation { source, user, destination, .. } = report;
     let mut text = format!("{} ssh {source} -> {user}@{destination}", word(report.verdict));
     text += &pair_count(report.verdict, report.allowed, report.asked);
@@ -140,7 +140,7 @@ fn ssh(report: &SshExplanation) -> String {
         }
         (&pair.source, &pair.destination, result)
     });
-    text += &pairs(shown, report.asked);
+    text += &pairs(shown, report.asked, style);
     let mut rules: Vec<&Place> = report.pairs.iter().filter_map(|pair| pair.rule.as_ref()).collect();
     rules.dedup();
     for rule in rules {
@@ -153,7 +153,7 @@ fn ssh(report: &SshExplanation) -> String {
     text + &notes(&report.notes)
 }
 
-fn route(report: &RouteExplanation) -> String {
+fn route(report: &RouteExplanation, style: TableStyle) -> String {
     let RouteExplanation { prefix, node, owner, .. } = report;
     let mut table = Table::new(&["Route", "Node", "Owner", "Announced", "Approved", "Primary", "Auto-approved"]);
     table.row(vec![
@@ -165,10 +165,10 @@ fn route(report: &RouteExplanation) -> String {
         flag(report.primary),
         flag(report.auto_approved),
     ]);
-    table.render(false) + &approvers(&report.approvers, "route") + &uses(&report.uses, "route") + &notes(&report.notes)
+    table.render(style) + &approvers(&report.approvers, "route") + &uses(&report.uses, "route") + &notes(&report.notes)
 }
 
-fn service(report: &ServiceExplanation) -> String {
+fn service(report: &ServiceExplanation, style: TableStyle) -> String {
     let ServiceExplanation { service, node, owner, .. } = report;
     let mut table = Table::new(&["Service", "Node", "Owner", "Advertised", "Approved", "Auto-approved"]);
     table.row(vec![
@@ -179,7 +179,7 @@ fn service(report: &ServiceExplanation) -> String {
         flag(report.approved),
         flag(report.auto_approved),
     ]);
-    let text = table.render(false) + &approvers(&report.approvers, "service's host");
+    let text = table.render(style) + &approvers(&report.approvers, "service's host");
     text + &uses(&report.uses, "service") + &notes(&report.notes)
 }
 
@@ -259,7 +259,7 @@ fn pair_count(verdict: AccessVerdict, allowed: usize, total: usize) -> String {
     }
 }
 
-fn pairs<'p>(pairs: impl Iterator<Item = (&'p End, &'p End, String)>, total: usize) -> String {
+fn pairs<'p>(pairs: impl Iterator<Item = (&'p End, &'p End, String)>, total: usize, style: TableStyle) -> String {
     let mut table = Table::new(&["Source", "Address", "Owner", "Destination", "Address", "Owner", "Result"]);
     let mut shown = 0;
     for (from, to, result) in pairs {
@@ -269,8 +269,8 @@ fn pairs<'p>(pairs: impl Iterator<Item = (&'p End, &'p End, String)>, total: usi
     }
     match (shown, total.saturating_sub(shown)) {
         (0, _) => String::new(),
-        (_, 0) => format!("\n{}", table.render(false)),
-        (_, more) => format!("\n{}and {more} more\n", table.render(false)),
+        (_, 0) => format!("\n{}", table.render(style)),
+        (_, more) => format!("\n{}and {more} more\n", table.render(style)),
     }
 }
 

@@ -32,7 +32,7 @@ pub(super) async fn show(context: &mut Context<'_>, selector: Selector) -> Resul
         return context.show(policy.policy.clone(), &policy);
     }
     let history: PolicyHistory = client.get("getting policy history", "/api/v1/policy/history").await?;
-    let text = table(&history.versions).render(context.terminal.color);
+    let text = table(&history.versions).render(context.terminal.style());
     context.show(text.trim_end_matches('\n'), &history.versions)
 }
 

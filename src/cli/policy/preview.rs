@@ -36,5 +36,5 @@ pub(super) async fn run(context: &mut Context<'_>, args: PreviewArgs) -> Result<
         let line = if found.line_number == 0 { "default".into() } else { found.line_number.to_string() };
         table.row(vec![line.into(), Cell::list(&found.users), Cell::list(&found.ports), Cell::list(&found.postures)]);
     }
-    context.show(table.render(context.terminal.color), &matches)
+    context.show(table.render(context.terminal.style()), &matches)
 }

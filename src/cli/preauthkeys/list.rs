@@ -54,7 +54,7 @@ pub(super) async fn run(context: &mut Context<'_>, args: &List) -> Result<(), Er
         Some(keys) => keys.into_iter().map(|details| details.key).collect(),
         None => context.client()?.get::<KeyList>(ACTION, "/api/v1/preauthkey").await?.pre_auth_keys,
     };
-    context.show(headscale_table(&keys).render(context.terminal.color), &keys)
+    context.show(headscale_table(&keys).render(context.terminal.style()), &keys)
 }
 
 /// Returns the matching keys with their details, oldest first, or `None` if Headscale's list should be used instead.

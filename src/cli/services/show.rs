@@ -1,13 +1,13 @@
 //! The text output of the `services` commands.
 
-use crate::cli::table::{Cell, Color, Table};
+use crate::cli::table::{Cell, Color, Table, TableStyle};
 use quorumscale_api::types::{HostApproval, HostState, Service, ServiceHost, ServiceList};
 
 /// The settings that the output depends on.
 pub(super) struct Style {
     /// The start of a suggested command.
     pub(super) program: String,
-    pub(super) color: bool,
+    pub(super) table: TableStyle,
 }
 
 impl Style {
@@ -32,7 +32,7 @@ impl Style {
                 Cell::list(&service.hosts.iter().map(host).collect::<Vec<_>>()),
             ]);
         }
-        let mut lines = vec![table.render(self.color)];
+        let mut lines = vec![table.render(self.table)];
         let program = &self.program;
         for service in &list.services {
             lines.extend(self.notes(service));
@@ -72,14 +72,14 @@ impl Style {
         }
         let rest = match service.hosts.is_empty() {
             true => self.setup(service),
-            false => self.with_notes(host_table(service).render(self.color), service),
+            false => self.with_notes(host_table(service).render(self.table), service),
         };
-        format!("{}\n{rest}", fields.render(self.color))
+        format!("{}\n{rest}", fields.render(self.table))
     }
 
     /// Returns the output of `services rebalance`.
     pub(super) fn rebalanced(&self, service: &Service) -> String {
-        format!("Service {} rebalanced\n\n{}", service.name, host_table(service).render(self.color))
+        format!("Service {} rebalanced\n\n{}", service.name, host_table(service).render(self.table))
     }
 
     /// Appends a note for each host that has no clients.

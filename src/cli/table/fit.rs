@@ -1,11 +1,11 @@
 //! Fits tables and text to the width of a terminal.
 
-use super::{Cell, Table, paint, sanitize};
+use super::{Cell, Table, TableStyle, paint, sanitize};
 use crate::cli::terminal::Terminal;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// The space between two columns.
-const GAP: usize = 2;
+pub(super) const GAP: usize = 2;
 /// The maximum height of a row, because an app connector can have thousands of routes.
 const MAX_LINES: usize = 4;
 
@@ -41,10 +41,10 @@ impl Column {
 }
 
 /// The space that a visible column gets.
-struct Slot {
-    index: usize,
-    width: usize,
-    full_width: usize,
+pub(super) struct Slot {
+    pub index: usize,
+    pub width: usize,
+    pub full_width: usize,
 }
 
 impl FittedTable {
@@ -59,9 +59,14 @@ impl FittedTable {
 
     /// Returns the table without a final newline. On a terminal, `notes` and the hidden columns are listed below it.
     pub fn render(self, terminal: &Terminal, notes: Vec<String>) -> String {
-        match terminal.columns {
-            Some(width) => self.fit(width, terminal.color, notes),
-            None => self.table.render(false).trim_end_matches('\n').into(),
+        self.text(terminal.style(), notes).trim_end_matches('\n').into()
+    }
+
+    /// Like [`Self::render`], but every line ends with a newline, as in [`Table::render`].
+    pub fn text(self, style: TableStyle, notes: Vec<String>) -> String {
+        match style.width {
+            Some(width) if !self.table.rows.is_empty() => self.fit(width, style.color, notes) + "\n",
+            _ => self.table.render(style),
         }
     }
 
@@ -71,13 +76,7 @@ impl FittedTable {
             cell.lines.push(format!("+{omitted} more"));
         }
         let (slots, hidden) = self.layout(width);
-        let titles: Vec<Cell> = self.columns.iter().map(|column| column.title.to_uppercase().into()).collect();
-        let header = line(&slots, &titles, 0, false);
-        let mut lines = vec![if color { format!("\x1b[1m{header}\x1b[0m") } else { header }];
-        for row in &self.table.rows {
-            let height = slots.iter().map(|slot| row[slot.index].lines.len()).max().unwrap_or(0);
-            lines.extend((0..height).map(|number| line(&slots, row, number, color)));
-        }
+        let mut lines = grid(&self.table, &slots, color);
         if !hidden.is_empty() {
             notes.push(format!("Hidden at this width: {}.", hidden.join(", ")));
         }
@@ -96,7 +95,6 @@ impl FittedTable {
             Some(Slot { index, width: full_width.min(column.min_width), full_width })
         };
         let mut slots: Vec<Slot> = self.columns.iter().enumerate().filter_map(slot).collect();
-        let total = |slots: &[Slot]| slots.iter().map(|slot| slot.width + GAP).sum::<usize>().saturating_sub(GAP);
         let mut hidden = Vec::new();
         while total(&slots) > width {
             let optional = slots.iter().filter_map(|slot| Some((self.columns[slot.index].priority?, slot.index)));
@@ -128,8 +126,25 @@ pub(in crate::cli) fn wrap(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
+/// Returns the width of a table with these columns.
+pub(super) fn total(slots: &[Slot]) -> usize {
+    slots.iter().map(|slot| slot.width + GAP).sum::<usize>().saturating_sub(GAP)
+}
+
+/// Renders the header and the rows.
+pub(super) fn grid(table: &Table, slots: &[Slot], color: bool) -> Vec<String> {
+    let titles: Vec<Cell> = table.header.iter().map(|title| title.to_uppercase().into()).collect();
+    let header = line(slots, &titles, 0, false);
+    let mut lines = vec![if color { format!("\x1b[1m{header}\x1b[0m") } else { header }];
+    for row in &table.rows {
+        let height = slots.iter().map(|slot| row[slot.index].lines.len()).max().unwrap_or(0);
+        lines.extend((0..height).map(|number| line(slots, row, number, color)));
+    }
+    lines
+}
+
 /// Renders one line of a row.
-fn line(slots: &[Slot], row: &[Cell], number: usize, color: bool) -> String {
+pub(super) fn line(slots: &[Slot], row: &[Cell], number: usize, color: bool) -> String {
     let mut line = String::new();
     for Slot { index, width, .. } in slots {
         let cell = &row[*index];

@@ -97,7 +97,7 @@ fn older_server_supports_names_and_terminals() {
     for node in ["web", "host", "web-1.example.org"] {
         assert!(call("nodes expire -i").arg(node).at(&fake).err.contains("node not found"), "{node}");
     }
-    for (line, text) in [("nodes list", "web-1"), ("nodes get -i 7", "web-1"), ("preauthkeys list", "Key/Prefix")] {
+    for (line, text) in [("nodes list", "web-1"), ("nodes get -i 7", "web-1"), ("preauthkeys list", "KEY/PREFIX")] {
         let output = call(line).on_terminal(80).at(&fake);
         assert!(output.code == 0 && output.out.contains(text), "{line}: {output:?}");
     }

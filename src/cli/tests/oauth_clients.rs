@@ -16,7 +16,7 @@ fn create_list_and_delete_match_headscale() {
                    Secret (shown once, store it now): hskey-client-0123456789ab-secret\n";
     let line = "oauth-clients create --scope auth_keys -s devices:core -t tag:ci -d CI";
     assert_eq!(call(line).at(&fake), prints(created));
-    let received = fake.only_request();
+    let received = fake.requests().remove(0);
     assert_eq!(received.line, "POST /api/v2/tailnet/-/keys");
     let body: serde_json::Value = serde_json::from_str(&received.body).unwrap();
     let expected = serde_json::json!({

@@ -226,7 +226,7 @@ fn key_expiry_defaults_to_one_hour() {
     let line = r#"preauthkeys create --tags "tag:web","tag:db" --tags tag:x --reusable --ephemeral=true -e 1d"#;
     assert_eq!(call(line).at(&fake).code, 0);
     let bodies: Vec<serde_json::Value> =
-        fake.requests().iter().map(|received| serde_json::from_str(&received.body).unwrap()).collect();
+        fake.requests().iter().filter_map(|received| serde_json::from_str(&received.body).ok()).collect();
     assert_eq!((&bodies[0]["user"], &bodies[0]["reusable"]), (&"1".into(), &false.into()));
     assert_eq!(bodies[1]["aclTags"], serde_json::json!(["tag:web", "tag:db", "tag:x"]));
     assert_eq!((&bodies[1]["reusable"], &bodies[1]["ephemeral"]), (&true.into(), &true.into()));

@@ -4,11 +4,13 @@ use crate::cli::client::{Client, segment};
 use crate::cli::context::Context;
 use crate::cli::error::Error;
 use crate::cli::identifier::{self, Identifier};
+use crate::cli::suggest;
 use crate::cli::table::sanitize;
 use clap::Args;
 use quorumscale_api::types::User;
 use quorumscale_api::types::error_text::few;
 use serde::Deserialize;
+use std::collections::BTreeSet;
 
 /// Selects a user. If both flags are set, they must identify the same user.
 #[derive(Debug, Args)]
@@ -22,23 +24,22 @@ pub(super) struct Selector {
 }
 
 #[derive(Deserialize)]
-struct UserList {
-    users: Vec<User>,
+struct UserList<T = User> {
+    users: Vec<T>,
 }
 
 /// Returns the user that the arguments identify.
 pub(super) async fn find_one(context: &Context<'_>, client: &Client, selector: &Selector) -> Result<User, Error> {
     let name = selector.name.as_str();
-    let (users, label) = match (&selector.identifier, name) {
-        (Identifier::Name(text), _) => (find_named(client, text).await?, format!("{text:?}")),
-        (Identifier::Id(id @ 1..), _) => (find(client, &format!("?id={id}")).await?, id.to_string()),
+    let user = match (&selector.identifier, name) {
+        (Identifier::Name(text), _) => only_named(context, find_named(client, text).await?, text).await?,
+        (Identifier::Id(id @ 1..), _) => only(context, find(client, &format!("?id={id}")).await?, &id.to_string())?,
         // A script whose ID lookup failed may pass 0, for which the API returns all users. If there were only one user,
         // it would be selected by mistake.
         (Identifier::Id(0), "") => return Err(not_found(context, "0")),
         (_, "") => return Err(Error::message("--name or --identifier flag is required")),
-        (_, name) => (find(client, &format!("?name={}", segment(name))).await?, format!("{name:?}")),
+        (_, name) => only_named(context, with_name(context, name, false).await?, name).await?,
     };
-    let user = only(context, users, &label)?;
     if !name.is_empty() && user.name != name {
         let (id, other) = (&user.id, &user.name);
         return Err(Error::message(format!(
@@ -52,9 +53,7 @@ pub(super) async fn find_one(context: &Context<'_>, client: &Client, selector: &
 pub(in crate::cli) async fn id_of(context: &Context<'_>, user: &Identifier) -> Result<String, Error> {
     match user {
         Identifier::Id(id) => Ok(id.to_string()),
-        Identifier::Name(name) => {
-            Ok(only(context, find_named(&context.client()?, name).await?, &format!("{name:?}"))?.id)
-        }
+        Identifier::Name(name) => Ok(only_named(context, find_named(&context.client()?, name).await?, name).await?.id),
     }
 }
 
@@ -84,7 +83,7 @@ pub(in crate::cli) async fn explain_unknown<T>(
         && result.as_ref().is_err_and(Error::is_not_found)
         && with_name(context, name, stale).await.is_ok_and(|users| users.is_empty())
     {
-        return Err(not_found(context, &format!("{name:?}")));
+        return Err(unknown_name(context, name, stale).await);
     }
     result
 }
@@ -92,11 +91,45 @@ pub(in crate::cli) async fn explain_unknown<T>(
 /// Returns the ID of the user that Headscale's operations select for a name: a local user, or else the oldest.
 pub(in crate::cli) async fn preferred_id(context: &Context<'_>, name: &str, stale: bool) -> Result<String, Error> {
     let user = with_name(context, name, stale).await?.into_iter().min_by_key(|user| !user.provider_id.is_empty());
-    user.map(|user| user.id).ok_or_else(|| not_found(context, &format!("{name:?}")))
+    match user {
+        Some(user) => Ok(user.id),
+        None => Err(unknown_name(context, name, stale).await),
+    }
 }
 
 async fn with_name(context: &Context<'_>, name: &str, stale: bool) -> Result<Vec<User>, Error> {
     find(&context.client()?, &format!("?name={}{}", segment(name), if stale { "&stale=true" } else { "" })).await
+}
+
+async fn only_named(context: &Context<'_>, users: Vec<User>, name: &str) -> Result<User, Error> {
+    if users.is_empty() {
+        return Err(unknown_name(context, name, false).await);
+    }
+    only(context, users, &format!("{name:?}"))
+}
+
+async fn unknown_name(context: &Context<'_>, name: &str, stale: bool) -> Error {
+    match suggestion(context, name, stale).await {
+        Some(hint) => Error::message(format!("looking up user {name:?}: user not found{hint}")),
+        None => not_found(context, &format!("{name:?}")),
+    }
+}
+
+async fn suggestion(context: &Context<'_>, typed: &str, stale: bool) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Match {
+        user: User,
+    }
+    let (client, mut names) = (context.client().ok()?, BTreeSet::new());
+    let stale = if stale { "&stale=true" } else { "" };
+    for term in suggest::search_terms(typed) {
+        let path = format!("/api/v1/user/search?q={}&limit=1000{stale}", segment(&term));
+        let found: UserList<Match> = client.get("listing users", &path).await.ok()?;
+        names.extend(found.users.into_iter().flat_map(|Match { user }| [user.name, user.email]));
+    }
+    // Some flags don't accept an email address, even if it is spelled correctly.
+    names.remove(typed);
+    suggest::names(typed, &names)
 }
 
 /// Returns the only match. Names are not unique, because an identity provider can reuse one.

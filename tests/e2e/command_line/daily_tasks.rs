@@ -25,6 +25,7 @@ async fn admin_works_by_name() {
     routes_are_decided(&cluster);
     nodes_are_moved_and_rejected(&cluster);
     lists_are_filtered(&cluster);
+    mistakes_get_help(&cluster);
 }
 
 /// Registers a client, and returns its auth ID if it has to log in.
@@ -71,8 +72,29 @@ fn names_match_exactly(cluster: &Cluster) {
     assert_eq!(cluster.nodes(1).len(), 3);
 }
 
+fn mistakes_get_help(cluster: &Cluster) {
+    for typo in ["rotuer", "oruter", "routre", "ruter"] {
+        cluster.refuses(2, &format!("nodes delete --force -i {typo}"), "node not found; did you mean \"router\"?");
+    }
+    for command in ["users disable -i", "users disable --name", "preauthkeys create -u", "nodes list --stale -u"] {
+        cluster.refuses(2, &format!("{command} alcie"), "user not found; did you mean \"alice\"?");
+    }
+    cluster.set_policy(1, r#"{"tagOwners": {"tag:web": []}}"#);
+    for command in ["preauthkeys create --tags tag:web,tag:wbe", "oauth create -s auth_keys -t tag:web -t tag:wbe"] {
+        let text = on_terminal(cluster, 80, command);
+        assert!(text.contains("Warning: tag:wbe is not defined") && !text.contains("tag:web"), "{text}");
+    }
+    cluster.ok(1, &["settings", "set", "node.expiry", "90 days"]);
+    assert_eq!(cluster.cli(2, "settings get node.expiry"), "90d");
+}
+
 fn output_fits_terminals(cluster: &Cluster, auth_id: &str) {
-    let cases: [(&str, &[&str]); 7] = [
+    let cases: [(&str, &[&str]); 12] = [
+        ("audit list", &["ACTION", "user.create"]),
+        ("users list", &["USERNAME", "bob@example.com"]),
+        ("settings list", &["KEY  ", "cluster.autopilot.dead_server_last_contact_threshold"]),
+        ("nodes list-routes", &["192.168.100.0/24"]),
+        ("cluster members", &["leader"]),
         ("nodes list", &["linux", "1.102.5", "*192.168.100.0/24", "*exit node", "build-runner"]),
         ("nodes get -i router", &["1.102.5-t0123-g4567", "exit node (waiting for approval)", "nodekey:"]),
         ("nodes get -i 2", &[LONG_NAME, "東京"]),

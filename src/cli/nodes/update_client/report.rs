@@ -1,6 +1,6 @@
 //! The result of `nodes update-client` for each node.
 
-use crate::cli::table::{Cell, Color, Table};
+use crate::cli::table::{Cell, Color, Table, TableStyle};
 use quorumscale_state::NodeId;
 use serde::{Serialize, Serializer};
 
@@ -91,7 +91,7 @@ impl Report {
     }
 
     /// Returns a table followed by the totals.
-    pub fn render(&self, color: bool) -> String {
+    pub fn render(&self, style: TableStyle) -> String {
         if self.nodes.is_empty() {
             return "No nodes match the selection".into();
         }
@@ -108,6 +108,6 @@ impl Report {
         let counts = Outcome::ALL.into_iter().map(|outcome| (self.count(outcome), outcome.label()));
         let totals: Vec<_> =
             counts.filter(|(count, _)| *count > 0).map(|(count, label)| format!("{count} {label}")).collect();
-        format!("{}\n{}", table.render(color), totals.join(", "))
+        format!("{}\n{}", table.render(style), totals.join(", "))
     }
 }
