@@ -33,7 +33,7 @@ async fn home(State(options): State<Arc<Options>>) -> Page {
         .section("Other platforms")
         .link("/windows", "Windows")
         .link("/apple", "iPhone, iPad, Mac and Apple TV");
-    if options.has_console { page.section("Manage machines").link("/console/", "Open the console") } else { page }
+    if options.has_console { page.section("Manage machines").action("/console/", "Open the console") } else { page }
 }
 
 /// Serves the URL that `tailscale up` prints while its node waits for device approval.

@@ -184,9 +184,9 @@ fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> P
 }
 
 /// Returns a link to the console's approval page for this login. The console prompts for sign-in if necessary.
-fn approve_link(id: &AuthId) -> String {
+pub fn approve_link(id: &AuthId) -> String {
     let target = escape(&format!("/console/#/approve/{id}"));
-    format!("<p><strong><a href=\"{target}\">Sign in to the console and approve</a></strong></p>")
+    format!("<p class=\"action\"><a href=\"{target}\">Sign in to the console and approve</a></p>")
 }
 
 /// Returns the name that this program was invoked with, for use in the commands that pages show.

@@ -50,7 +50,7 @@ pub fn redirect(options: &Options, purpose: LoginPurpose) -> Option<Response> {
         let page = Page::new("Log in", "Choose how to log in");
         redirects
             .iter()
-            .fold(page, |page, entry| page.link(&entry.location, &format!("Log in with {}", entry.provider)))
+            .fold(page, |page, entry| page.action(&entry.location, &format!("Log in with {}", entry.provider)))
             .into_response()
     } else {
         redirect_to(&first.location)?

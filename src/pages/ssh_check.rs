@@ -3,7 +3,7 @@
 //! Like the login pages, it redirects to the OpenID provider, where the owner of the source node approves the session
 //! by logging in. Without a provider, an administrator must approve it, so the link itself grants no access.
 
-use super::login::{NO_PROVIDER, program};
+use super::login::{NO_PROVIDER, approve_link, program};
 use super::{Options, oidc};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -43,8 +43,8 @@ pub async fn show(options: &Options, id: &AuthId, query: Option<&str>) -> Option
     Some(match check.verdict {
         SshVerdict::Waiting => match oidc::redirect(options, LoginPurpose::SshSession(id.clone())) {
             Some(to_provider) => to_provider,
-            None if options.oidc.get().is_some() => waiting(&view, &check).note(NO_PROVIDER).into_response(),
-            None => waiting(&view, &check).into_response(),
+            None if options.oidc.get().is_some() => waiting(options, &view, &check).note(NO_PROVIDER).into_response(),
+            None => waiting(options, &view, &check).into_response(),
         },
         SshVerdict::Approved => Page::new("Approved", "Approved")
             .text("Your SSH session will continue automatically. You can close this page.")
@@ -71,8 +71,9 @@ fn name(check: &SshCheck) -> &'static str {
     }
 }
 
-fn waiting(view: &View, check: &SshCheck) -> Page {
+fn waiting(options: &Options, view: &View, check: &SshCheck) -> Page {
     let id = &check.id;
+    let approve = if options.has_console { approve_link(id) } else { String::new() };
     let rows = [
         ("From", node(view, check.source)),
         ("To", node(view, check.destination)),
@@ -88,7 +89,9 @@ fn waiting(view: &View, check: &SshCheck) -> Page {
     Page::new("Authentication check", "Authentication check")
         .watch(WAITING)
         .html(&format!("<dl>{}</dl>", rows.collect::<String>()))
-        .text("This SSH session requires approval. To approve it, an administrator must run:")
+        .text("This SSH session requires approval.")
+        .html(&approve)
+        .text("An administrator can approve it with the following command:")
         .command(&format!("{} auth approve --auth-id {id}", program()))
         .text("To reject it, replace \"approve\" with \"reject\".")
         .note(&format!("You can run the command on any server in the cluster. {remaining}"))

@@ -80,6 +80,11 @@ impl Page {
         self.html(&format!("<p><a href=\"{}\">{}</a></p>", escape(target), escape(text)))
     }
 
+    /// Adds a link that looks like a button, for the page's main action.
+    pub fn action(self, target: &str, text: &str) -> Self {
+        self.html(&format!("<p class=\"action\"><a href=\"{}\">{}</a></p>", escape(target), escape(text)))
+    }
+
     /// Adds a form with one hidden field and a button that posts it to a path on this server.
     pub fn form(mut self, action: &str, (name, value): (&str, &str), button: &str) -> Self {
         self.has_form = true;
@@ -109,7 +114,7 @@ impl IntoResponse for Page {
              <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
              <meta name=\"color-scheme\" content=\"light dark\"><meta name=\"robots\" content=\"noindex\">\
              <title>{}</title><link rel=\"icon\" type=\"image/svg+xml\" href=\"/favicon.ico\">\
-             <style>{style}</style></head><body{watch}><main><header>Quorumscale</header>{}</main>\
+             <style>{style}</style></head><body{watch}><header>Quorumscale</header><main>{}</main>\
              <script>{script}</script></body></html>\n",
             escape(&self.title),
             self.body
@@ -160,31 +165,8 @@ fn policy(style: &str, script: &str, has_form: bool) -> HeaderValue {
     HeaderValue::from_str(&policy).unwrap_or(HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'"))
 }
 
-const STYLE: &str = r#"
-:root{--ink:#181a22;--soft:#5b6070;--paper:#f7f7fa;--card:#fff;--line:#e5e6ec;--accent:#4547c9;--code:#f2f3f6}
-@media (prefers-color-scheme:dark){:root{--ink:#ebecf1;--soft:#a2a6b4;--paper:#121318;--card:#181a20;--line:#292c36;--accent:#a4a9ff;--code:#1c1e25}}
-*{box-sizing:border-box}
-body{margin:0;min-height:100vh;min-height:100dvh;background:var(--paper);color:var(--ink);font:1.0625rem/1.55 system-ui,-apple-system,"Segoe UI",Roboto,sans-serif;-webkit-text-size-adjust:100%}
-main{max-width:42rem;margin:0 auto;padding:1.25rem 1.25rem 3rem}
-header{padding-left:2.2rem;background:url(/favicon.ico) left/contain no-repeat;font-weight:600;margin-bottom:1.25rem}
-h1{font-size:1.6rem;line-height:1.25;margin:0 0 1rem;overflow-wrap:anywhere}
-h2{font-size:1.1rem;margin:2rem 0 .5rem}
-p{margin:.75rem 0}
-a{color:var(--accent)}
-ol{padding-left:1.4rem}
-li{margin:.4rem 0}
-dl{display:grid;grid-template-columns:auto 1fr;gap:.35rem 1rem;margin:1rem 0;padding:.9rem 1rem;background:var(--card);border:1px solid var(--line);border-radius:.6rem}
-dt{color:var(--soft)}
-dd{margin:0;overflow-wrap:anywhere;font-weight:600}
-.note{color:var(--soft);font-size:.95rem}
-.command{display:flex;gap:.75rem;align-items:center;margin:.75rem 0;padding:.85rem 1rem;background:var(--code);border:1px solid var(--line);border-radius:.6rem}
-.command code{flex:1;min-width:0;font:.95rem/1.5 ui-monospace,SFMono-Regular,Menlo,Consolas,monospace;white-space:pre-wrap;overflow-wrap:anywhere;-webkit-user-select:all;user-select:all}
-button{flex:none;min-width:4.75rem;min-height:2.75rem;padding:0 .9rem;border:1px solid var(--accent);border-radius:.5rem;background:transparent;color:var(--accent);font:inherit;font-size:.95rem;font-weight:600;cursor:pointer}
-button:focus-visible,a:focus-visible{outline:3px solid var(--accent);outline-offset:2px}
-button[hidden]{display:none}
-summary{cursor:pointer;color:var(--accent);padding:.4rem 0}
-@media (max-width:30rem){.command{flex-direction:column;align-items:stretch}}
-"#;
+/// The colors and sizes match the console's sign-in page.
+const STYLE: &str = include_str!("page.css");
 
 /// Implements the copy buttons and reloads the page when its state changes. It falls back to `execCommand`, because the
 /// Clipboard API requires HTTPS.
