@@ -150,6 +150,7 @@ impl Reader {
                 nodes.contains(node) || view.node(*node).is_some_and(|node| node.owner == Owner::User(*user))
             }
             Change::UserChanged(changed) => changed == user,
+            Change::LockChanged => true,
             _ => false,
         }
     }
@@ -187,9 +188,17 @@ impl Event {
                     self.nodes.insert(node.0);
                     "node"
                 }
+                // A change of the trusted keys can lock out any node.
+                Change::LockChanged => {
+                    self.many = true;
+                    "node"
+                }
                 Change::UserChanged(_) => "user",
                 Change::PolicyChanged => "policy",
-                Change::SettingsChanged | Change::StoredSettingsChanged | Change::DnsChanged => "settings",
+                Change::FunnelChanged
+                | Change::SettingsChanged
+                | Change::StoredSettingsChanged
+                | Change::DnsChanged => "settings",
                 Change::ReplicasChanged(_) => "cluster",
                 Change::LoginDecided(_) => "login",
                 Change::ServiceChanged { .. } => "service",

@@ -7,7 +7,7 @@ use crate::cli::relative_time;
 use crate::cli::table::wrap;
 use crate::cli::terminal::Terminal;
 use jiff::Timestamp;
-use quorumscale_api::types::{Machine, Node};
+use quorumscale_api::types::Machine;
 
 /// The width of the longest label, its colon and a space.
 const LABEL_WIDTH: usize = 15;
@@ -19,8 +19,9 @@ pub(super) fn render(info: &NodeInfo, terminal: &Terminal, now: Timestamp) -> St
     let (machine, width) = (&info.machine, terminal.columns.unwrap_or(usize::MAX));
     let sections = [identity(machine), client(machine, now), network(machine, &info.connection), notices(info)];
     let sections = sections.iter().map(|fields| fields.iter().flat_map(|field| lines(field, width)).collect());
-    let sections = sections.chain([keys(&machine.node, width)]).filter(|lines: &Vec<String>| !lines.is_empty());
-    sections.map(|lines| lines.join("\n")).collect::<Vec<_>>().join("\n\n")
+    let sections = sections.chain([keys(machine, width)]).filter(|lines: &Vec<String>| !lines.is_empty());
+    let signing = crate::cli::lock::sign_commands(std::slice::from_ref(machine), terminal);
+    sections.map(|lines| lines.join("\n")).chain(signing).collect::<Vec<_>>().join("\n\n")
 }
 
 fn lines((label, values): &Field, width: usize) -> Vec<String> {
@@ -58,6 +59,7 @@ fn client(machine: &Machine, now: Timestamp) -> Vec<Field> {
         _ => "",
     };
     let method = match (node.register_method.as_str(), &node.pre_auth_key) {
+        _ if machine.funnel_ingress => "a replica, as its Funnel ingress".into(),
         ("REGISTER_METHOD_AUTH_KEY", Some(key)) => format!("auth key {}", key.id),
         ("REGISTER_METHOD_AUTH_KEY", None) => "an auth key".into(),
         ("REGISTER_METHOD_OIDC", _) => "single sign-on".into(),
@@ -69,6 +71,7 @@ fn client(machine: &Machine, now: Timestamp) -> Vec<Field> {
         field("OS", format!("{} {}", machine.os, machine.os_version)),
         field("Version", format!("{}{update}", machine.client_version)),
         flag("Tailscale SSH", machine.ssh),
+        field("Funnel", if machine.funnel { "public" } else { "" }),
         flag("Ephemeral", machine.ephemeral),
         field("Registered by", method),
         field("Created", relative_time::long(Some(&node.created_at), now)),
@@ -123,12 +126,14 @@ fn notices(info: &NodeInfo) -> Vec<Field> {
 }
 
 /// Lists the public keys. They move below their labels instead of wrapping, so that they can be copied.
-fn keys(node: &Node, width: usize) -> Vec<String> {
+fn keys(Machine { node, lock_key, signed_by, .. }: &Machine, width: usize) -> Vec<String> {
     let fits = LABEL_WIDTH + node.node_key.len() <= width;
     let keys = [("Machine key", &node.machine_key), ("Node key", &node.node_key)];
     let line = |(label, key): (&'static str, &String)| match fits {
         true => lines(&field(label, key), width),
         false => vec![format!("{label}:"), format!("  {}", key.escape_debug())],
     };
-    keys.into_iter().flat_map(line).collect()
+    let lock_keys = [("Lock key", lock_key), ("Signed by", signed_by)];
+    let lock_keys = lock_keys.into_iter().filter_map(|(label, key)| Some((label, key.as_ref()?)));
+    keys.into_iter().chain(lock_keys).flat_map(line).collect()
 }

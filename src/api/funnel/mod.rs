@@ -1,0 +1,100 @@
+//! Funnel, which publishes nodes' services on the internet.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `checks` | the tailnet-wide requirements, and the fix for each |
+//! | `ingress` | the state of each replica's ingress |
+//! | `nodes` | the list of public nodes |
+//! | `types` | the JSON objects |
+
+mod checks;
+mod ingress;
+mod nodes;
+pub mod types;
+
+use crate::Options;
+use crate::keys::apikeys::revoked_everywhere;
+use crate::rest::body::OptionalBody;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{ReadState, WriteContext};
+use crate::types::{Empty, LocalSettings};
+use axum::extract::State;
+use axum::{Extension, Json};
+use checks::LocalDns;
+use quorumscale_state::{Command, FunnelEdit, State as View};
+use std::sync::Arc;
+use types::FunnelStatus;
+
+/// Returns the operations on Funnel.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/funnel", "getFunnel", "Shows whether Funnel is ready, and what is missing", show),
+        Operation::post("/funnel/enable", "enableFunnel", "Enables Funnel", enable)
+            .description("The ingresses start in the background. Poll `GET /funnel` until they are ready."),
+        Operation::post("/funnel/disable", "disableFunnel", "Disables Funnel", disable)
+            .description("Closes all connections from the internet. Nodes keep their Funnel configuration."),
+        Operation::get("/funnel/nodes", "listFunnelNodes", "Lists the nodes that run a Funnel", nodes::list),
+    ]
+}
+
+async fn show(
+    State(options): State<Arc<Options>>,
+    local: Option<Extension<LocalSettings>>,
+    ReadState(view): ReadState,
+) -> Json<FunnelStatus> {
+    Json(status(&options, local.as_deref(), &view))
+}
+
+async fn enable(
+    State(options): State<Arc<Options>>,
+    local: Option<Extension<LocalSettings>>,
+    ctx: WriteContext,
+    _: OptionalBody<Empty>,
+) -> Result<Json<FunnelStatus>, ApiError> {
+    let by = ctx.0.origin.as_ref().map(|origin| origin.by.clone()).unwrap_or_default();
+    let written = options.cluster.write_once(ctx.0, Command::EditFunnel { edit: FunnelEdit::Enable { by } }).await;
+    written.map_err(|error| ApiError::write("enabling Funnel", error))?;
+    Ok(Json(status(&options, local.as_deref(), &options.cluster.view())))
+}
+
+async fn disable(
+    State(options): State<Arc<Options>>,
+    local: Option<Extension<LocalSettings>>,
+    ctx: WriteContext,
+    _: OptionalBody<Empty>,
+) -> Result<Json<FunnelStatus>, ApiError> {
+    let written = options.cluster.write_once(ctx.0, Command::EditFunnel { edit: FunnelEdit::Disable }).await;
+    written.map_err(|error| ApiError::write("disabling Funnel", error))?;
+    revoked_everywhere(&options).await;
+    Ok(Json(status(&options, local.as_deref(), &options.cluster.view())))
+}
+
+fn status(options: &Options, local: Option<&LocalSettings>, view: &View) -> FunnelStatus {
+    let policy = options.policies.in_force(view);
+    let published = policy.published(view).count();
+    let dns = LocalDns {
+        replica: options.cluster.id(),
+        certificates: local.map(|local| local.dns.borrow().certificates.clone()).unwrap_or_default(),
+        delegation_problem: local.and_then(|local| local.delegation_problem.borrow().clone()),
+    };
+    FunnelStatus {
+        enabled: view.is_funnel_enabled(),
+        enabled_at: view.funnel().map(|funnel| funnel.time.to_string()),
+        enabled_by: view.funnel().map(|funnel| funnel.by.clone()),
+        addresses: view.funnel_addresses().iter().map(ToString::to_string).collect(),
+        published,
+        checks: checks::all(view, &policy, &dns),
+        ingresses: view.replicas().map(|replica| ingress::describe(view, replica.id)).collect(),
+    }
+}
+
+/// Capitalizes an error message and adds a period. The name of a program or a setting keeps its spelling.
+fn sentence(message: &str) -> String {
+    let mut text = format!("{}.", message.trim_end_matches('.'));
+    let first = message.split(' ').next().unwrap_or_default();
+    if !first.is_empty() && first != "tailscaled" && first.bytes().all(|byte| byte.is_ascii_lowercase()) {
+        text[..1].make_ascii_uppercase();
+    }
+    text
+}

@@ -1,0 +1,77 @@
+//! Lists the nodes that run a Funnel. Blocked nodes are included, because a policy change can make them public.
+
+use super::sentence;
+use super::types::{FunnelNode, FunnelNodeList, FunnelNodeState};
+use crate::Options;
+use crate::nodes::listing::Page;
+use crate::rest::formats;
+use crate::rest::problem::ApiError;
+use crate::rest::query::Query;
+use crate::rest::request::ReadState;
+use axum::Json;
+use axum::extract::State;
+use quorumscale_policy::PolicyView;
+use quorumscale_state::{Node, Owner, State as View};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::sync::Arc;
+
+const MAX_LIMIT: usize = 1000;
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct FunnelPage {
+    /// The number of nodes to skip.
+    #[schemars(with = "formats::IdOrEmpty")]
+    offset: String,
+    /// The maximum number of nodes, from 1 to 1000. The default is 100.
+    #[schemars(with = "formats::Limit")]
+    limit: String,
+}
+
+pub async fn list(
+    State(options): State<Arc<Options>>,
+    Query(query): Query<FunnelPage>,
+    ReadState(view): ReadState,
+) -> Result<Json<FunnelNodeList>, ApiError> {
+    let page = Page::parse(&query.offset, &query.limit, MAX_LIMIT)?;
+    let policy = options.policies.in_force(&view);
+    let mut all: Vec<_> = view.funnel_nodes().collect();
+    all.sort_unstable_by(|a, b| a.given_name.cmp(&b.given_name));
+    let nodes = all[page.within(all.len())].iter().map(|node| describe(&view, &policy, node)).collect();
+    Ok(Json(FunnelNodeList { nodes, total: all.len() }))
+}
+
+fn describe(view: &View, policy: &PolicyView, node: &Node) -> FunnelNode {
+    let ports = forwarded_ports(view, policy, node);
+    FunnelNode {
+        id: node.id.to_string(),
+        name: node.given_name.clone(),
+        dns_name: view.domain_name(node).unwrap_or_default(),
+        owner: match &node.owner {
+            Owner::User(user) => view.user(*user).map(|user| user.name.clone()).into_iter().collect(),
+            Owner::Tags(tags) => tags.iter().map(|tag| tag.as_str().to_owned()).collect(),
+        },
+        state: match &ports {
+            Err(_) => FunnelNodeState::Blocked,
+            Ok(_) if view.is_online(node.id) => FunnelNodeState::Public,
+            Ok(_) => FunnelNodeState::Offline,
+        },
+        reason: ports.as_ref().err().map(|blocked| sentence(&blocked.to_string())),
+        ports: ports.unwrap_or_default(),
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Blocked {
+    #[error(transparent)]
+    Denied(#[from] quorumscale_policy::FunnelDenied),
+    #[error("no ingress listens on a port that the policy allows for the node")]
+    NoPort,
+}
+
+fn forwarded_ports(view: &View, policy: &PolicyView, node: &Node) -> Result<Vec<u16>, Blocked> {
+    policy.check_funnel(view, node)?;
+    let ports = policy.funnel_ports(view, node);
+    if ports.is_empty() { Err(Blocked::NoPort) } else { Ok(ports) }
+}

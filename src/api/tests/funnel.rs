@@ -1,0 +1,108 @@
+//! Funnel's status and its list of nodes.
+
+use super::*;
+use crate::types::LocalSettings;
+use quorumscale_dns::{Certificates, DnsSettings};
+use quorumscale_state::testing::ingress_report;
+use quorumscale_state::{FunnelEdit, IngressReport};
+use tokio::sync::watch;
+
+/// Returns a tailnet with Funnel enabled and a ready ingress on replica 1.
+async fn enabled() -> World {
+    let world = World::new();
+    world.cluster.write(Command::ReplicaUp(replica(1, 7))).await.unwrap();
+    assert_eq!(status(&world).await["ingresses"][0]["state"], "off");
+    assert_eq!(world.ok("POST", "/funnel/enable", Value::Null).await["ingresses"][0]["state"], "starting");
+    let edit = FunnelEdit::Join { replica: ReplicaId(1), login: world.login("ingress", &[]).await, seed: 0 };
+    world.cluster.write(Command::EditFunnel { edit }).await.unwrap();
+    world.come_online(NodeId(1), &[]).await;
+    report(&world, 1, ingress_report(1, 7)).await;
+    world
+}
+
+async fn report(world: &World, replica: u64, report: IngressReport) {
+    let edit = FunnelEdit::Report { replica: ReplicaId(replica), report };
+    world.cluster.write(Command::EditFunnel { edit }).await.unwrap();
+}
+
+async fn status(world: &World) -> Value {
+    world.ok("GET", "/funnel", Value::Null).await
+}
+
+/// Adds an online node that has the tag `tag:NAME` and runs a Funnel.
+async fn publish(world: &World, name: &str) {
+    let node = world.join(name, Owner::Tags([format!("tag:{name}").parse().unwrap()].into())).await;
+    let update = NodeUpdate {
+        node,
+        node_key: world.cluster.view().node(node).unwrap().node_key,
+        cap_ver: CapVer::MIN,
+        disco_key: None,
+        endpoints: None,
+        hostinfo: Some(Hostinfo { json: json!({"IngressEnabled": true}).to_string(), ..hostinfo(name) }),
+    };
+    let session = SessionId { node, replica: ReplicaId(1), incarnation: 7, number: node.0 };
+    world.cluster.write(Command::Report(vec![ClientReport::Open { session, update }])).await.unwrap();
+}
+
+#[tokio::test]
+async fn status_names_the_replica_with_a_problem() {
+    let world = enabled().await;
+    world.cluster.write(Command::ReplicaUp(replica(2, 7))).await.unwrap();
+    let problem = Some("tailscaled is not installed\ncannot listen on :443".into());
+    report(&world, 2, IngressReport { problem, has_certificates: false, ..ingress_report(2, 7) }).await;
+    let status = status(&world).await;
+    let ingresses = &status["ingresses"];
+    assert_eq!([&ingresses[0]["state"], &ingresses[1]["state"]], ["ready", "failed"]);
+    assert_eq!(ingresses[1]["problems"], json!(["tailscaled is not installed.", "Cannot listen on :443."]));
+    assert_eq!(status["addresses"], json!(["192.0.2.1"]));
+    assert!(status["checks"][1]["message"].as_str().unwrap().contains("replicas 1 and 2"), "{status}");
+}
+
+#[tokio::test]
+async fn dns_check_follows_the_configuration() {
+    let world = enabled().await;
+    for (certificates, problem, state, text) in [
+        (Certificates::Nowhere, None, "missing", "delegate example.com"),
+        (Certificates::NameServer, Some("example.com is not delegated"), "missing", "example.com is not delegated."),
+        (Certificates::NameServer, None, "ok", "serve the zone"),
+        (Certificates::Command("/bin/true".into()), None, "unverified", "to 192.0.2.1."),
+    ] {
+        let local = LocalSettings {
+            dns: watch::channel(Arc::new(DnsSettings { certificates, ..DnsSettings::default() })).1,
+            derp_map: watch::channel(Arc::default()).1,
+            certificate_end: Arc::new(|| None),
+            delegation_problem: watch::channel(problem.map(String::from)).1,
+            messages: Default::default(),
+        };
+        let world = World { api: world.api.clone().layer(axum::Extension(local)), ..world.clone() };
+        let check = status(&world).await["checks"][2].take();
+        assert!(check["state"] == state && check["message"].as_str().unwrap().contains(text), "{check}");
+    }
+}
+
+#[tokio::test]
+async fn lists_distinguish_public_and_blocked_nodes() {
+    let world = enabled().await;
+    let get = async |path: &str| world.ok("GET", path, Value::Null).await;
+    let policy = r#"{"tagOwners": {"tag:web": [], "tag:db": []},
+                     "nodeAttrs": [{"target": ["tag:web"], "attr": ["funnel"]}]}"#;
+    world.ok("PUT", "/policy", json!({"policy": policy})).await;
+    publish(&world, "web").await;
+    publish(&world, "db").await;
+
+    let web = json!({
+        "id": "2", "name": "web", "dnsName": "web.example.com", "owner": ["tag:web"], "ports": [443, 8443, 10000],
+        "state": "public", "reason": null,
+    });
+    assert_eq!(get("/funnel/nodes?offset=1").await, json!({"nodes": [web], "total": 2}));
+    let db = get("/funnel/nodes?limit=1").await["nodes"][0].take();
+    assert!(db["state"] == "blocked" && db["reason"].as_str().unwrap().contains("nodeAttrs"), "{db}");
+    assert_eq!(status(&world).await["published"], 1);
+    let machines = get("/machines?property=funnel").await;
+    assert!(machines["total"] == 1 && machines["machines"][0]["id"] == "2", "{machines}");
+    assert_eq!(get("/node/1/details").await["machine"]["funnelIngress"], true);
+
+    assert_eq!(world.ok("POST", "/funnel/disable", Value::Null).await["published"], 0);
+    assert_eq!(get("/funnel/nodes").await["nodes"][1]["state"], "blocked");
+    assert_eq!(get("/machines?property=funnel").await["total"], 0);
+}
