@@ -6,6 +6,7 @@ mod console;
 mod events;
 mod import;
 mod keys;
+mod lock;
 mod network;
 mod nodes;
 mod policy;
@@ -18,6 +19,7 @@ pub use console::{ConsoleLink, ConsoleSession, ConsoleSessions};
 pub use events::{AuditList, AuditRecord, ChangeEvent};
 pub use import::{ImportAnswer, ImportRequest, PrivateKeyText};
 pub use keys::{ApiKey, DeviceCapabilities, KeyCapabilities, NewDevices, PreAuthKey, TailnetKey};
+pub use lock::{LockActivation, LockConsent, LockEnabled, LockStatus, NamedNode, NodeSample, TrustedLockKey};
 pub use network::{
     Dns, DnsRecord, LocalSettings, Nameserver, NetworkSetting, NetworkSettings, RelayRegion, Reservation, Reservations,
     SettingDifference,
@@ -28,6 +30,10 @@ pub use responses::{Empty, Problem, ProblemDetail};
 pub use users::{User, UserRole, UserRoles};
 pub use version::{CompilerInfo, VersionInfo};
 
+pub use crate::funnel::types::{
+    FunnelCheck, FunnelCheckKind, FunnelCheckState, FunnelIngress, FunnelNode, FunnelNodeList, FunnelNodeState,
+    FunnelStatus, IngressState,
+};
 pub use crate::inbox::types::{Inbox, InboxItem, InboxKind};
 pub use crate::keys::search::{AuthKeyDetails, AuthKeyList};
 pub use crate::nodes::attributes::{NodeAttribute, NodeAttributes};
@@ -37,6 +43,7 @@ pub use crate::nodes::machines::types::{
     Machine, MachineDetails, MachineList, MachineProperty, MachineSort, MachineStatus,
 };
 
+pub use crate::policy::recording::{Recorder, RecorderState, RecordingRule, RecordingStatus};
 pub use crate::services::types::{
     HostApproval, HostState, Service, ServiceHost, ServiceList, ServiceSetup, UndefinedService,
 };

@@ -115,11 +115,12 @@ fn ignored(matches: &ArgMatches) -> Vec<String> {
     values.map(|values| values.cloned().collect()).unwrap_or_default()
 }
 
-/// Rejects an unused argument if ignoring it would take access away, as a route without `-r` would withdraw all routes.
+/// Rejects an unused argument if ignoring it would change access, as a route without `-r` would withdraw all routes.
 fn check_ignored(path: &[&str], ignored: &[String]) -> Result<(), Error> {
     let Some(argument) = ignored.iter().find(|argument| !argument.is_empty()) else { return Ok(()) };
     let fix = match path {
         ["nodes", "approve-routes" | "reject-routes"] => "list the routes after --routes, separated by commas",
+        ["lock", "allow-init"] => "select the node with --node, or withdraw the consent with --revoke",
         ["nodes", "tag"] => "list the tags after --tags, separated by commas",
         ["nodes", "expire"] => "select one node with --identifier, and set a time with --expiry",
         _ => return Ok(()),

@@ -22,6 +22,7 @@ pub async fn run(cluster: Cluster, stop: CancellationToken) {
         let view = cluster.view();
         if counted.replace(view.index()) != Some(view.index()) {
             tailnet(&view);
+            tailnet_lock(&view);
         }
         process();
         let status = cluster.sample_status().await;
@@ -62,7 +63,10 @@ fn describe() {
             "quorumscale_backup_last_timestamp_seconds",
             "Unix time of the last successful backup, or 0 if there is none.",
         ),
-        ("quorumscale_nodes", "Number of nodes in the tailnet, by state: all, online, expired, ephemeral."),
+        ("quorumscale_nodes", "Number of nodes in the tailnet, by state: all, online, expired, ephemeral, locked_out."),
+        ("quorumscale_lock_enabled", "Whether tailnet lock is enabled (1) or not (0)."),
+        ("quorumscale_lock_trusted_keys", "Number of keys that tailnet lock trusts."),
+        ("quorumscale_lock_log_entries", "Number of entries in tailnet lock's log."),
         ("quorumscale_users", "Number of users in the tailnet."),
         ("quorumscale_logins_waiting", "Number of logins waiting for approval."),
         ("headscale_nodestore_nodes", "Number of nodes in the tailnet."),
@@ -86,6 +90,14 @@ fn tailnet(view: &State) {
     let waiting = view.logins().filter(|login| login.verdict == LoginDecision::Waiting).count();
     gauge!("quorumscale_logins_waiting").set(number(waiting));
     gauge!("quorumscale_cluster_applied_index").set(view.index() as f64);
+}
+
+fn tailnet_lock(view: &State) {
+    let log = view.lock_log();
+    gauge!("quorumscale_nodes", "state" => "locked_out").set(number(view.locked_out_count()));
+    gauge!("quorumscale_lock_enabled").set(flag(log.is_some()));
+    gauge!("quorumscale_lock_trusted_keys").set(number(log.map_or(0, |log| log.keys().count())));
+    gauge!("quorumscale_lock_log_entries").set(number(log.map_or(0, |log| log.entry_count())));
 }
 
 fn members(status: &ClusterStatus) {

@@ -272,6 +272,7 @@ fn status_of(refused: &Refused) -> StatusCode {
         | Refused::Stale
         | Refused::Bootstrapped
         | Refused::Conflict(_)
+        | Refused::Lock(_)
         | Refused::ImportInvalid(_)
         | Refused::ImportNeedsEmpty { .. }
         | Refused::ImportedBefore { .. }

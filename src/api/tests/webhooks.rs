@@ -59,7 +59,7 @@ async fn invalid_webhook_is_rejected() {
         ("providerType", json!("teams"), "unknown provider type \"teams\": use slack"),
         ("subscriptions", json!([]), "at least one event"),
         ("subscriptions", json!(["nodeAdded"]), "\"nodeAdded\" is not a webhook event: use "),
-        ("subscriptions", json!(["nodeSigned"]), "never sends nodeSigned"),
+        ("subscriptions", json!(["userApproved"]), "never sends userApproved"),
     ] {
         let mut body = new_webhook();
         body[field] = value;

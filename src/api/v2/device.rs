@@ -43,10 +43,10 @@ pub struct Device {
     client_version: String,
     /// Whether the client is older than the setting `devices.latest_version`.
     update_available: bool,
-    /// Always empty, because Tailnet Lock is not supported.
-    tailnet_lock_key: &'static str,
-    /// Always empty.
-    tailnet_lock_error: &'static str,
+    /// The device's own tailnet lock key, even if the lock is disabled. Empty if the client has not reported one.
+    tailnet_lock_key: String,
+    /// The reason that tailnet lock keeps the device from reaching its peers. Empty if it is not locked out.
+    tailnet_lock_error: String,
     #[serde(flatten)]
     details: Option<Details>,
 }
@@ -160,8 +160,8 @@ impl<'v> Renderer<'v> {
             os: node.hostinfo.os.clone(),
             client_version: node.hostinfo.ipn_version.clone(),
             update_available: version.zip(self.latest_version).is_some_and(|(own, latest)| own < latest),
-            tailnet_lock_key: "",
-            tailnet_lock_error: "",
+            tailnet_lock_key: self.view.lock_key(node.id).map(|key| key.to_string()).unwrap_or_default(),
+            tailnet_lock_error: crate::lock::lock_error(self.view, node).unwrap_or_default(),
             details: with_details.then(|| self.details(node, &host)),
         }
     }

@@ -25,6 +25,7 @@ pub(super) fn status(machine: &Machine) -> (&'static str, Option<Color>) {
         _ if machine.rejected => ("rejected", Some(Color::Red)),
         Node { awaits_approval: true, .. } => ("needs approval", Some(Color::Yellow)),
         _ if machine.expired => ("expired", Some(Color::Red)),
+        _ if machine.locked_out => ("locked out", Some(Color::Red)),
         Node { wireguard: true, .. } => ("wireguard", None),
         Node { online: true, .. } => ("online", Some(Color::Green)),
         _ => ("offline", None),

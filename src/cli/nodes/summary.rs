@@ -38,7 +38,11 @@ pub(super) fn render(list: &MachineList, terminal: &Terminal, now: Timestamp) ->
     if machines.iter().any(|machine| !machine.pending_routes.is_empty()) {
         note += " Routes marked * are waiting for approval.";
     }
-    table.render(terminal, vec![note])
+    let mut sections = vec![table.render(terminal, vec![note])];
+    if terminal.columns.is_some() {
+        sections.extend(crate::cli::lock::sign_commands(machines, terminal));
+    }
+    sections.join("\n\n")
 }
 
 fn row(machine: &Machine, now: Timestamp) -> Vec<Cell> {

@@ -5,6 +5,7 @@ import { h, show } from "../../ui/dom.js";
 import { fieldGroup } from "../../ui/form.js";
 import { card, help, pageHeader } from "../../ui/layout.js";
 import { createAuthKey } from "../keys/authkey.js";
+import { isLockEnabled } from "../lock/signing.js";
 import { OPTIONS, hasCommand, loginServer } from "./command.js";
 import { addPeer } from "./peer.js";
 import { addPeersFromFile } from "./peerfile.js";
@@ -13,7 +14,7 @@ import { steps } from "./steps.js";
 /** @type {import("../../types").Page} */
 export default async function add(app) {
   // The console may be open at one replica's address, but machines must use the shared URL.
-  const server = await loginServer(app);
+  const [server, isLocked] = await Promise.all([loginServer(app), isLockEnabled()]);
   const options = fieldGroup(OPTIONS);
   const instructions = h("ol", { class: "add-steps" });
   const authKey = authKeyOption(app, () => {
@@ -24,7 +25,7 @@ export default async function add(app) {
   function render() {
     const values = options.values();
     authKey.element.hidden = !hasCommand(values);
-    show(instructions, steps({ server, values, key: authKey.current(), isMember: app.isMember }));
+    show(instructions, steps({ server, values, key: authKey.current(), isMember: app.isMember, isLocked }));
   }
   options.element.addEventListener("input", render);
   render();

@@ -4,16 +4,17 @@ import { copyable } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
 import { errorText } from "../../ui/format.js";
 import { callout } from "../../ui/layout.js";
+import { authKeyHint } from "../lock/signing.js";
 import { hasCommand, upCommand } from "./command.js";
 
 /** @typedef {import("../../types").Children} Children */
-/** @typedef {{ server: string, values: Record<string, string>, key?: import("../../types").AuthKey, isMember: boolean }} Setup */
+/** @typedef {{ server: string, values: Record<string, string>, key?: import("../../types").AuthKey, isMember: boolean, isLocked: boolean }} Setup */
 
 /** @type {(href: string, text: string) => Node} */
 const newTab = (href, text) => h("a", { href, target: "_blank", rel: "noreferrer" }, text);
 
 /** @type {(title: string, text: Children, content?: Children) => Node} */
-const step = (title, text, content) => h("li", {}, h("h3", {}, title), h("p", { class: "soft" }, text), content);
+export const step = (title, text, content) => h("li", {}, h("h3", {}, title), h("p", { class: "soft" }, text), content);
 
 /** @param {Setup} setup */
 export function steps(setup) {
@@ -21,6 +22,7 @@ export function steps(setup) {
     install(setup.values.system),
     hasCommand(setup.values) ? runCommand(setup) : configureApp(setup),
     approve(setup),
+    setup.isLocked && sign(setup),
   ];
 }
 
@@ -60,6 +62,12 @@ function configureApp({ server, values }) {
   const src = `qr.svg?text=${encodeURIComponent(server)}`;
   const qrCode = h("img", { class: "add-qr", src, alt: `QR code for ${server}`, width: "160", height: "160" });
   return step("Connect to this server", text, [copyable(server), qrCode]);
+}
+
+/** @param {Setup} setup */
+function sign({ values, key }) {
+  const text = "The machine is locked out until a signing machine runs the command that is shown on its page.";
+  return step("Sign the machine", text, key && hasCommand(values) && authKeyHint(key.key));
 }
 
 /** @param {Setup} setup */

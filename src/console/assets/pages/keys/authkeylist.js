@@ -15,6 +15,7 @@ import { cell, dataTable, pager } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
 import { follow } from "../../core/follow.js";
 import { loginServer, upCommand } from "../add/command.js";
+import { authKeyHint, isLockEnabled } from "../lock/signing.js";
 import { createAuthKey } from "./authkey.js";
 import { confirmedItem, createButton, identifier } from "./shared.js";
 
@@ -100,12 +101,13 @@ async function loadPage(offset) {
  */
 function heading(app, reload) {
   const create = async () => {
-    const server = await loginServer(app);
+    const [server, isLocked] = await Promise.all([loginServer(app), isLockEnabled()]);
     const created = await createAuthKey(app);
     if (!created) return;
     const usage = [
       help("To add a machine with this key, run this command on it.", "guides/adding-nodes"),
       copyable(upCommand(server, {}, created.key)),
+      isLocked && authKeyHint(created.key),
     ];
     await Promise.all([reveal("Your new auth key", created.key, usage), reload()]);
   };

@@ -33,6 +33,7 @@ const COLUMNS = {
   SSH: (machine) => machine.ssh,
   "Advertised routes": (machine) => machine.availableRoutes.join(" "),
   "Approved routes": (machine) => machine.approvedRoutes.join(" "),
+  "Locked out": (machine) => machine.lockedOut,
 };
 
 /**

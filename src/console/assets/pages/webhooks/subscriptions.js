@@ -12,6 +12,8 @@ const CATEGORIES = [
       nodeCreated: "Machine added",
       nodeNeedsApproval: "Machine needs approval",
       nodeApproved: "Machine approved",
+      nodeNeedsSignature: "Machine needs a tailnet lock signature",
+      nodeSigned: "Machine signed",
       nodeKeyExpiringInOneDay: "Machine key expires within a day",
       nodeKeyExpired: "Machine key expired",
       nodeDeleted: "Machine deleted",

@@ -1,0 +1,77 @@
+//! Tailnet lock's status, and an admin's consent to enabling it. Only clients can change the lock itself, because the
+//! server has no signing key.
+
+mod node;
+mod status;
+
+pub use node::{lock_error, sign_command, signed_by};
+
+use crate::Options;
+use crate::auth::Permission;
+use crate::nodes::listing::scan;
+use crate::nodes::node_id;
+use crate::rest::body::OptionalBody;
+use crate::rest::formats;
+use crate::rest::operation::Operation;
+use crate::rest::problem::ApiError;
+use crate::rest::request::{ReadState, RequestAuthor, WriteContext};
+use crate::types::{Empty, LockEnabled, LockStatus};
+use axum::Json;
+use axum::extract::State;
+use quorumscale_state::{Command, LockEdit, Time};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::sync::Arc;
+
+/// Returns the operations on tailnet lock.
+pub fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get("/lock", "getLockStatus", "Shows the state of tailnet lock and its trusted keys", show)
+            .description("`GET /machines?status=locked-out` lists the unsigned nodes, each with its `signCommand`."),
+        Operation::get("/lock/enabled", "isLockEnabled", "Shows whether new nodes need a signature", is_enabled)
+            .needs(Permission::ReadNodes),
+        Operation::post("/lock/consent", "allowLockInit", "Allows a node to enable tailnet lock", allow)
+            .description("The consent is valid for one `tailscale lock init` within an hour, and replaces any other.")
+            .errors(&[404, 409]),
+        Operation::delete("/lock/consent", "revokeLockInit", "Withdraws the consent to enable tailnet lock", revoke)
+            .errors(&[409]),
+    ]
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct AllowLockInit {
+    /// The ID of the only node that may enable the lock. By default, any node may.
+    #[schemars(with = "formats::IdOrEmpty")]
+    node: String,
+}
+
+async fn show(ReadState(view): ReadState) -> Result<Json<LockStatus>, ApiError> {
+    scan(move || Ok(Json(status::render(&view, Time::now())))).await
+}
+
+async fn is_enabled(ReadState(view): ReadState) -> Json<LockEnabled> {
+    Json(LockEnabled { enabled: view.lock_log().is_some() })
+}
+
+async fn allow(
+    State(options): State<Arc<Options>>,
+    ctx: WriteContext,
+    RequestAuthor(by): RequestAuthor,
+    OptionalBody(body): OptionalBody<AllowLockInit>,
+) -> Result<Json<LockStatus>, ApiError> {
+    const ACTION: &str = "allowing initialization";
+    let node = (!body.node.is_empty()).then(|| node_id(&body.node)).transpose()?;
+    let command = Command::EditLock { edit: LockEdit::AllowInit { node, by } };
+    options.cluster.write_once(ctx.0, command).await.map_err(|error| match node {
+        Some(id) => ApiError::write_node(ACTION, id, error),
+        None => ApiError::write(ACTION, error),
+    })?;
+    show(ReadState(options.cluster.view())).await
+}
+
+async fn revoke(State(options): State<Arc<Options>>, ctx: WriteContext) -> Result<Json<Empty>, ApiError> {
+    let written = options.cluster.write_once(ctx.0, Command::EditLock { edit: LockEdit::RevokeInit }).await;
+    written.map_err(|error| ApiError::write("withdrawing consent", error))?;
+    Ok(Json(Empty {}))
+}
