@@ -74,7 +74,7 @@ fn no_access(state: &State, policy: &PolicyView, node: &Node) -> Option<DisplayM
             "Account disabled",
             "Your identity provider could not verify your account. Log in again: tailscale up --force-reauth".into(),
         )
-    } else if policy.isolates(node.id) {
+    } else if policy.isolates(node.id) && !node.ingress && !policy.publishes(state, node) {
         (
             "No access by policy",
             "The access policy has no rule that this device currently matches. Ask an administrator for access.".into(),

@@ -1,12 +1,14 @@
 //! Follows applied changes and adds each one to the mailboxes of the streams it affects.
 
 use super::Inner;
+use super::funnel_audience::FunnelAudience;
 use super::mailbox::{Mailbox, PendingChanges, RECORD, StreamEnd, union};
 use super::meters::METERS;
 use super::propagation_timer::PropagationTimer;
 use super::registry::StreamId;
 use super::render::profile;
 use super::service_audience::ServiceAudience;
+use super::tailnet_lock;
 use quorumscale_cluster::{FeedEvent, Subscription};
 use quorumscale_policy::{CompiledPolicies, PolicyView, ViewDiff};
 use quorumscale_state::{Batch, Change, NodeChange, NodeId, ServiceChange, ServiceName, SessionId, State, UserId};
@@ -18,8 +20,8 @@ const MAILBOXES_PER_YIELD: usize = 256;
 
 /// The latest state whose changes have been distributed, with its policy.
 pub(super) struct Distributed {
-    view: Arc<State>,
-    policy: Arc<PolicyView>,
+    pub view: Arc<State>,
+    pub policy: Arc<PolicyView>,
 }
 
 impl Distributed {
@@ -164,7 +166,9 @@ pub(super) struct ChangeSet {
     services: Vec<(ServiceName, ServiceChange)>,
     replicas: bool,
     dns: bool,
+    tailnet_lock: bool,
     everything: bool,
+    funnel: bool,
     removed: Vec<NodeId>,
     /// The sessions that the cluster closed, on any replica.
     closed: Vec<SessionId>,
@@ -180,7 +184,9 @@ impl ChangeSet {
             services,
             replicas: false,
             dns: false,
+            tailnet_lock: false,
             everything: false,
+            funnel: false,
             removed,
             closed,
         };
@@ -205,8 +211,10 @@ impl ChangeSet {
                 Change::SettingsChanged => self.everything = true,
                 Change::ReplicasChanged(_) => self.replicas = true,
                 Change::DnsChanged => self.dns = true,
+                Change::LockChanged => self.tailnet_lock = true,
                 Change::SessionClosed(session) => self.closed.push(*session),
                 Change::ServiceChanged { service, what } => self.services.push((service.clone(), *what)),
+                Change::FunnelChanged => self.funnel = true,
                 // Peers don't receive the hash.
                 Change::ServicesHashChanged(_) => {}
                 // Settings that affect clients are passed to the hub separately.
@@ -223,7 +231,7 @@ impl ChangeSet {
 
     /// Returns true if every client may be affected.
     fn affects_all_clients(&self) -> bool {
-        !self.users.is_empty() || self.replicas || self.dns || self.everything
+        !self.users.is_empty() || self.replicas || self.dns || self.tailnet_lock || self.everything
     }
 }
 
@@ -232,6 +240,7 @@ pub(super) struct FanOut<'a> {
     changes: &'a ChangeSet,
     diff: ViewDiff,
     services: ServiceAudience,
+    funnel: Option<FunnelAudience>,
 }
 
 impl<'a> FanOut<'a> {
@@ -242,14 +251,17 @@ impl<'a> FanOut<'a> {
         changes.users.retain(|user| {
             profile(&before.view, *user).zip(profile(&after.view, *user)).is_some_and(|(old, new)| old != new)
         });
+        changes.tailnet_lock &= tailnet_lock::head(&before.view) != tailnet_lock::head(&after.view);
         let services = ServiceAudience::new(&changes.services, &before.view, &after.view, after.policy.clone());
+        let check_all = changes.dns || changes.funnel || changes.tailnet_lock;
+        let funnel = FunnelAudience::new(&changes.nodes, check_all, &before, after);
         let affects_some =
             !changes.nodes.is_empty() || !services.is_empty() || !Arc::ptr_eq(&before.policy, &after.policy);
-        if !affects_some && !changes.affects_all_clients() {
+        if !affects_some && funnel.is_none() && !changes.affects_all_clients() {
             return None;
         }
         let diff = ViewDiff::new(before.policy, after.policy.clone(), changes.nodes.keys().copied());
-        Some(Self { changes, diff, services })
+        Some(Self { changes, diff, services, funnel })
     }
 
     /// Returns all nodes that may need an update, if there are fewer than `limit`.
@@ -257,12 +269,16 @@ impl<'a> FanOut<'a> {
         if self.changes.affects_all_clients() {
             return None;
         }
-        self.services.extend(self.diff.audience(limit)?, limit)
+        let viewers = self.services.extend(self.diff.audience(limit)?, limit)?;
+        match &self.funnel {
+            Some(funnel) => funnel.extend(viewers),
+            None => Some(viewers),
+        }
     }
 
     /// Adds the changes that affect one viewer, whose last full map covered the log up to `full_map_index`.
     pub fn add_to(&self, pending: &mut PendingChanges, full_map_index: u64, viewer: NodeId) {
-        let Self { changes, diff, services } = self;
+        let Self { changes, diff, services, funnel } = self;
         let plan = diff.plan(viewer);
         let change = |id: &NodeId| {
             changes.nodes.get(id).filter(|(_, index)| *index > full_map_index).map(|(node_change, _)| *node_change)
@@ -281,7 +297,11 @@ impl<'a> FanOut<'a> {
         pending.policy |= diff.is_other_policy();
         pending.replicas |= changes.replicas;
         pending.dns |= changes.dns;
+        pending.tailnet_lock |= changes.tailnet_lock;
         pending.everything |= changes.everything;
         services.add_to(pending, viewer);
+        if let Some(funnel) = funnel {
+            funnel.add_to(pending, viewer);
+        }
     }
 }

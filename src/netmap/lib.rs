@@ -7,8 +7,9 @@
 //! | Module | Responsibility |
 //! |---|---|
 //! | `registry`, `session` | Tracks this replica's streams. A node is online while it has a session |
-//! | `service_audience` | Finds the streams that a change to a service affects |
+//! | `service_audience`, `funnel_audience` | Finds the streams that a change to a service or to Funnel affects |
 //! | `ping`, `c2n` | Sends pings and requests to clients, and waits for their responses |
+//! | `tailnet_lock` | Announces the state of tailnet lock until each client has synced |
 //! | `report_batcher` | Batches client reports into commands |
 //! | `reconnect_storm` | Detects when many clients connect at once |
 //! | `full_map_limiter` | Limits and schedules the full maps in flight |
@@ -25,6 +26,7 @@ mod dialplan;
 mod distribute;
 mod frame;
 mod full_map_limiter;
+mod funnel_audience;
 mod idset;
 mod mailbox;
 mod meters;
@@ -38,6 +40,7 @@ mod service_audience;
 mod session;
 mod splice;
 mod stream;
+mod tailnet_lock;
 mod update_scheduler;
 
 // For benchmarks; not a stable interface.

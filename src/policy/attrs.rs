@@ -2,7 +2,9 @@
 
 use super::Policy;
 use super::alias::Alias;
+use super::funnel;
 use ipnet::Ipv4Net;
+use quorumscale_state::FUNNEL_PORTS;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -71,9 +73,8 @@ impl Policy {
         if self.disable_ipv4 {
             add(DISABLE_IPV4);
         }
-        if attributes.contains_key("funnel") {
-            let ports = "https://tailscale.com/cap/funnel-ports?ports=443,8443,10000";
-            attributes.entry(ports.into()).or_default();
+        if attributes.contains_key(funnel::FUNNEL) && !attributes.keys().any(|name| name.starts_with(funnel::PORTS)) {
+            attributes.insert(funnel::ports_attribute(&FUNNEL_PORTS), Vec::new());
         }
         attributes
     }

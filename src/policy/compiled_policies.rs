@@ -1,6 +1,6 @@
 //! Caches the compiled form of the active policy.
 
-use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet};
+use super::tailnet::{Device, PolicyService, PolicyUser, Tailnet, is_subject};
 use super::{Policy, PolicyView};
 use arc_swap::ArcSwapOption;
 use quorumscale_state::State;
@@ -90,7 +90,7 @@ impl CompiledPolicy {
         });
         let nodes = self.state.differing_nodes(state).filter_map(|(old, new)| Some(old.or(new)?.id));
         let devices = nodes.chain(self.state.nodes_with_differing_attributes(state)).map(|id| {
-            let node = state.node(id).filter(|node| state.is_authorized(node));
+            let node = state.node(id).filter(|node| is_subject(state, node));
             (id, node.map(|node| Device::of(state, node, &self.view.policy)))
         });
         let services = self.state.differing_services(state).into_iter().map(|name| {

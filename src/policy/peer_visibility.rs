@@ -46,7 +46,7 @@ impl PolicyView {
     /// Returns how `peer` appears to `viewer`, which must be able to see it.
     pub fn visibility(&self, state: &State, viewer: NodeId, peer: &Node) -> PeerVisibility {
         let masquerade = peer.wireguard.as_ref().and_then(|peer| peer.masquerade_by_node.get(&viewer)).copied();
-        if peer.approved_routes.is_empty() {
+        if peer.approved_routes.is_empty() || state.ingress_replica(viewer).is_some() {
             return self.with_peer_attributes(peer.id, PeerVisibility { masquerade, ..PeerVisibility::default() });
         }
         let routes = state.effective_routes(peer);

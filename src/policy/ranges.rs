@@ -27,6 +27,12 @@ pub(super) const TAILNET: [Range; 3] = [
     },
 ];
 
+/// All addresses.
+pub(super) const EVERYWHERE: [Range; 2] = [
+    v4([0; 4], [255; 4]),
+    Range { first: IpAddr::V6(Ipv6Addr::UNSPECIFIED), last: IpAddr::V6(Ipv6Addr::from_bits(u128::MAX)) },
+];
+
 /// The ranges of `autogroup:internet`: everything except private, link-local and tailnet addresses.
 pub(super) const INTERNET: [Range; 7] = [
     v4([0, 0, 0, 0], [9, 255, 255, 255]),
@@ -50,6 +56,20 @@ impl Range {
     /// Returns whether this range contains all of `other`.
     pub fn covers(&self, other: &Range) -> bool {
         self.contains(other.first) && self.contains(other.last)
+    }
+
+    /// Returns the parts of the range that remain after removing an address.
+    pub fn without(self, ip: IpAddr) -> Vec<Self> {
+        if !self.contains(ip) {
+            return vec![self];
+        }
+        let neighbor = |step: i8| match ip {
+            IpAddr::V4(ip) => IpAddr::V4(ip.to_bits().wrapping_add_signed(step.into()).into()),
+            IpAddr::V6(ip) => IpAddr::V6(ip.to_bits().wrapping_add_signed(step.into()).into()),
+        };
+        let below = (self.first < ip).then(|| Self { last: neighbor(-1), ..self });
+        let above = (ip < self.last).then(|| Self { first: neighbor(1), ..self });
+        below.into_iter().chain(above).collect()
     }
 
     /// Returns whether the two ranges overlap.

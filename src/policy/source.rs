@@ -3,7 +3,7 @@
 //! A list is stored in blocks of consecutive node IDs, so adding or removing a node rebuilds only one block.
 
 use super::bit_set::BitSet;
-use super::ranges::Range;
+use super::ranges::{EVERYWHERE, Range};
 use imbl::OrdMap;
 use quorumscale_state::NodeId;
 use std::collections::BTreeSet;
@@ -109,6 +109,22 @@ impl SourceList {
             self.blocks_len += part.text.len() + 1;
             self.blocks.insert(block, Arc::new(part));
         }
+    }
+
+    /// Returns a list without the `excluded` addresses, which must not belong to nodes in the policy's tailnet.
+    pub(super) fn without(self: Arc<Self>, excluded: &[IpAddr]) -> Arc<Self> {
+        if !excluded.iter().any(|ip| self.everywhere || self.fixed.iter().any(|range| range.contains(*ip))) {
+            return self;
+        }
+        let subtract = |ranges: BTreeSet<Range>| {
+            excluded.iter().fold(ranges, |ranges, ip| ranges.into_iter().flat_map(|range| range.without(*ip)).collect())
+        };
+        if self.everywhere {
+            return Arc::new(Self::new(false, subtract(EVERYWHERE.into())));
+        }
+        let fixed = Self::new(false, subtract(BTreeSet::clone(&self.fixed)));
+        let hash = self.hash.wrapping_sub(self.fixed_part.hash).wrapping_add(fixed.hash);
+        Arc::new(Self { blocks: self.blocks.clone(), blocks_len: self.blocks_len, hash, ..fixed })
     }
 
     /// Returns whether the explicit ranges already include this range.

@@ -126,10 +126,10 @@ impl PolicyView {
         self.reach_each_other(viewer.id, peer.id)
     }
 
-    /// Returns whether all nodes of `state`, which must be this view's state, see each other. This is cheaper than
-    /// calling [`Self::sees`].
+    /// Returns whether all nodes of `state`, which must be this view's state, see each other, apart from Funnel
+    /// ingresses. This is cheaper than calling [`Self::sees`].
     pub fn is_full_mesh(&self, state: &State) -> bool {
-        self.is_open() && self.classes.device_count() == state.node_count()
+        self.is_open() && self.classes.device_count() + state.ingress_count() == state.node_count()
     }
 
     /// Returns whether no rule has this node as a source, as a destination or as the host of a destination.
@@ -195,6 +195,12 @@ impl PolicyView {
             .unwrap_or_default()
     }
 
+    /// Like [`PolicyView::filter_parts`], for a node that publishes through the Funnel ingresses at these addresses.
+    pub fn funnel_filter(&self, node: NodeId, ingresses: &[std::net::IpAddr]) -> PacketFilter {
+        let Some(classified) = self.classes.classified(node) else { return PacketFilter::default() };
+        self.classes.filter(classified.class).with_ingresses(&self.classes, &classified.device, ingresses)
+    }
+
     /// Returns a hash that changes whenever the node's packet filter changes.
     pub fn filter_fingerprint(&self, node: &Node) -> u64 {
         self.classes
@@ -231,14 +237,14 @@ impl PolicyView {
 
     /// Returns the attributes that depend only on the node's class.
     pub(super) fn attributes_of(&self, node: NodeId) -> Attributes {
-        match self.classes.classified(node) {
-            Some(classified) if self.policy.assigns_attributes() => {
-                let class = self.classes.class(classified.class);
-                let make = || Arc::new(self.policy.attributes(|alias| self.is_target(alias, &class.traits.bits)));
-                Attributes::clone(class.attributes.get_or_init(make))
-            }
-            _ => Attributes::new(),
-        }
+        self.class_attributes(node).cloned().unwrap_or_default()
+    }
+
+    /// Like [`Self::attributes_of`], without copying. Returns `None` if the policy cannot assign any to the node.
+    pub(super) fn class_attributes(&self, node: NodeId) -> Option<&Attributes> {
+        let class = self.classes.class(self.class_of(node).filter(|_| self.policy.assigns_attributes())?);
+        let make = || Arc::new(self.policy.attributes(|alias| self.is_target(alias, &class.traits.bits)));
+        Some(class.attributes.get_or_init(make).as_ref())
     }
 
     /// Returns the `ipPool` prefixes for a new node with this owner, in order of preference. An empty list allows any
@@ -259,6 +265,7 @@ impl PolicyView {
     /// Returns whether `autoApprovers` approves this route of a node.
     pub fn approves(&self, node: &Node, route: IpNet) -> bool {
         self.policy.approvers.is_some()
+            && !node.ingress
             && self.policy.approves(self.users(), &node.owner, route, self.policy.is_connector(node))
     }
 

@@ -39,6 +39,9 @@ const CONNECTOR_DNS: &str = concat!(
     r#"{"IP":"2000::","Ports":{"First":53,"Last":53}}]"#
 );
 
+/// The capability that lets a peer hand Funnel connections to a node.
+const INGRESS_CAPABILITY: &str = r#"{"https://tailscale.com/cap/ingress":[]}"#;
+
 /// A node's packet filter. Cloning is cheap.
 #[derive(Clone, Debug)]
 pub struct PacketFilter {
@@ -150,9 +153,15 @@ impl ClassFilter {
     pub fn of(&self, classes: &Classes, ClassifiedDevice { device, .. }: &ClassifiedDevice) -> PacketFilter {
         let hosted = services::rules(classes, device.id);
         if self.is_shared() && !device.connector && hosted.is_empty() {
-            return self.shared.get_or_init(|| self.render(device, hosted)).clone();
+            return self.shared.get_or_init(|| self.render(device, hosted, &[])).clone();
         }
-        self.render(device, hosted)
+        self.render(device, hosted, &[])
+    }
+
+    /// Renders a filter that grants `ingresses` only the ingress capability. Their addresses are removed from the other
+    /// rules, because clients honor capabilities such as Taildrive even for a jailed peer.
+    pub fn with_ingresses(&self, classes: &Classes, device: &Device, ingresses: &[IpAddr]) -> PacketFilter {
+        self.render(device, services::rules(classes, device.id), ingresses)
     }
 
     /// Returns a hash that changes whenever the node's filter changes.
@@ -176,7 +185,7 @@ impl ClassFilter {
         })
     }
 
-    fn render(&self, device: &Device, hosted: Vec<RenderedRule>) -> PacketFilter {
+    fn render(&self, device: &Device, hosted: Vec<RenderedRule>, ingresses: &[IpAddr]) -> PacketFilter {
         let (mut text, mut lists) = (String::from("["), Vec::new());
         let rules = self.rules.iter().filter_map(|rule| Some((rule.sources.clone(), rule.rest.render(device)?)));
         // A connector resolves names for every source that may send packets to it or through it.
@@ -185,7 +194,8 @@ impl ClassFilter {
             device.connector && matches!(rule.rest, RuleTail::Packets { .. }) && seen.insert(rule.sources.hash)
         };
         let dns = self.rules.iter().filter(is_dns_source).map(|rule| (rule.sources.clone(), CONNECTOR_DNS.to_owned()));
-        for (sources, rest) in rules.chain(dns).chain(hosted) {
+        let rules = rules.chain(dns).chain(hosted).map(|(sources, rest)| (sources.without(ingresses), rest));
+        for (sources, rest) in rules.chain(ingress_rule(device, ingresses)) {
             text.push_str(if text.len() > 1 { ",{\"SrcIPs\":[" } else { "{\"SrcIPs\":[" });
             if sources.text_len() < LONG_LIST {
                 sources.write_to(&mut text);
@@ -224,6 +234,16 @@ impl RuleTail {
             }
         }
     }
+}
+
+/// Returns the rule that grants the ingress capability, or `None` if there are no ingresses.
+fn ingress_rule(device: &Device, ingresses: &[IpAddr]) -> Option<RenderedRule> {
+    if ingresses.is_empty() {
+        return None;
+    }
+    let to = vec![vec![GrantedCapabilities { to: DestinationMatch::Devices, subnets: false }]];
+    let rest = RuleTail::Capabilities { map: INGRESS_CAPABILITY.into(), to }.render(device)?;
+    Some((Arc::new(SourceList::new(false, ingresses.iter().copied().map(Range::from).collect())), rest))
 }
 
 /// Renders the protocol and the destinations of a packet rule, or returns `None` if the list of destinations is empty.

@@ -10,6 +10,7 @@ mod debug;
 mod delegation_monitor;
 mod directory_permissions;
 mod event_recorder;
+mod funnel;
 mod gauges;
 mod identity;
 mod identity_providers;
@@ -187,16 +188,17 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     if let Some(acme) = acme {
         spawn_until(&stop, acme.follow(reload_certificate.clone(), stop.clone()));
     }
+    let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &stop);
     sockets.serve(
         routers,
-        tls,
-        relay,
+        tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main }),
+        relay.map(|relay| (relay, shared_ports.relay)),
         proxies.clone(),
         || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone()),
         &stop,
     );
     if let Some(sockets) = name_server {
-        sockets.serve(&cluster, &live, &stop);
+        sockets.serve(&cluster, &policies, &live, &stop);
     }
     spawn_until(&stop, gauges::run(cluster.clone(), stop.clone()));
     spawn_until(&stop, identity::announce(cluster.clone(), identity, settings, live.clone(), stop.clone()));

@@ -3,9 +3,11 @@
 use super::{StartError, sockets};
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, LiveConfig};
-use quorumscale_dns::authoritative::{NameServer, ZoneSettings, serve_tcp, serve_udp};
+use quorumscale_dns::authoritative::{FunnelLookup, NameServer, ZoneSettings, serve_tcp, serve_udp};
+use quorumscale_policy::CompiledPolicies;
 use quorumscale_util::live::Live;
 use quorumscale_util::supervisor::spawn_cancellable;
+use std::sync::Arc;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio_util::sync::CancellationToken;
 
@@ -26,17 +28,40 @@ impl NameServerSockets {
     }
 
     /// Serves DNS until `stop` is canceled.
-    pub fn serve(self, cluster: &Cluster, config: &LiveConfig, stop: &CancellationToken) {
+    pub fn serve(
+        self,
+        cluster: &Cluster,
+        policies: &Arc<CompiledPolicies>,
+        config: &LiveConfig,
+        stop: &CancellationToken,
+    ) {
         let Self { sockets, zone } = self;
         let zone = Live::derived(config, move |config| {
             config.dns.authoritative.as_ref().map_or(&zone, |server| &server.zone).clone()
         });
-        let quorum = cluster.quorum();
+        let (quorum, funnel) = (cluster.quorum(), funnel_lookup(cluster.clone(), policies.clone()));
         let cluster = cluster.clone();
-        let server = NameServer::new(zone, move || cluster.view(), quorum);
+        let server = NameServer::with_funnel(zone, move || cluster.view(), quorum, funnel);
         for (udp, tcp) in sockets {
             spawn_cancellable(stop, serve_udp(server.clone(), udp));
             spawn_cancellable(stop, serve_tcp(server.clone(), tcp));
         }
     }
+}
+
+/// Resolves the names of nodes that use Funnel to the healthy ingresses.
+fn funnel_lookup(cluster: Cluster, policies: Arc<CompiledPolicies>) -> Box<FunnelLookup> {
+    let quorum = cluster.quorum();
+    Box::new(move |state, node| {
+        if !node.hostinfo.has_funnel() || policies.in_force(state).check_funnel(state, node).is_err() {
+            return None;
+        }
+        let mut addresses = state.funnel_addresses();
+        if !*quorum.borrow() {
+            // Failures cannot be recorded without a quorum, so only this replica is known to be running.
+            let own = state.ingress_report(cluster.id()).filter(|own| own.incarnation == cluster.incarnation());
+            addresses.retain(|address| own.is_some_and(|own| own.addresses.contains(address)));
+        }
+        Some(addresses)
+    })
 }

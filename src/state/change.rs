@@ -25,6 +25,8 @@ pub enum Change {
     StoredSettingsChanged,
     /// DNS records or name servers changed, or something that they depend on did (a CNAME target or an app connector).
     DnsChanged,
+    /// Funnel was enabled or disabled, an ingress joined, left or reported, or the names that can be public changed.
+    FunnelChanged,
     /// A replica was added or removed, or its addresses or relay changed.
     ReplicasChanged(ReplicaId),
     /// A pending login or SSH check was decided or deleted.
@@ -39,6 +41,8 @@ pub enum Change {
     /// A node's `Hostinfo.ServicesHash` no longer matches its stored advertisement. This is repeated whenever the node
     /// or its sessions change, until the advertisement has been requested again.
     ServicesHashChanged(NodeId),
+    /// Tailnet lock was enabled or disabled, or its log or the consent to enable it changed.
+    LockChanged,
 }
 
 /// The parts of a service that changed.
@@ -63,7 +67,7 @@ pub struct NodeChange {
     /// The home relay.
     pub home_derp: bool,
     pub disco_key: bool,
-    /// The node key or its expiry.
+    /// The node key, its expiry or its tailnet lock signature.
     pub key: bool,
     /// Anything that requires resending the whole record: name, owner, tags, addresses, routes or host info. Excludes
     /// `NetInfo`, from which peers need only the home relay, and `ServicesHash`.

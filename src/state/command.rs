@@ -413,6 +413,10 @@ pub enum Command {
     EditDns {
         edit: DnsEdit,
     },
+    /// Enables, updates or disables tailnet lock.
+    EditLock {
+        edit: super::LockEdit,
+    },
     /// Changes a service or its hosts.
     EditServices {
         edit: super::ServiceEdit,
@@ -425,6 +429,10 @@ pub enum Command {
     ReportFileSettings {
         replica: ReplicaId,
         values: FileSettings,
+    },
+    /// Enables or disables Funnel, or updates a replica's ingress.
+    EditFunnel {
+        edit: super::FunnelEdit,
     },
     /// Records how clients reach a replica, or moves the virtual IP.
     EditClientAccess {
@@ -481,6 +489,8 @@ pub struct Registration {
     /// Whether the client requested an ephemeral node, regardless of its auth key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ephemeral: bool,
+    #[serde(default, skip_serializing_if = "super::LockCredentials::is_empty")]
+    pub lock: super::LockCredentials,
 }
 
 impl Registration {
@@ -497,6 +507,7 @@ impl Registration {
             renews: true,
             applies_key: true,
             ephemeral: false,
+            lock: Default::default(),
         }
     }
 }

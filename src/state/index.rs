@@ -38,8 +38,11 @@ pub(super) struct Indexes {
     pub names: names::FreeSuffixes,
     /// Tagged nodes that offer to be app connectors.
     pub app_connector: OrdSet<NodeId>,
+    /// Nodes whose clients report a running Funnel.
+    pub funnel_node: OrdSet<NodeId>,
     pub dns: DnsIndex,
     pub services: service::index::ServiceIndex,
+    pub lock: lock::index::LockIndex,
 
     pub expired_node: OrdSet<NodeId>,
     pub node_awaiting_approval: OrdSet<NodeId>,
@@ -160,6 +163,10 @@ pub(super) fn nodes(ix: &mut Indexes, &id: &NodeId, old: Option<&Node>, new: Opt
     move_member(&mut ix.node_of_auth_key, old.and_then(auth_key), new.and_then(auth_key));
     let connector = |node: &Node| node.offers_app_connector().then_some(id);
     move_member(&mut ix.app_connector, old.and_then(connector), new.and_then(connector));
+    if old.map(|node| &node.hostinfo.json) != new.map(|node| &node.hostinfo.json) {
+        let funnel = |node: &Node| node.hostinfo.runs_funnel().then_some(id);
+        move_member(&mut ix.funnel_node, old.and_then(funnel), new.and_then(funnel));
+    }
 
     let expired = |node: &Node| node.expired.then_some(id);
     move_member(&mut ix.expired_node, old.and_then(expired), new.and_then(expired));

@@ -15,6 +15,7 @@
 //! | `node_access` | whether a node has access, and where device approval and key expiry are enforced |
 //! | `approval` | the nodes, routes and service hosts that are pending or rejected |
 //! | `service/` | Tailscale Services, their hosts, and the choice of a host for each client |
+//! | `lock/` | tailnet lock: the consent to enable it, its log, and the nodes' signatures |
 //! | `role`, `user_access` | roles, and the groups from an identity provider |
 
 #![forbid(unsafe_code)]
@@ -36,6 +37,7 @@ mod command;
 mod console;
 mod dns;
 mod federation;
+mod funnel;
 mod id;
 mod id_token;
 mod import;
@@ -43,6 +45,7 @@ mod index;
 mod invitation;
 mod key_expiry;
 mod key_hash;
+mod lock;
 mod log_stream;
 mod names;
 mod node_access;
@@ -96,6 +99,7 @@ pub use command::{
 pub use console::{ConsoleSession, ConsoleSessionKind, Issuer};
 pub use dns::{DnsEdit, DnsName, DnsProfile, DnsRecord, ManagedDns, Nameserver, RecordData};
 pub use federation::{FederatedIdentity, FederationEdit, TrustRules};
+pub use funnel::{FUNNEL_PORTS, FunnelActivation, FunnelEdit, IngressHealth, IngressReport};
 pub use id::{ApiKeyId, AuthId, AuthIdError, AuthKeyId, NodeId, ReplicaId, UserId};
 pub use id_token::IdTokenKey;
 pub use import::{
@@ -104,6 +108,10 @@ pub use import::{
 pub use invitation::{Admission, Invitation, InvitationStep};
 pub use key_expiry::ExpirySwitch;
 pub use key_hash::{Argon2id, KeyHash, KeyHashError, SlowHash, key_parts, shown_part};
+pub use lock::{
+    FormerLock, LOCK_CONSENT_LIFETIME, LockActivation, LockConsent, LockCredentials, LockEdit, LockRefusal,
+    MAX_APPENDED_ENTRIES, MAX_STAGED_SIGNATURES, PendingGenesis,
+};
 pub use log_stream::*;
 pub use node_access::NodeAccess;
 pub use oauth::{KeyNote, OauthClient, OauthSettings};
@@ -114,6 +122,7 @@ pub use posture::{
     PostureValue,
 };
 pub use provider::ProviderUser;
+pub use quorumscale_tka as tka;
 pub use record::{
     Allocation, ApiKey, Endpoint, LoginDecision, Node, Owner, PendingLogin, PolicyText, PreAuthKey, RegisterMethod,
     Relay, Replica, Reservation, SecretHash, ServerKeys, SessionId, Settings, Standing, Tag, TagError,

@@ -282,6 +282,9 @@ pub struct Node {
     /// The routes that an admin rejected, which the policy cannot approve. None of them is in `approved_routes`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub rejected_routes: BTreeSet<IpNet>,
+    /// Whether the node is a replica's Funnel ingress. Only [`FunnelEdit::Join`](super::FunnelEdit::Join) sets this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ingress: bool,
 }
 
 impl Node {
@@ -293,7 +296,7 @@ impl Node {
     /// Returns true if the node offers to be an app connector. Personal nodes cannot, because any user could then
     /// intercept other users' queries.
     pub fn offers_app_connector(&self) -> bool {
-        matches!(self.owner, Owner::Tags(_)) && self.hostinfo.is_app_connector()
+        matches!(self.owner, Owner::Tags(_)) && !self.ingress && self.hostinfo.is_app_connector()
     }
 }
 
@@ -327,6 +330,9 @@ pub struct PendingLogin {
     /// See [`Registration::ephemeral`](super::Registration::ephemeral).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ephemeral: bool,
+    /// Stored until the login is approved, because the client's follow-up requests have no signature.
+    #[serde(default, skip_serializing_if = "super::LockCredentials::is_empty")]
+    pub lock: super::LockCredentials,
 }
 
 /// The status of a pending login.

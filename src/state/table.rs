@@ -78,7 +78,10 @@ macro_rules! tables {
         impl Tables {
             /// Returns all records, sorted by stored key.
             pub fn rows(&self) -> impl Iterator<Item = Row> + '_ {
-                std::iter::empty()$(.chain(self.$field.iter().map(|(key, record)| row::<$Table>(key, record))))*
+                // Chaining this many iterators would exceed the compiler's limit on the depth of a type.
+                let tables: Vec<Box<dyn Iterator<Item = Row> + Send + '_>> =
+                    vec![$(Box::new(self.$field.iter().map(|(key, record)| row::<$Table>(key, record))),)*];
+                tables.into_iter().flatten()
             }
         }
 
@@ -163,6 +166,16 @@ tables! {
     66 ClientUpdateTable client_updates: ByKey<NodeId, client_update::ClientUpdate>, index::none, write_set::none;
     67 PodReplicas pod_replicas: ByKey<u64, PodReplica>, index::none, write_set::none;
     68 AuthKeyUses auth_key_uses: ByKey<AuthKeyId, u64>, index::none, write_set::none;
+    69 LockConsentTable lock_consent: ByKey<(), LockConsent>, index::none, write_set::lock;
+    70 LockActivationTable lock_activation: ByKey<(), LockActivation>, index::none, write_set::lock;
+    71 LockEntries lock_entries: ByKey<u64, tka::Aum>, lock::index::entries, write_set::lock;
+    72 LockKeys lock_keys: ById<NodeId, tka::LockKey>, index::none, write_set::none;
+    73 NodeSignatures node_signatures: ById<NodeId, tka::NodeKeySignature>, lock::index::signatures, write_set::signature;
+    74 FormerLocks former_locks: ByKey<u64, FormerLock>, index::none, write_set::lock;
+    75 FormerLockEntries former_lock_entries: ByKey<tka::AumHash, u64>, index::none, write_set::none;
+    79 FunnelTable funnel: ByKey<(), FunnelActivation>, index::none, write_set::funnel;
+    80 IngressNodes ingress_nodes: ByKey<ReplicaId, NodeId>, index::none, write_set::funnel;
+    81 IngressReports ingress_reports: ByKey<ReplicaId, IngressReport>, index::none, write_set::funnel;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

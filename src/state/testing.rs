@@ -1,6 +1,34 @@
 //! Fixtures shared by the tests of this and other crates.
 
 use super::{COMMAND_FORMAT, Replica, ReplicaId, Standing, Time};
+use super::{Command, FUNNEL_PORTS, FunnelEdit, IngressReport, LoginDecision, PendingLogin};
+use quorumscale_tailcfg::{CapVer, MachineKey, NodeKey};
+
+/// Returns the report of a ready ingress at `192.0.2.ID`.
+pub fn ingress_report(id: u8, incarnation: u64) -> IngressReport {
+    let addresses = vec![[192, 0, 2, id].into()];
+    IngressReport { incarnation, addresses, ports: FUNNEL_PORTS.into(), has_certificates: true, problem: None }
+}
+
+/// Returns the commands that register a replica's ingress node, whose keys consist of the byte `key`.
+pub fn join_ingress(replica: u64, key: u8) -> [Command; 2] {
+    let login = PendingLogin {
+        id: format!("hskey-authreq-{key:0>24}").parse().expect("the ID should be valid"),
+        machine_key: MachineKey([key; 32]),
+        node_key: NodeKey([key; 32]),
+        hostinfo: Default::default(),
+        cap_ver: CapVer(142),
+        expiry: None,
+        source: [192, 0, 2, key].into(),
+        created: Time(0),
+        deadline: Time(900_000),
+        verdict: LoginDecision::Waiting,
+        ephemeral: false,
+        lock: Default::default(),
+    };
+    let edit = FunnelEdit::Join { replica: ReplicaId(replica), login: login.id.clone(), seed: 0 };
+    [Command::StartLogin(login), Command::EditFunnel { edit }]
+}
 
 /// Returns a replica without addresses or a relay. Override fields as needed:
 /// `Replica { client_addresses, ..replica(2, 1) }`.

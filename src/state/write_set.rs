@@ -18,10 +18,13 @@ pub(super) struct WriteSet {
     pub service_approvals: BTreeSet<ServiceName>,
     pub service_routings: BTreeSet<ServiceName>,
     pub advertisements: BTreeSet<NodeId>,
+    pub signatures: BTreeSet<NodeId>,
+    pub lock: bool,
     pub policy: bool,
     pub settings: bool,
     pub stored_settings: bool,
     pub dns: bool,
+    pub funnel: bool,
     pub primaries: bool,
 }
 
@@ -78,6 +81,18 @@ pub(super) fn ssh_check(touched: &mut WriteSet, id: &AuthId) {
 
 pub(super) fn dns<K>(touched: &mut WriteSet, _: &K) {
     touched.dns = true;
+}
+
+pub(super) fn funnel<K>(touched: &mut WriteSet, _: &K) {
+    touched.funnel = true;
+}
+
+pub(super) fn lock<K>(touched: &mut WriteSet, _: &K) {
+    touched.lock = true;
+}
+
+pub(super) fn signature(touched: &mut WriteSet, id: &NodeId) {
+    touched.signatures.insert(*id);
 }
 
 pub(super) fn primary(touched: &mut WriteSet, _: &IpNet) {

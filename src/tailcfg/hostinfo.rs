@@ -38,6 +38,16 @@ impl Hostinfo {
         self.json.contains(r#""AppConnector":true"#)
     }
 
+    /// Returns whether the client has a Funnel turned on.
+    pub fn runs_funnel(&self) -> bool {
+        self.json.contains(r#""IngressEnabled":true"#)
+    }
+
+    /// Returns whether the client has a Funnel configured, even if it is turned off.
+    pub fn has_funnel(&self) -> bool {
+        self.runs_funnel() || self.json.contains(r#""WireIngress":true"#)
+    }
+
     /// Returns the port of the client's peer API on this address.
     pub fn peer_api_port(&self, address: std::net::IpAddr) -> Option<u16> {
         let proto = if address.is_ipv4() { "peerapi4" } else { "peerapi6" };
@@ -54,7 +64,7 @@ impl Hostinfo {
 
 /// The `Hostinfo` fields that clients need from their peers: the details in `tailscale status`, SSH host keys, exit
 /// node locations and peer API ports. Other fields, such as push tokens, log IDs and TPM data, stay on the server.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct PeerHostinfo<'a> {
     #[serde(rename = "OS", borrow, skip_serializing_if = "Option::is_none")]
@@ -71,6 +81,13 @@ pub struct PeerHostinfo<'a> {
     app_connector: Option<&'a RawValue>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     location: Option<&'a RawValue>,
+}
+
+impl PeerHostinfo<'_> {
+    /// Returns the `Hostinfo` of a peer that offers no services, and that `tailscale status` doesn't list.
+    pub fn sharee() -> Self {
+        Self { sharee_node: Some(RawValue::TRUE), ..Self::default() }
+    }
 }
 
 /// `tailcfg.Service` without the description, which would reveal process names.

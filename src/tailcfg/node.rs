@@ -1,5 +1,6 @@
 //! The representation of a node that clients receive (docs/contributing/protocol.md, "Node").
 
+use super::tka::Base64;
 use super::{CapVer, DiscoKey, MachineKey, NodeKey, PeerHostinfo};
 use ipnet::IpNet;
 use serde::Serialize;
@@ -23,6 +24,9 @@ pub struct Node<'a> {
     /// The owner's ID. Tagged nodes belong to a synthetic user.
     pub user: u64,
     pub key: NodeKey,
+    /// The tailnet lock signature of `key`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_signature: Option<Base64<&'a [u8]>>,
     /// Absent if the key never expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_expiry: Option<jiff::Timestamp>,
@@ -67,8 +71,8 @@ pub struct Node<'a> {
     pub wireguard: Option<WireguardFields>,
 }
 
-/// The fields of `tailcfg.Node` for a plain WireGuard peer.
-#[derive(Clone, Debug, Hash, Serialize)]
+/// The fields of `tailcfg.Node` for a plain WireGuard peer. A Funnel ingress uses only `is_jailed`.
+#[derive(Clone, Debug, Default, Hash, Serialize)]
 pub struct WireguardFields {
     #[serde(rename = "IsWireGuardOnly")]
     pub is_wireguard_only: bool,

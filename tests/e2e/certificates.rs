@@ -205,7 +205,7 @@ async fn serve_without_dns_suggests_http() {
     web.up(&cluster.url(1), &["--hostname=web", &format!("--authkey={key}")]).expect("the node joins");
     for (arguments, expected) in [
         (["serve", "--bg", "3000"], "tailscale serve --http=80 TARGET"),
-        (["funnel", "--bg", "3000"], "does not support Funnel"),
+        (["funnel", "--bg", "3000"], "Funnel is not enabled"),
     ] {
         let output = web.tailscale(&arguments);
         assert!(output.status.success() && text(&output).contains(expected), "{arguments:?}: {}", text(&output));

@@ -86,6 +86,8 @@ enum UpdateError {
     Unsupported,
     #[error("a WireGuard peer has no Tailscale client")]
     Wireguard,
+    #[error("this node is a Funnel ingress: update tailscaled on the replica's host instead")]
+    Ingress,
     #[error("Tailscale SSH sessions are open: try again later, or close them with --interrupt-ssh (force in the API)")]
     SshSessions,
     #[error("the client could not start the update ({0}): run `tailscale update` on the node")]
@@ -146,7 +148,9 @@ pub async fn show(
         Ok(Updater { is_running: true, .. }) => ClientUpdateStatus::Updating,
         Err(UpdateError::Offline) => ClientUpdateStatus::Offline,
         Err(UpdateError::Disabled) => ClientUpdateStatus::Disabled,
-        Err(UpdateError::Unsupported | UpdateError::Wireguard) => ClientUpdateStatus::Unsupported,
+        Err(UpdateError::Unsupported | UpdateError::Wireguard | UpdateError::Ingress) => {
+            ClientUpdateStatus::Unsupported
+        }
         Err(_) => ClientUpdateStatus::Unavailable,
     };
     let message = checked.err().map(|error| error.to_string()).unwrap_or_default();
@@ -224,6 +228,9 @@ struct Updater {
 
 /// Checks whether a client can be updated, without changing anything.
 async fn check(cluster: &Cluster, node: &Node) -> Result<Updater, UpdateError> {
+    if node.ingress {
+        return Err(UpdateError::Ingress);
+    }
     if node.wireguard.is_some() {
         return Err(UpdateError::Wireguard);
     }

@@ -10,6 +10,8 @@ use axum::{Extension, Json};
 use bytes::Bytes;
 use http::StatusCode;
 use quorumscale_dns::Certificates;
+use quorumscale_policy::{CompiledPolicies, FunnelDenied};
+use quorumscale_state::{Node, State as View};
 use quorumscale_tailcfg::NodeKey;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -19,9 +21,11 @@ const NO_CERTIFICATES: &str = "\
 To serve over plain HTTP within the tailnet instead, run: tailscale serve --http=80 TARGET
 To enable certificates, an administrator can set dns.authoritative.listen_addr on the control server.";
 
-const NO_FUNNEL: &str = "\
-This control server does not support Funnel, so nodes cannot be exposed outside the tailnet.
-To share a service within the tailnet, run \"tailscale serve\" with the same arguments.";
+const FUNNEL_NEEDS_CERTIFICATES: &str =
+    "HTTPS certificates are not enabled on this tailnet: an admin can set dns.authoritative.listen_addr";
+
+const NO_FUNNEL_PORT: &str =
+    "no replica listens on a port that this node may use: an admin can check \"quorumscale funnel status\"";
 
 /// `tailcfg.QueryFeatureRequest`.
 #[derive(Default, Deserialize)]
@@ -53,24 +57,29 @@ pub(super) async fn endpoint(
             return (StatusCode::BAD_REQUEST, format!("invalid feature query: {error}")).into_response();
         }
     };
-    let response = match request.feature.as_str() {
-        "serve" if publisher.certificates.get() != Certificates::Nowhere => {
-            let view = publisher.cluster.view();
-            let node = request.node_key.and_then(|key| view.node_by_key(&key));
-            let Some(node) = node.filter(|node| node.machine_key == peer.machine_key) else {
-                return (StatusCode::NOT_FOUND, "node not found").into_response();
-            };
-            match view.check_certificate_access(node, now(&view)) {
-                Ok(()) => FeatureResponse { complete: true, ..Default::default() },
-                Err(denied) => FeatureResponse { text: denied.to_string(), ..Default::default() },
-            }
-        }
-        "serve" => FeatureResponse { text: NO_CERTIFICATES.into(), ..Default::default() },
-        "funnel" => FeatureResponse { text: NO_FUNNEL.into(), ..Default::default() },
-        other => {
-            let text = format!("unknown feature {other:?}\n");
-            return (StatusCode::NOT_IMPLEMENTED, text).into_response();
-        }
+    let view = publisher.cluster.view();
+    let node = request.node_key.and_then(|key| view.node_by_key(&key));
+    let node = node.filter(|node| node.machine_key == peer.machine_key);
+    let has_certificates = publisher.certificates.get() != Certificates::Nowhere;
+    let obstacle = match (request.feature.as_str(), node) {
+        ("serve", _) if !has_certificates => Some(NO_CERTIFICATES.to_owned()),
+        ("serve", Some(node)) => view.check_certificate_access(node, now(&view)).err().map(|denied| denied.to_string()),
+        ("funnel", _) if !view.is_funnel_enabled() => Some(FunnelDenied::Disabled.to_string()),
+        ("funnel", Some(node)) => funnel_obstacles(&view, &publisher.policies, node, has_certificates),
+        ("serve" | "funnel", None) => return (StatusCode::NOT_FOUND, "node not found").into_response(),
+        (other, _) => return (StatusCode::NOT_IMPLEMENTED, format!("unknown feature {other:?}\n")).into_response(),
     };
-    Json(response).into_response()
+    Json(FeatureResponse { complete: obstacle.is_none(), text: obstacle.unwrap_or_default() }).into_response()
+}
+
+/// Lists the reasons why a node cannot use Funnel, or returns `None` if it can.
+fn funnel_obstacles(view: &View, policies: &CompiledPolicies, node: &Node, has_certificates: bool) -> Option<String> {
+    let policy = policies.in_force(view);
+    let denied = match policy.check_funnel(view, node) {
+        Ok(()) => policy.funnel_ports(view, node).is_empty().then(|| NO_FUNNEL_PORT.to_owned()),
+        Err(denied) => Some(denied.to_string()),
+    };
+    let certificates = (!has_certificates).then_some(FUNNEL_NEEDS_CERTIFICATES);
+    let reasons: Vec<&str> = denied.as_deref().into_iter().chain(certificates).collect();
+    (!reasons.is_empty()).then(|| format!("This node cannot use Funnel:\n  - {}", reasons.join("\n  - ")))
 }

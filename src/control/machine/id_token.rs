@@ -74,6 +74,8 @@ enum IdTokenError {
     NodeNotFound,
     #[error("this node's key has expired: log in again")]
     Expired,
+    #[error("a Funnel ingress cannot get ID tokens")]
+    Ingress,
     #[error("this node has not been approved: ask an admin to approve it")]
     AwaitingApproval,
     #[error("this node's user is disabled: ask an admin")]
@@ -118,6 +120,7 @@ impl TokenHandler {
         let node = view.node_by_key(&node_key).filter(|node| node.machine_key == peer.machine_key);
         let (node, now) = (node.ok_or(IdTokenError::NodeNotFound)?, now(&view));
         match view.node_access(node, now) {
+            _ if node.ingress => return Err(IdTokenError::Ingress),
             NodeAccess::Granted => {}
             NodeAccess::Expired => return Err(IdTokenError::Expired),
             NodeAccess::AwaitingApproval => return Err(IdTokenError::AwaitingApproval),
@@ -167,7 +170,7 @@ impl IntoResponse for IdTokenError {
         let status = match self {
             Self::Malformed(_) | Self::Audience => StatusCode::BAD_REQUEST,
             Self::NodeNotFound => StatusCode::NOT_FOUND,
-            Self::Expired | Self::AwaitingApproval | Self::UserDisabled => StatusCode::FORBIDDEN,
+            Self::Expired | Self::AwaitingApproval | Self::UserDisabled | Self::Ingress => StatusCode::FORBIDDEN,
             Self::TooManyLookups(RetryLater(seconds)) | Self::TooManyTokens(seconds) => {
                 let retry_after = [(header::RETRY_AFTER, seconds.to_string())];
                 return (StatusCode::TOO_MANY_REQUESTS, retry_after, text).into_response();

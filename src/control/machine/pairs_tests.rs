@@ -422,7 +422,12 @@ async fn slow_update_keeps_another_hosts_challenge() {
         echo "$@" > "$0.record""#;
     std::fs::write(file("publish"), script).unwrap();
     std::fs::set_permissions(file("publish"), std::fs::Permissions::from_mode(0o700)).unwrap();
-    let router = certificates(&world.cluster, Certificates::Command(file("publish")).into(), Default::default());
+    let router = certificates(
+        &world.cluster,
+        Default::default(),
+        Certificates::Command(file("publish")).into(),
+        Default::default(),
+    );
     let second = async {
         while !file("publish.started").exists() {
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -476,17 +481,40 @@ async fn set_dns_allows_only_own_challenge() {
 
 #[tokio::test]
 async fn disabled_certificates_suggest_alternative() {
-    let router = certificates(&cluster(), Certificates::Nowhere.into(), Default::default());
+    let router = certificates(&cluster(), Default::default(), Certificates::Nowhere.into(), Default::default());
     let send = async |path: &str, body: Value| post(&router, BobsLaptop.machine(), path, body.to_string()).await;
     let response = send("/machine/set-dns", json!({})).await;
     assert_eq!(response.status, StatusCode::NOT_IMPLEMENTED);
     assert!(response.text.contains("set dns.authoritative.listen_addr"), "{}", response.text);
-    for (feature, expected) in [("serve", "tailscale serve --http=80 TARGET"), ("funnel", "does not support Funnel")] {
+    for (feature, expected) in [("serve", "tailscale serve --http=80 TARGET"), ("funnel", "Funnel is not enabled")] {
         let response = send("/machine/feature/query", json!({"Feature": feature})).await.json();
         assert!(response["Text"].as_str().is_some_and(|text| text.contains(expected)), "{feature}: {response}");
         assert_eq!((response.get("Complete"), response.get("ShouldWait")), (None, None));
     }
     assert_eq!(send("/machine/feature/query", json!({})).await.status, StatusCode::NOT_IMPLEMENTED);
+}
+
+#[tokio::test]
+async fn funnel_query_names_the_missing_piece() {
+    use quorumscale_state::{FunnelEdit, ReplicaId, testing};
+    let world = World::new().await;
+    let body = json!({"Feature": "funnel", "NodeKey": AlicesLaptop.node_key()}).to_string();
+    let query = async |router: &Router, machine| post(router, machine, "/machine/feature/query", body.clone()).await;
+    let text = json!({"nodeAttrs": [{"target": ["*"], "attr": ["funnel"]}]}).to_string();
+    let report = FunnelEdit::Report { replica: ReplicaId(2), report: testing::ingress_report(2, 1) };
+    for (command, expected) in [
+        (Command::ReplicaUp(testing::replica(2, 1)), "quorumscale funnel enable"),
+        (Command::EditFunnel { edit: FunnelEdit::Enable { by: "alice".into() } }, "nodeAttrs"),
+        (Command::SetPolicy { text, author: "alice".into(), expected_version: None }, "no replica listens"),
+        (Command::EditFunnel { edit: report }, r#"{"Complete":true}"#),
+    ] {
+        world.cluster.write(command).await.unwrap();
+        let response = query(&world.router, AlicesLaptop.machine()).await.text;
+        assert!(response.contains(expected), "{response}");
+    }
+    assert_eq!(query(&world.router, BobsLaptop.machine()).await.status, StatusCode::NOT_FOUND);
+    let router = certificates(&world.cluster, Default::default(), Certificates::Nowhere.into(), Default::default());
+    assert!(query(&router, AlicesLaptop.machine()).await.text.contains("dns.authoritative.listen_addr"));
 }
 
 #[tokio::test]
@@ -522,7 +550,8 @@ async fn canceled_requests_start_no_extra_programs() {
                   until [ -e \"$0.release\" ] || [ ! -e \"$0\" ]; do sleep 0.01; done\nrmdir \"$0.running\"\n";
     std::fs::write(&program, script).unwrap();
     std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let router = certificates(&world.cluster, Certificates::Command(program).into(), Default::default());
+    let router =
+        certificates(&world.cluster, Default::default(), Certificates::Command(program).into(), Default::default());
     let body = record(&world.node(BobsLaptop), BobsLaptop.node_key()).to_string();
     let send = async || post(&router, BobsLaptop.machine(), "/machine/set-dns", body.clone()).await.status;
     let started = async {

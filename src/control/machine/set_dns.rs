@@ -36,6 +36,7 @@ const CHALLENGE_PREFIX: &str = "_acme-challenge.";
 /// The state of the endpoint.
 pub(super) struct Publisher {
     pub cluster: Cluster,
+    pub policies: Arc<quorumscale_policy::CompiledPolicies>,
     pub lookups: LookupLimiter,
     pub certificates: Live<Certificates>,
     pub limiter: PublishLimiter,

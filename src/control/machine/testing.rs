@@ -45,11 +45,12 @@ pub fn limited_router(cluster: &Cluster, server_url: &str, time_limit: Duration,
         limits,
         failed_keys: FailureLimiter::new(limits.failed_keys_per_minute),
         lookups: LookupLimiter::new(cluster, limits, "registrations"),
+        tailnet_lock: super::tka::LockRegistrar::new(cluster),
         time_limit,
     };
     registrations(registrar)
         .merge(ssh_actions(sessions))
-        .merge(certificates(cluster, Certificates::NameServer.into(), limits))
+        .merge(certificates(cluster, Default::default(), Certificates::NameServer.into(), limits))
         .merge(super::stateless_routes())
         .layer(axum::middleware::map_response(super::error_text::bound))
 }
@@ -81,7 +82,12 @@ pub async fn request(router: &Router, machine: MachineKey, path: &str, body: imp
 
 /// Gets `path` as `machine`.
 pub async fn get(router: &Router, machine: MachineKey, path: &str) -> TestResponse {
-    let mut request = Request::get(path).body(Body::empty()).unwrap();
+    get_with_body(router, machine, path, String::new()).await
+}
+
+/// Sends a GET request that has a body, as clients do for tailnet lock.
+pub async fn get_with_body(router: &Router, machine: MachineKey, path: &str, body: String) -> TestResponse {
+    let mut request = Request::get(path).body(Body::from(body)).unwrap();
     let ip = [192, 0, 2, machine.0[0]].into();
     request.extensions_mut().insert(ClientMachine { machine_key: machine, version: CapVer(142), ip });
     request.extensions_mut().insert(ClientActivity::default());

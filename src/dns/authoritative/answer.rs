@@ -1,7 +1,7 @@
 //! Decodes queries and encodes responses.
 
-use super::ZoneSettings;
 use super::zone::{Found, Zone};
+use super::{FunnelLookup, ZoneSettings};
 use hickory_proto::op::{Edns, Header, Message, MessageType, Metadata, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{DNSClass, Name, RecordType};
 use hickory_proto::serialize::binary::{BinDecodable, BinDecoder};
@@ -21,6 +21,7 @@ pub(super) enum Transport {
 pub(super) struct ZoneData<'a> {
     pub state: &'a State,
     pub settings: &'a ZoneSettings,
+    pub funnel: &'a FunnelLookup,
     /// Whether the state may be stale, in which case the server gives no negative answers.
     pub may_be_behind: bool,
 }
@@ -122,7 +123,9 @@ fn fill(zone_data: &ZoneData, query: &Query, response: &mut Message) -> Response
     if query.query_class() != DNSClass::IN || matches!(query.query_type(), RecordType::AXFR | RecordType::IXFR) {
         return ResponseCode::Refused;
     }
-    let Some(zone) = Zone::of(zone_data.state, zone_data.settings) else { return ResponseCode::ServFail };
+    let Some(zone) = Zone::of(zone_data.state, zone_data.settings, zone_data.funnel) else {
+        return ResponseCode::ServFail;
+    };
     let found = zone.look_up(query.name(), query.query_type());
     let code = match found {
         Found::OtherZone => return ResponseCode::Refused,

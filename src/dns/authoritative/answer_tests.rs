@@ -23,7 +23,11 @@ fn with_edns(mut message: Message, payload: u16, version: u8) -> Message {
 /// Returns the encoded response from a zone in which `web` has the given number of challenges.
 fn bytes(challenges: u64, question: &[u8], transport: Transport) -> Option<Vec<u8>> {
     let (state, settings) = (state(challenges), settings());
-    answer(&ZoneData { state: &state, settings: &settings, may_be_behind: false }, question, transport)
+    answer(
+        &ZoneData { state: &state, settings: &settings, funnel: &|_, _| None, may_be_behind: false },
+        question,
+        transport,
+    )
 }
 
 fn exchange(challenges: u64, question: &Message) -> Message {
@@ -178,7 +182,7 @@ fn challenges_and_negative_answers_are_not_cached() {
 fn stale_replica_gives_no_negative_answers() {
     let (state, settings) = (state(1), settings());
     let code = |name: &str, kind| {
-        let zone_data = ZoneData { state: &state, settings: &settings, may_be_behind: true };
+        let zone_data = ZoneData { state: &state, settings: &settings, funnel: &|_, _| None, may_be_behind: true };
         let answer = answer(&zone_data, &question(name, kind).to_vec().unwrap(), Transport::Udp).unwrap();
         Message::from_vec(&answer).unwrap().metadata.response_code
     };
@@ -216,7 +220,7 @@ proptest! {
         end.iter().for_each(|end| request.truncate(end.index(length)));
         request.extend(noise);
         WORLD.with(|(state, settings)| {
-            let zone_data = ZoneData { state, settings, may_be_behind: false };
+            let zone_data = ZoneData { state, settings, funnel: &|_, _| None, may_be_behind: false };
             let answered = answer(&zone_data, &request, Transport::Udp);
             if request.len() < 12 || request[2] & 0x80 != 0 {
                 prop_assert_eq!(&answered, &None);
@@ -253,7 +257,7 @@ fn challenge_is_withdrawn_with_access_or_name() {
             state.apply(state.index() + 1, &proposal).outcome.unwrap();
         }
         let query = question("_acme-challenge.web.net.example.com.", RecordType::TXT).to_vec().unwrap();
-        let zone_data = ZoneData { state: &state, settings: &settings, may_be_behind: false };
+        let zone_data = ZoneData { state: &state, settings: &settings, funnel: &|_, _| None, may_be_behind: false };
         let response = Message::from_vec(&answer(&zone_data, &query, Transport::Udp).unwrap()).unwrap();
         assert_eq!(response.metadata.response_code, ResponseCode::NXDomain);
     }
@@ -265,7 +269,11 @@ fn serves_the_challenges_of_all_service_hosts() {
     use quorumscale_state::{Command, Expiry, NodeId, ServiceEdit, State};
     let texts = |state: &State| -> Vec<String> {
         let query = question("_acme-challenge.Shop.net.example.com.", RecordType::TXT).to_vec().unwrap();
-        let response = answer(&ZoneData { state, settings: &settings(), may_be_behind: false }, &query, Transport::Udp);
+        let response = answer(
+            &ZoneData { state, settings: &settings(), funnel: &|_, _| None, may_be_behind: false },
+            &query,
+            Transport::Udp,
+        );
         Message::from_vec(&response.unwrap()).unwrap().answers.iter().map(|record| record.data.to_string()).collect()
     };
     let mut state = state(1);
@@ -279,4 +287,32 @@ fn serves_the_challenges_of_all_service_hosts() {
     assert_eq!(texts(&state), digests);
     apply(&mut state, Command::SetNodeExpiry { id: NodeId(1), expiry: Expiry::Now });
     assert_eq!(texts(&state), digests[1..]);
+}
+
+#[test]
+fn funnel_names_resolve_to_ingresses() {
+    use RecordType::{A, AAAA, ANY, TXT};
+    use ResponseCode::{NXDomain, NoError, ServFail};
+    let (state, settings) = (state(0), settings());
+    let funnel: &FunnelLookup = &|_, node| match node.given_name.as_str() {
+        "web" => Some(vec!["192.0.2.1".parse().unwrap(), "2001:db8::1".parse().unwrap()]),
+        "db" => Some(Vec::new()),
+        _ => None,
+    };
+    for (label, kind, may_be_behind, code, expected) in [
+        ("WeB", A, false, NoError, "15 192.0.2.1"),
+        ("web", AAAA, true, NoError, "15 2001:db8::1"),
+        ("web", ANY, false, NoError, "15 192.0.2.1, 15 2001:db8::1"),
+        ("web", TXT, false, NoError, ""),
+        ("sub.web", A, false, NXDomain, ""),
+        ("db", A, false, NoError, ""),
+        ("db", A, true, ServFail, ""),
+        (LONG, A, false, NXDomain, ""),
+    ] {
+        let mut query = Message::query();
+        query.queries = vec![Query::query(Name::from_ascii(format!("{label}.net.example.com.")).unwrap(), kind)];
+        let response = respond(&ZoneData { state: &state, settings: &settings, funnel, may_be_behind }, &query);
+        let records: Vec<_> = response.answers.iter().map(|record| format!("{} {}", record.ttl, record.data)).collect();
+        assert_eq!((response.metadata.response_code, &*records.join(", ")), (code, expected), "{label} {kind}");
+    }
 }

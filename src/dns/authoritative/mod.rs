@@ -2,7 +2,7 @@
 //!
 //! Each replica answers from its own copy of the state, so one replica is enough. The zone has SOA, NS and CAA records,
 //! the TXT records of the challenges, and the records that administrators made public.
-//! Names and addresses of nodes are not public.
+//! A node's name is public only if the node uses Funnel, and then resolves to the ingresses.
 
 mod answer;
 mod serve;
@@ -11,6 +11,12 @@ pub(crate) mod testing;
 mod zone;
 
 pub use serve::{NameServer, serve_tcp, serve_udp};
+
+use quorumscale_state::{Node, State};
+use std::net::IpAddr;
+
+/// Returns the ingress addresses for a node's name, or `None` if the name is not public.
+pub type FunnelLookup = dyn Fn(&State, &Node) -> Option<Vec<IpAddr>> + Send + Sync;
 
 /// The configurable parts of the zone.
 #[derive(Clone, Debug, PartialEq, Eq)]

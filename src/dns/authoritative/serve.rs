@@ -1,7 +1,7 @@
 //! Serves DNS over UDP and TCP, with per-source limits.
 
-use super::ZoneSettings;
 use super::answer::{Transport, ZoneData, answer, truncated_response};
+use super::{FunnelLookup, ZoneSettings};
 use quorumscale_limits::{ConnectionLimiter, FailureLimiter, SourceNetwork, accept_client};
 use quorumscale_state::State;
 use quorumscale_udp::ReplySocket;
@@ -31,6 +31,7 @@ const ERROR_PAUSE: Duration = Duration::from_millis(100);
 pub struct NameServer {
     settings: Live<ZoneSettings>,
     view: Box<dyn Fn() -> Arc<State> + Send + Sync>,
+    funnel: Box<FunnelLookup>,
     /// Whether this replica is in contact with a quorum.
     quorum: watch::Receiver<bool>,
     limiter: FailureLimiter,
@@ -45,13 +46,35 @@ impl NameServer {
         view: impl Fn() -> Arc<State> + Send + Sync + 'static,
         quorum: watch::Receiver<bool>,
     ) -> Arc<Self> {
+        Self::with_funnel(settings, view, quorum, Box::new(|_, _| None))
+    }
+
+    /// Creates a name server that also resolves the names of nodes that use Funnel.
+    pub fn with_funnel(
+        settings: impl Into<Live<ZoneSettings>>,
+        view: impl Fn() -> Arc<State> + Send + Sync + 'static,
+        quorum: watch::Receiver<bool>,
+        funnel: Box<FunnelLookup>,
+    ) -> Arc<Self> {
         let limiter = FailureLimiter::new(RESPONSES_PER_MINUTE);
-        Arc::new(Self { settings: settings.into(), view: Box::new(view), quorum, limiter, excess: AtomicU64::new(0) })
+        Arc::new(Self {
+            settings: settings.into(),
+            view: Box::new(view),
+            funnel,
+            quorum,
+            limiter,
+            excess: AtomicU64::new(0),
+        })
     }
 
     fn answer(&self, query: &[u8], transport: Transport) -> Option<Vec<u8>> {
         let (state, settings) = ((self.view)(), self.settings.get());
-        let zone_data = ZoneData { state: &state, settings: &settings, may_be_behind: !*self.quorum.borrow() };
+        let zone_data = ZoneData {
+            state: &state,
+            settings: &settings,
+            funnel: &*self.funnel,
+            may_be_behind: !*self.quorum.borrow(),
+        };
         // The input is untrusted, so a panic in the decoder must not take down the replica.
         let answered = catch_unwind(AssertUnwindSafe(|| answer(&zone_data, query, transport)));
         answered.unwrap_or_else(|_| {

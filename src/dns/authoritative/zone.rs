@@ -1,6 +1,6 @@
 //! The records of the zone.
 
-use super::ZoneSettings;
+use super::{FunnelLookup, ZoneSettings};
 use hickory_proto::rr::rdata::{CAA, CNAME, NS, SOA, TXT};
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 use quorumscale_state::{AcmeChallenge, DnsName, RecordData, State, Time};
@@ -9,6 +9,8 @@ use quorumscale_state::{AcmeChallenge, DnsName, RecordData, State, Time};
 const TTL: u32 = 3600;
 /// The TTL of records that administrators added, in seconds.
 const RECORD_TTL: u32 = 60;
+/// The TTL of Funnel addresses, in seconds. It bounds how long resolvers keep a failed ingress.
+const FUNNEL_TTL: u32 = 15;
 /// The TTL of challenges and of negative answers, which must not be cached at all. For a wildcard certificate, the CA
 /// validates two challenges for the same name, and the node publishes the second one right after the first is validated.
 const CHALLENGE_TTL: u32 = 0;
@@ -19,6 +21,7 @@ const CHALLENGE_LABEL: &[u8] = b"_acme-challenge";
 pub(super) struct Zone<'a> {
     state: &'a State,
     settings: &'a ZoneSettings,
+    funnel: &'a FunnelLookup,
     name: Name,
 }
 
@@ -35,10 +38,10 @@ pub(super) enum Found {
 
 impl<'a> Zone<'a> {
     /// Returns `None` if the cluster is not set up, or has no domain.
-    pub(super) fn of(state: &'a State, settings: &'a ZoneSettings) -> Option<Self> {
+    pub(super) fn of(state: &'a State, settings: &'a ZoneSettings, funnel: &'a FunnelLookup) -> Option<Self> {
         let name = &state.settings()?.base_domain;
         let name = Some(name).filter(|name| !name.is_empty()).and_then(|name| absolute(name))?;
-        Some(Self { state, settings, name })
+        Some(Self { state, settings, funnel, name })
     }
 
     pub(super) fn look_up(&self, query_name: &Name, kind: RecordType) -> Found {
@@ -65,14 +68,18 @@ impl<'a> Zone<'a> {
         if exists { Found::NoData } else { Found::NoName }
     }
 
-    /// Looks up a name in the apex and challenge records.
+    /// Looks up a name in the apex, Funnel and challenge records.
     fn built_in(&self, query_name: &Name, kind: RecordType) -> Found {
         let depth = query_name.iter().len() - self.name.iter().len();
         let labels: Vec<&[u8]> = query_name.iter().take(depth).collect();
         match labels[..] {
             [] => self.of_domain(query_name, kind),
-            // The parent of an existing name exists, even without records (RFC 8020).
-            [node] if !self.challenges(node).is_empty() => Found::NoData,
+            [node] => match self.ingresses(node, kind) {
+                Some(addresses) if !addresses.is_empty() => Found::Records(records(query_name, FUNNEL_TTL, addresses)),
+                // The parent of a challenge exists, even without records (RFC 8020).
+                None if self.challenges(node).is_empty() => Found::NoName,
+                _ => Found::NoData,
+            },
             [label, node] if label.eq_ignore_ascii_case(CHALLENGE_LABEL) => match self.challenges(node) {
                 texts if texts.is_empty() => Found::NoName,
                 _ if !matches!(kind, RecordType::TXT | RecordType::ANY) => Found::NoData,
@@ -80,6 +87,13 @@ impl<'a> Zone<'a> {
             },
             _ => Found::NoName,
         }
+    }
+
+    /// Returns the ingress addresses of this type, or `None` unless a node with this label uses Funnel.
+    fn ingresses(&self, label: &[u8], kind: RecordType) -> Option<Vec<RData>> {
+        let node = self.state.node_by_name(&std::str::from_utf8(label).ok()?.to_ascii_lowercase())?;
+        let addresses = (self.funnel)(self.state, node)?.into_iter().map(RData::from);
+        Some(addresses.filter(|data| [RecordType::ANY, data.record_type()].contains(&kind)).collect())
     }
 
     /// Returns the challenge responses of the node or service with this label, if it may get a certificate.

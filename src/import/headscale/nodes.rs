@@ -106,6 +106,7 @@ impl Reader<'_> {
             rejected: false,
             rejected_routes: Default::default(),
             wireguard: None,
+            ingress: false,
         }))
     }
 

@@ -57,6 +57,7 @@ impl Renderer {
         if is_ahead {
             self.add_visible_peers(&context, sent, &mut message);
         }
+        self.add_ingresses(&context, sent, &mut message);
         // When a router goes offline, another may take over for only some viewers.
         let is_router = |id: &NodeId| state.node(*id).is_some_and(|node| !node.approved_routes.is_empty());
         if may_differ || changes.nodes.iter().any(|(id, change)| change.online && is_router(id)) {
@@ -126,7 +127,7 @@ impl Renderer {
     }
 
     /// Adds a visible peer, as a patch if possible and as a complete node otherwise.
-    fn add_peer(
+    pub(super) fn add_peer(
         &self,
         context: &RenderContext,
         peer: &Arc<Node>,
@@ -161,7 +162,7 @@ impl Renderer {
 
     /// Adds or removes the peers whose visibility changed. This is the only case that scans all peers.
     fn add_visible_peers(&self, context: &RenderContext, sent: &mut SentState, message: &mut Message) {
-        let visible = context.policy.visible_nodes(context.viewer.id);
+        let visible = context.visible_nodes();
         let hidden: Vec<u64> = sent.peers.iter().filter(|id| visible.binary_search(&NodeId(*id)).is_err()).collect();
         for id in hidden {
             remove_peer(NodeId(id), sent, message);
@@ -241,7 +242,7 @@ fn may_have_lost_owner(context: &RenderContext, peer: &Node, change: NodeChange,
     }
 }
 
-fn remove_peer(id: NodeId, sent: &mut SentState, message: &mut Message) {
+pub(super) fn remove_peer(id: NodeId, sent: &mut SentState, message: &mut Message) {
     if sent.peers.remove(id.0) {
         sent.tagged_peer.forget(id);
         sent.expired.remove(id.0);

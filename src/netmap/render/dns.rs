@@ -44,7 +44,7 @@ impl DnsConfigCache {
     /// Returns the viewer's DNS configuration, with records for the services that it may use.
     pub(super) fn get(&self, context: &RenderContext, services: Option<&ServiceRoutes>) -> Object {
         let (state, node) = (context.state, context.viewer);
-        if !context.has_access {
+        if !context.has_access || node.ingress {
             return Object::Whole(to_json(&quorumscale_dns::DnsConfig::default()));
         }
         let cached = self.cached(state, context.policy.options());

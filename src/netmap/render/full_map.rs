@@ -12,6 +12,7 @@ use crate::dialplan::dial_plan;
 use crate::idset::IdSet;
 use crate::lock;
 use quorumscale_state::{Node, NodeId, State, UserId};
+use quorumscale_tailcfg::tka::TkaInfo;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -92,6 +93,7 @@ impl Renderer {
             peers: IdSet::default(),
             expired: IdSet::default(),
             exits: IdSet::default(),
+            ingresses: Box::default(),
             users: IdSet::default(),
             own_fingerprint: node::own_fingerprint(&fields, &visibility, features, &attributes, &own_services),
             own: fields,
@@ -114,6 +116,7 @@ impl Renderer {
         }
         let blocks = self.peers(&context, &mut sent);
         let blocks = self.with_service_routes(&context, &sent, blocks);
+        let blocks = self.with_funnel_peers(&context, &mut sent, blocks);
         sent.peers.shrink();
         let mut message = Message {
             node: Some(own),
@@ -124,6 +127,7 @@ impl Renderer {
             ssh: Some(ssh_json(&sent.ssh)),
             dial_plan,
             constants: Some(self.constants()),
+            tailnet_lock: state.lock_log().map(|log| TkaInfo::Head(log.head().to_string())),
             ..Message::default()
         };
         self.add_display_messages(&context, &mut sent, &mut message);
@@ -177,7 +181,7 @@ impl Renderer {
         self.render_peers(all.filter(|peer| context.sees(peer)), context, sent)
     }
 
-    fn render_peers<'a>(
+    pub(super) fn render_peers<'a>(
         &self,
         visible: impl Iterator<Item = &'a Arc<Node>>,
         context: &RenderContext,

@@ -6,6 +6,7 @@ mod display_messages;
 mod dns;
 mod frame_cache;
 mod full_map;
+mod funnel;
 mod message;
 mod node;
 mod node_cache;
@@ -78,6 +79,8 @@ struct RenderContext<'a> {
     /// A viewer without access gets no peers, rules or DNS settings. Expired nodes remain in the policy, because their
     /// peers still list them.
     has_access: bool,
+    /// Whether the viewer runs a Funnel and is allowed to, which implies `has_access`.
+    publishes: bool,
 }
 
 impl Renderer {
@@ -153,7 +156,9 @@ impl Renderer {
     fn context<'a>(&self, state: &'a State, viewer: NodeId, options: StreamOptions) -> Option<RenderContext<'a>> {
         let viewer = state.node(viewer)?;
         let has_access = state.applied_node_access(viewer).is_granted();
-        Some(RenderContext { state, viewer, policy: self.policies.in_force(state), options, has_access })
+        let policy = self.policies.in_force(state);
+        let publishes = policy.publishes(state, viewer);
+        Some(RenderContext { state, viewer, policy, options, has_access, publishes })
     }
 
     fn features(&self, state: &State, options: &Arc<NetworkOptions>) -> Features {
@@ -186,19 +191,28 @@ impl RenderContext<'_> {
     fn sees(&self, peer: &Node) -> bool {
         self.has_peers()
             && peer.id != self.viewer.id
-            && (self.policy.is_full_mesh(self.state) || self.policy.sees(self.viewer, peer))
+            && match self.viewer.ingress || peer.ingress {
+                true => self.sees_through_funnel(peer),
+                false => self.policy.is_full_mesh(self.state) || self.policy.sees(self.viewer, peer),
+            }
     }
 
     fn filter(&self) -> PacketFilter {
+        if self.publishes {
+            return self.funnel_filter();
+        }
         if self.has_access { self.policy.filter_parts(self.viewer.id) } else { PacketFilter::default() }
     }
 
     fn filter_fingerprint(&self) -> u64 {
+        if self.publishes {
+            return self.funnel_filter_fingerprint();
+        }
         if self.has_access { self.policy.filter_fingerprint(self.viewer) } else { 0 }
     }
 
     fn attributes(&self) -> Attributes {
-        if self.has_access { self.policy.attributes(self.viewer) } else { Attributes::new() }
+        if self.has_access { self.policy.client_attributes(self.state, self.viewer) } else { Attributes::new() }
     }
 
     /// Returns the viewer-specific details of a peer.

@@ -6,7 +6,9 @@ use super::shared_list::{Object, SharedList, unclosed};
 use super::{Json, to_json};
 use ipnet::IpNet;
 use quorumscale_policy::{Attributes, PeerVisibility};
+use quorumscale_state::tka::NodeKeySignature;
 use quorumscale_state::{Node, NodeAccess, Owner, Service, Settings, State, Tag, Time};
+use quorumscale_tailcfg::tka::Base64;
 use quorumscale_tailcfg::{CapVer, ShownHostinfo};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -19,6 +21,10 @@ const NAME_LIMIT: usize = 254;
 /// peers after a restart even if no replica is available.
 const MAP_CACHING: CapVer = CapVer(135);
 
+/// The capabilities that a Funnel ingress must not have, because it runs on a replica's host.
+const NOT_FOR_INGRESS: [&str; 4] =
+    ["default-auto-update", "https", "https://tailscale.com/cap/file-sharing", "https://tailscale.com/cap/ssh"];
+
 /// How far to backdate an expiry that must take effect immediately. Clients don't correct for clock skew of up to a
 /// minute.
 const EXPIRY_BACKDATE: std::time::Duration = std::time::Duration::from_secs(120);
@@ -30,6 +36,7 @@ pub struct NodeFields {
     settings: Option<Arc<Settings>>,
     pub online: bool,
     pub access: NodeAccess,
+    pub signature: Option<NodeKeySignature>,
 }
 
 impl NodeFields {
@@ -42,6 +49,7 @@ impl NodeFields {
             settings: state.settings().cloned(),
             online,
             access: state.applied_node_access(node),
+            signature: state.node_signature(node.id).cloned(),
         }
     }
 
@@ -113,6 +121,11 @@ pub fn peer(fields: &NodeFields, visibility: &PeerVisibility, services: &[IpNet]
     let name = valid_name(fields)?;
     let mut node = complete(fields, visibility, services, &name);
     node.hostinfo = fields.node.hostinfo.for_peers().map(ShownHostinfo::OfPeer);
+    if fields.node.ingress {
+        // `UnsignedPeerAPIOnly` would exempt the ingress from tailnet lock, so it is jailed instead.
+        node.wireguard = Some(quorumscale_tailcfg::WireguardFields { is_jailed: true, ..Default::default() });
+        node.hostinfo = Some(ShownHostinfo::OfPeer(quorumscale_tailcfg::PeerHostinfo::sharee()));
+    }
     // As with Tailscale, every usable exit node is suggested unless the policy selects specific ones.
     if !visibility.exits.is_empty() && !visibility.unsuggested && !fields.node.expired {
         node.cap_map.insert("suggest-exit-node", Vec::new());
@@ -175,6 +188,9 @@ fn own_cap_map<'a>(
     services: &OwnServices,
 ) -> BTreeMap<&'a str, Vec<serde_json::Value>> {
     let mut capabilities = own_capabilities(features);
+    if node.ingress {
+        capabilities.retain(|name, _| !NOT_FOR_INGRESS.contains(name));
+    }
     // An ephemeral node gets a new identity when it restarts.
     if node.cap_ver >= MAP_CACHING && !node.ephemeral && !attributes.contains_key("disable-cache-network-maps") {
         capabilities.insert("cache-network-maps", Vec::new());
@@ -232,6 +248,7 @@ fn complete<'a>(
         name,
         user: owner(node).0,
         key: node.node_key,
+        key_signature: fields.signature.as_ref().map(|signature| Base64(signature.as_bytes())),
         key_expiry: expiry.map(Time::to_jiff),
         machine: node.machine_key,
         disco_key: node.disco_key,
@@ -283,6 +300,8 @@ fn own_capabilities(features: Features) -> BTreeMap<&'static str, Vec<serde_json
     let mut capabilities = BTreeMap::from([
         ("https://tailscale.com/cap/is-admin", vec![]),
         ("https://tailscale.com/cap/ssh", vec![]),
+        // Without this, a client can neither enable tailnet lock nor start to enforce it.
+        ("https://tailscale.com/cap/tailnet-lock", vec![]),
         // Without this, an SSH server ignores `acceptEnv`.
         ("ssh-env-vars", vec![]),
         // Without this, an app connector keeps advertising the routes of a domain that was removed.

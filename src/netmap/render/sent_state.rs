@@ -21,6 +21,8 @@ pub struct SentState {
     pub expired: IdSet,
     /// The peers that the client may use as exit nodes.
     pub exits: IdSet,
+    /// The peers that are Funnel ingresses.
+    pub ingresses: Box<[NodeId]>,
     /// The users whose profiles were sent.
     pub users: IdSet,
     /// The client's own node.

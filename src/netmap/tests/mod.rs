@@ -2,6 +2,7 @@
 
 mod access;
 mod c2n;
+mod funnel;
 mod pings;
 mod policy_options;
 mod posture;

@@ -107,6 +107,7 @@ impl Explainer<'_> {
     /// Returns why a node has no access regardless of the policy, and how to restore it.
     pub fn no_access(&self, node: &Node) -> Option<String> {
         let reason = match self.state.node_access(node, self.state.clock()) {
+            _ if node.ingress => "it is a Funnel ingress, which only forwards public connections".into(),
             NodeAccess::Granted => return None,
             NodeAccess::AwaitingApproval => format!("it is awaiting approval; run \"nodes approve -i {}\"", node.id),
             NodeAccess::Expired => "its key has expired; log in again on the node".into(),

@@ -3,6 +3,7 @@
 use super::super::alias::{Alias, AliasError, InvalidAlias, Names, UndefinedName};
 use super::super::app_connectors::APP_CONNECTORS;
 use super::super::document_rules::NodeAttr;
+use super::super::funnel;
 use super::super::hujson::Document;
 use super::expansion::Expansion;
 use super::fields::Fields;
@@ -11,7 +12,7 @@ use super::rules::{RuleError, check_capability, json};
 use super::{Stopped, connectors};
 use ipnet::Ipv4Net;
 use jsonc_parser::ast::Value;
-use quorumscale_state::DnsProfile;
+use quorumscale_state::{DnsProfile, FUNNEL_PORTS};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
@@ -147,10 +148,16 @@ fn target(names: &Names, text: &str) -> Result<Option<Alias>, AttrError> {
     }
 }
 
-/// Warns about an attribute that needs Tailscale's service, or that is probably misspelled.
+/// Warns about an attribute that cannot have the intended effect, or that is probably misspelled.
 fn check_effect(document: &Document, text: &str, span: &Value) {
     let problem = match text {
-        "funnel" => "lets clients turn on Funnel, but no traffic from the internet reaches them".into(),
+        _ if text.starts_with(funnel::PORTS) => {
+            let ranges = funnel::parse_ports(text).unwrap_or_default();
+            if ranges.iter().any(|range| FUNNEL_PORTS.iter().any(|port| range.contains(port))) {
+                return;
+            }
+            format!("allows no Funnel port: list one or more, as in {:?}", funnel::ports_attribute(&FUNNEL_PORTS))
+        }
         "mullvad" => "has no effect: add Mullvad's servers with \"nodes add-wireguard\" instead".into(),
         _ => match document.suggest(text, COMMON_ATTRIBUTES) {
             hint if hint.is_empty() => return,

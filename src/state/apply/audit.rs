@@ -70,6 +70,8 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
             event(if *disabled { "user.disable" } else { "user.enable" }, user_name(txn, *user), "")
         }
 
+        Command::EditFunnel { edit } => super::funnel::describe(txn, edit),
+
         Command::PutProviderUser(_) => match done {
             Done::User(user) => provider_user(txn, user),
             _ => None,
@@ -227,6 +229,7 @@ fn describe(txn: &Transaction, command: &Command, done: &Done) -> Option<AuditEv
         Command::EditLogStream { edit } => super::log_stream::describe(txn, edit),
         Command::EditWebhooks { edit } => super::webhooks::describe(txn, edit, done),
         Command::EditDns { edit } => super::dns::describe(txn.before(), edit),
+        Command::EditLock { edit } => super::lock_audit::describe(txn, edit),
         Command::EditServices { edit } => super::services::describe(txn, edit),
         Command::EditSettings { edit } => super::settings::describe(txn.before(), edit),
 
@@ -312,7 +315,7 @@ fn user_name(state: &State, id: UserId) -> String {
     state.user(id).map_or_else(|| format!("user {id}"), |user| format!("user {id} ({})", user.name))
 }
 
-fn node_name(state: &State, id: NodeId) -> String {
+pub(super) fn node_name(state: &State, id: NodeId) -> String {
     state.node(id).map_or_else(|| format!("node {id}"), |node| format!("node {id} ({})", node.given_name))
 }
 

@@ -26,6 +26,7 @@ pub(super) fn wrap_data_key(txn: &mut Transaction, wrapped_data_key: &str) -> Ou
 pub(super) fn replica_up(txn: &mut Transaction, replica: &Replica) -> Outcome {
     let since = txn.now();
     txn.put::<Replicas>(replica.id, Replica { since, standing: Standing::Serving, ..replica.clone() });
+    super::funnel::remove_orphans(txn);
     Ok(Done::Nothing)
 }
 
@@ -44,6 +45,7 @@ pub(super) fn replica_removed(txn: &mut Transaction, id: ReplicaId) -> Outcome {
     txn.delete::<Replicas>(&id);
     super::settings::remove_replica(txn, id);
     super::client_access::remove_replica(txn, id);
+    super::funnel::remove_orphans(txn);
     session::close_where(txn, |session| session.replica == id);
     Ok(Done::Nothing)
 }

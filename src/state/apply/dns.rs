@@ -154,6 +154,8 @@ fn update_configured_names(
     }
     removed.iter().for_each(|name| txn.delete::<ConfiguredDnsNames>(&(replica, name.to_string())));
     added.iter().for_each(|name| txn.put::<ConfiguredDnsNames>((replica, name.to_string()), ()));
+    // A node whose name has a record cannot use Funnel.
+    txn.touch_funnel();
     Ok(Done::Nothing)
 }
 

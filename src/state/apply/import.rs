@@ -139,6 +139,7 @@ fn import_nodes(txn: &mut Transaction, import: &Import) {
             expired: node.is_expired(now),
             idle_since: node.ephemeral.then_some(first_poll_due),
             version: 0,
+            ingress: false,
             ..node.clone()
         };
         txn.put::<Nodes>(node.id, node);

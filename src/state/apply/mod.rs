@@ -18,11 +18,15 @@ mod disposable_keys;
 mod dns;
 mod federation;
 mod fixed_addresses;
+mod funnel;
 mod id_token;
 mod import;
 mod invitation;
 mod key_login;
 mod keys;
+mod lock;
+mod lock_audit;
+mod lock_nodes;
 mod log_stream;
 mod login;
 mod login_retry;
@@ -63,9 +67,11 @@ pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> Appli
     let outcome = dedupe::apply_once(&mut txn, proposal, |txn| {
         txn.attempt(|txn| {
             let done = run(txn, &proposal.command)?;
+            funnel::protect_ingresses(txn)?;
             if txn.has_strict_access() {
                 console::end_revoked(txn, &proposal.command);
             }
+            lock_nodes::reconcile(txn, &proposal.command, &done);
             audit::record(txn, proposal, &done);
             webhook_events::capture(txn, proposal);
             disposable_keys::delete_released(txn);
@@ -194,9 +200,11 @@ fn run(txn: &mut Transaction, command: &Command) -> Outcome {
         Command::AdvanceInvitation { id, step } => invitation::advance(txn, id, step),
         Command::PutAcmeChallenge { node, digest, lifetime } => acme_challenge::put(txn, *node, digest, *lifetime),
         Command::EditDns { edit } => dns::edit(txn, edit),
+        Command::EditLock { edit } => lock::edit(txn, edit),
         Command::EditServices { edit } => services::edit(txn, edit),
         Command::EditSettings { edit } => settings::edit(txn, edit),
         Command::ReportFileSettings { replica, values } => settings::report_file(txn, *replica, values),
+        Command::EditFunnel { edit } => funnel::edit(txn, edit),
         Command::EditClientAccess { edit } => client_access::edit(txn, edit),
         Command::EditLogStream { edit } => log_stream::edit(txn, edit),
         Command::EditWebhooks { edit } => webhooks::edit(txn, edit),

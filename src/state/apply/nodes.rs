@@ -172,10 +172,12 @@ pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
     for session in sessions {
         txn.delete::<Sessions>(&session);
     }
+    super::funnel::forget_node(txn, id);
     txn.delete::<AcmeChallengeTable>(&id);
     txn.delete::<ClientUpdateTable>(&id);
     super::login_retry::end(txn, id);
     super::posture::clear(txn, id);
+    super::lock_nodes::remove(txn, id);
     txn.delete::<Nodes>(&id);
 }
 

@@ -186,6 +186,7 @@ pub(super) fn create(
         silent_in: None,
         version: txn.index(),
         wireguard: None,
+        ingress: false,
     };
     txn.put::<Nodes>(id, node);
     if let Some(key) = options.auth_key {

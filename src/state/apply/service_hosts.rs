@@ -78,6 +78,9 @@ pub(super) fn revoke_approvals(txn: &mut Transaction, node: NodeId) {
 fn check_host(state: &State, id: NodeId) -> Result<(), Refused> {
     match state.node(id).ok_or(Refused::NodeNotFound)? {
         node if node.can_host_services() => Ok(()),
+        node if node.ingress => {
+            Err(Refused::Conflict(format!("node {id} is a Funnel ingress: choose another node to host the service")))
+        }
         node if node.wireguard.is_some() => Err(ServiceConflict::HostIsWireguardPeer(id).into()),
         _ => Err(ServiceConflict::HostNotTagged(id).into()),
     }

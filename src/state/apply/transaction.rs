@@ -98,8 +98,8 @@ impl<'a> Transaction<'a> {
 
     fn write<T: Table>(&mut self, key: T::Key, old: Option<Arc<T::Record>>, new: Option<Arc<T::Record>>) {
         T::touch(&mut self.touched, &key);
-        if self.touched.has_node_context() {
-            // Capture the original state for `context_before`.
+        if self.touched.has_node_context() || self.touched.lock {
+            // Capture the original state for `context_before`, and because the lock's log cannot undo an entry.
             self.before();
         }
         self.undo.add::<T>(&key, &old, &new);
@@ -191,6 +191,11 @@ impl<'a> Transaction<'a> {
         self.touched.nodes.insert(id);
     }
 
+    /// Reports a [`Change::FunnelChanged`] if Funnel is enabled, even if none of its records was written.
+    pub fn touch_funnel(&mut self) {
+        self.touched.funnel |= self.state.is_funnel_enabled();
+    }
+
     /// Elects primary routers and service hosts, updates the state hash, and returns the changes and the rows to store.
     pub fn finish(mut self, outcome: Outcome) -> Applied {
         routes::elect(&mut self);
@@ -217,10 +222,12 @@ impl<'a> Transaction<'a> {
         changes.extend(touched.settings.then_some(Change::SettingsChanged));
         changes.extend(touched.stored_settings.then_some(Change::StoredSettingsChanged));
         changes.extend(touched.policy.then_some(Change::PolicyChanged));
+        changes.extend(touched.funnel.then_some(Change::FunnelChanged));
         changes.extend(touched.replicas.iter().copied().map(Change::ReplicasChanged));
         changes.extend(touched.users.iter().copied().map(Change::UserChanged));
         changes.extend(added);
         changes.extend(rest);
+        changes.extend(touched.lock.then_some(Change::LockChanged));
         changes.extend(touched.postures.iter().copied().map(Change::PostureChanged));
         changes.extend(service_hosts::changes(self));
         let changes_dns = |change| {
@@ -295,7 +302,8 @@ impl<'a> Transaction<'a> {
             endpoints: old.endpoints != new.endpoints,
             home_derp: old.hostinfo.preferred_derp.unwrap_or(0) != new.hostinfo.preferred_derp.unwrap_or(0),
             disco_key: old.disco_key != new.disco_key,
-            key: (old.node_key, old.expiry, old.expired) != (new.node_key, new.expiry, new.expired),
+            key: (old.node_key, old.expiry, old.expired) != (new.node_key, new.expiry, new.expired)
+                || super::lock_nodes::has_new_signature(self, id),
             record: !same_record(self, old, new)
                 || (old.awaits_approval, before.is_authorized(old)) != (new.awaits_approval, self.is_authorized(new))
                 || (old.rejected, &old.rejected_routes) != (new.rejected, &new.rejected_routes)

@@ -10,7 +10,7 @@ use crate::{
     DnsRecord, InvitationStep, Issuer, LogStreamEdit, RecordData, RefreshToken, RegisterMethod, Role, Standing, Tag,
     WebhookEdit, WebhookProvider,
 };
-use crate::{FederationEdit, HostDecision, ServiceEdit, ServicePrecondition};
+use crate::{FederationEdit, HostDecision, LockEdit, ServiceEdit, ServicePrecondition};
 
 impl Command {
     /// Returns the format that a replica must support to apply this command. The leader writes the command only when
@@ -32,6 +32,7 @@ impl Command {
             Self::SetStanding { standing: Standing::Serving | Standing::Leaving | Standing::Away, .. } => 2,
             Self::AdvanceCertificate { step, .. } => step.format(),
             Self::AdvanceInvitation { step, .. } => step.format(),
+            Self::EditFunnel { edit } => edit.format(),
             Self::EditClientAccess { edit } => edit.format(),
             Self::RecordEvents { events } => events.iter().map(|event| event.kind.format()).fold(10, u32::max),
             Self::EditSettings { .. } | Self::ReportFileSettings { .. } => 10,
@@ -71,10 +72,12 @@ impl Command {
             Self::AdoptKey { key: AdoptedKey::PreAuth(_) | AdoptedKey::Api(_), .. } => 3,
 
             // Logins
+            Self::RegisterWithKey { registration, .. } if !registration.lock.is_empty() => 10,
             Self::RegisterWithKey { registration, .. } if registration.applies_key => 8,
             Self::RegisterWithKey { registration, .. } if registration.renews || registration.ephemeral => 7,
             Self::RegisterWithKey { registration, .. } if !registration.v4_pools.is_empty() => 2,
             Self::RegisterWithKey { .. } => 1,
+            Self::StartLogin(login) | Self::StartBoundedLogin { login, .. } if !login.lock.is_empty() => 10,
             Self::StartLogin(login) | Self::StartBoundedLogin { login, .. } if login.ephemeral => 7,
             Self::StartBoundedLogin { .. } => 4,
             Self::StartLogin(_) => 1,
@@ -102,6 +105,7 @@ impl Command {
             Self::Probed(_) => 6,
             Self::RecordClientUpdate { .. } => 10,
             Self::EditPostureAttributes { .. } => 10,
+            Self::EditLock { edit } => edit.format(),
             Self::EditServices { edit } => edit.format(),
 
             // Policy and DNS
@@ -137,6 +141,22 @@ impl FederationEdit {
     }
 }
 
+impl LockEdit {
+    fn format(&self) -> u32 {
+        match self {
+            Self::AllowInit { .. }
+            | Self::RevokeInit
+            | Self::BeginInit { .. }
+            | Self::StageSignatures { .. }
+            | Self::FinishInit { .. }
+            | Self::Append { .. }
+            | Self::Sign { .. }
+            | Self::Disable { .. }
+            | Self::Present { .. } => 10,
+        }
+    }
+}
+
 impl ServiceEdit {
     fn format(&self) -> u32 {
         use HostDecision::{Approve, Reject, Reset};
@@ -149,6 +169,14 @@ impl ServiceEdit {
             | Self::Advertise { .. }
             | Self::AutoApprove(_)
             | Self::PutAcmeChallenge { .. } => 10,
+        }
+    }
+}
+
+impl crate::FunnelEdit {
+    fn format(&self) -> u32 {
+        match self {
+            Self::Enable { .. } | Self::Disable | Self::Join { .. } | Self::Report { .. } => 10,
         }
     }
 }

@@ -46,7 +46,7 @@ impl Advertisement {
 impl Node {
     /// Returns true if this kind of node can host services: it is tagged and runs a Tailscale client.
     pub fn can_host_services(&self) -> bool {
-        matches!(self.owner, Owner::Tags(_)) && self.wireguard.is_none()
+        matches!(self.owner, Owner::Tags(_)) && self.wireguard.is_none() && !self.ingress
     }
 
     /// Returns `Hostinfo.ServicesHash`, which is empty if the node has no services.

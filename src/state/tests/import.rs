@@ -35,6 +35,7 @@ fn node(id: u64) -> Node {
         rejected: false,
         rejected_routes: Default::default(),
         wireguard: None,
+        ingress: false,
     }
 }
 
@@ -253,6 +254,7 @@ fn import_drops_pending_logins() {
         deadline: world.now + Duration::from_secs(900),
         verdict: LoginDecision::Waiting,
         ephemeral: false,
+        lock: Default::default(),
     };
     world.ok(Command::StartLogin(login.clone()));
     world.ok(import(content()));

@@ -5,7 +5,9 @@
 
 mod cluster_wide;
 mod decisions;
+mod funnel;
 mod identity;
+mod lock;
 mod log_stream;
 mod posture;
 mod services;
@@ -48,6 +50,8 @@ pub fn log() -> Vec<Proposal> {
     let mut commands: Vec<Command> = std::iter::successors(Some(first()), after).chain(since_format_10).collect();
     commands.extend(services::commands(commands.len() as u64 + 1));
     commands.extend(decisions::commands());
+    commands.extend(lock::commands());
+    commands.extend(funnel::commands());
     for command in commands {
         let sequence = log.len() as u64 + 1;
         let time = BEGIN + Duration::from_secs(sequence);
@@ -286,6 +290,7 @@ fn import() -> Import {
             rejected: false,
             rejected_routes: Default::default(),
             wireguard: None,
+            ingress: false,
         }],
         policy: Some("{}".into()),
         last: LastNumbers { users: 4, nodes: 9, pre_auth_keys: 5, api_keys: 6 },
@@ -377,6 +382,7 @@ fn after(command: &Command) -> Option<Command> {
                 renews: false,
                 applies_key: false,
                 ephemeral: false,
+                lock: Default::default(),
             },
         },
         Command::RegisterWithKey { .. } => Command::StartLogin(PendingLogin {
@@ -391,6 +397,7 @@ fn after(command: &Command) -> Option<Command> {
             deadline: BEGIN + Duration::from_secs(900),
             verdict: LoginDecision::Waiting,
             ephemeral: false,
+            lock: Default::default(),
         }),
         Command::StartLogin(_) => Command::ApproveLogin {
             auth_id: auth_id(),
@@ -490,6 +497,7 @@ fn after(command: &Command) -> Option<Command> {
                 deadline: BEGIN + Duration::from_secs(900),
                 verdict: LoginDecision::Waiting,
                 ephemeral: false,
+                lock: Default::default(),
             },
             per_source: 1_000,
             in_all: 50_000,
@@ -611,6 +619,8 @@ fn after(command: &Command) -> Option<Command> {
         | Command::RecordClientUpdate { .. }
         | Command::ReportFileSettings { .. }
         | Command::EditClientAccess { .. }
+        | Command::EditLock { .. }
+        | Command::EditFunnel { .. }
         | Command::EditWebhooks { .. }
         | Command::EditLogStream { .. }
         | Command::RecordEvents { .. } => return None,
