@@ -9,12 +9,13 @@
 mod files;
 mod manual;
 mod markdown;
+mod mixed_releases;
 #[cfg(test)]
 mod tests;
 
 use axum::Router;
 use axum::extract::{Extension, Path, Query};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, Version, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use qrcodegen::{QrCode, QrCodeEcc};
@@ -50,7 +51,17 @@ async fn index(cluster: Option<Extension<Cluster>>, headers: HeaderMap) -> Respo
     response
 }
 
-async fn file(Path(path): Path<String>, headers: HeaderMap) -> Response {
+async fn file(
+    Path(path): Path<String>,
+    cluster: Option<Extension<Cluster>>,
+    uri: Uri,
+    version: Version,
+    headers: HeaderMap,
+) -> Response {
+    if let Some(redirect) = cluster.and_then(|cluster| mixed_releases::retry_elsewhere(&cluster.view(), &uri, version))
+    {
+        return redirect;
+    }
     if path.starts_with("manual/") && LazyLock::get(&manual::MANUAL).is_none() {
         // Rendering the manual must not hold up a thread that also runs Raft.
         let _ = tokio::task::spawn_blocking(|| LazyLock::force(&manual::MANUAL)).await;

@@ -3,15 +3,19 @@
 mod approve;
 mod audit;
 mod components;
+mod funnel;
 mod getting_started;
 mod keys;
+mod lock;
 mod machines;
 mod network;
 mod overview;
 mod policy;
+mod recording;
 mod services;
 mod settings;
 mod shell;
+mod upgrade;
 mod users;
 
 use crate::support::{Chromium, Cluster, Fleet, Up};
@@ -23,7 +27,7 @@ pub const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 const VIEWPORTS: [(&str, u32, u32, &str); 3] =
     [("light", 1280, 800, "light"), ("dark", 1280, 800, "dark"), ("phone", 390, 844, "light")];
 
-pub const PAGES: [(&str, &str); 18] = [
+pub const PAGES: [(&str, &str); 21] = [
     ("overview", "#/"),
     ("machines", "#/machines"),
     ("machine", "#/machines/1"),
@@ -36,6 +40,9 @@ pub const PAGES: [(&str, &str); 18] = [
     ("history", "#/policy/history"),
     ("users", "#/users"),
     ("keys", "#/keys"),
+    ("lock", "#/lock"),
+    ("funnel", "#/funnel"),
+    ("recording", "#/recording"),
     ("network", "#/network"),
     ("cluster", "#/cluster"),
     ("events", "#/cluster/events"),

@@ -5,10 +5,10 @@ import { check, isReadable, monitor, onCheck } from "./core/connection.js";
 import { banner, readOnlyReason, remember, updateBanner } from "./core/replicas.js";
 import { pathSegments } from "./core/url.js";
 import { unknownStatus } from "./pages/cluster/status.js";
-import { routesFor } from "./shell/routes.js";
+import { preload, routesFor } from "./shell/routes.js";
 import { markCurrent, renderSidebar, showPending, sidebar } from "./shell/sidebar.js";
 import { rememberPage, resume, signIn } from "./shell/signin.js";
-import { isOutdated } from "./shell/upgrade.js";
+import { explainFailedImport, isOutdated } from "./shell/upgrade.js";
 import { button, setReadOnly } from "./ui/buttons.js";
 import { h, show } from "./ui/dom.js";
 import { errorText } from "./ui/format.js";
@@ -147,7 +147,7 @@ async function render(route, current, path) {
     onLeave: (cleanUp) => pageCleanUps.push(cleanUp),
   };
   try {
-    const module = await route.load();
+    const module = await route.load().catch(explainFailedImport);
     if (sequence !== navigationId) return;
     const page = await module.default(app);
     if (sequence !== navigationId) {
@@ -157,6 +157,8 @@ async function render(route, current, path) {
     cleanUps = pageCleanUps;
     show(content, page);
     content.focus({ preventScroll: true });
+    // On a phone, tabs scroll sideways.
+    content.querySelector("nav [aria-current]:not([aria-current=false])")?.scrollIntoView({ inline: "center" });
     scrollTo(0, 0);
     content.querySelector(".target")?.scrollIntoView({ block: "center" });
   } catch (error) {
@@ -256,5 +258,6 @@ setInterval(() => {
   pollCluster().catch(() => {});
 }, CHANGE_INTERVAL);
 
+preload(pathSegments()[0]);
 monitor(() => isSignedIn);
 void start();

@@ -54,6 +54,7 @@ async fn search_theme_and_navigation_work() {
     theme_is_remembered(&browser).await;
     super::components::check(&browser).await;
     outdated_tab_reloads(&browser).await;
+    failed_start_is_retried(&browser).await;
 
     browser.visit(&format!("{}/console/manual", cluster.url(1))).await;
     search(&browser, "disable the console").await;
@@ -139,5 +140,13 @@ async fn outdated_tab_reloads(browser: &Chromium) {
     browser.run(upgrade).await;
     browser.until("!window.isOldTab", PAGE_TIMEOUT).await;
     // The module is still blocked, which must not cause another reload.
-    browser.shows("Something went wrong", PAGE_TIMEOUT).await;
+    browser.shows("Could not load this page's files. If replicas are being upgraded", PAGE_TIMEOUT).await;
+}
+
+async fn failed_start_is_retried(browser: &Chromium) {
+    browser.block("*/sidebar.js").await;
+    browser.run("location.reload()").await;
+    browser.until("sessionStorage.reloads > 0", PAGE_TIMEOUT).await;
+    browser.block("*/nothing.js").await;
+    browser.until("document.querySelector('main h1')?.innerText === 'Webhooks'", PAGE_TIMEOUT).await;
 }

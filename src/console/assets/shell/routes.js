@@ -49,6 +49,13 @@ const ROUTES = [
     load: () => import("../pages/services/services.js"),
   },
   {
+    path: "funnel",
+    title: "Funnel",
+    icon: "funnel",
+    keywords: "public internet publish ingress",
+    load: () => import("../pages/funnel/funnel.js"),
+  },
+  {
     path: "network",
     title: "DNS and relays",
     icon: "globe",
@@ -76,6 +83,20 @@ const ROUTES = [
     icon: "key",
     keywords: "create new auth preauth api oauth tokens sessions",
     load: () => import("../pages/keys/keys.js"),
+  },
+  {
+    path: "lock",
+    title: "Tailnet lock",
+    icon: "lock",
+    keywords: "signing signatures trusted locked out",
+    load: () => import("../pages/lock/lock.js"),
+  },
+  {
+    path: "recording",
+    title: "Session recording",
+    icon: "terminal",
+    keywords: "ssh recorders recordings asciinema",
+    load: () => import("../pages/recording/recording.js"),
   },
   {
     group: "System",
@@ -107,6 +128,15 @@ const ROUTES = [
     load: () => import("../pages/audit/audit.js"),
   },
 ];
+
+/**
+ * Loads a page's modules while the session is still being checked. A failure is reported when the page opens.
+ * @param {string | undefined} path
+ */
+export function preload(path) {
+  const route = ROUTES.find((candidate) => candidate.path === path);
+  route?.load().catch(() => {});
+}
 
 const MEMBER_ROUTES = ["machines", "approve", "add", "keys"]
   .flatMap((path) => ROUTES.filter((route) => route.path === path))
