@@ -44,7 +44,7 @@ export async function signIn(problem, start) {
   const panel = card(
     { class: "sign-in" },
     h("h1", {}, "Sign in"),
-    help(isApproving ? "Sign in to approve the machine." : `Manage your tailnet at ${location.host}.`),
+    help(isApproving ? "Sign in to review the request." : `Manage your tailnet at ${location.host}.`),
     provider,
     form,
     divider(),

@@ -121,6 +121,7 @@ function createControl(spec) {
       options: tags,
       value: value?.match(/[^\s,]+/g) ?? [],
       allowNew: spec.allowNew,
+      vocabulary: spec.vocabulary,
     });
     return { element: picker.element, read: () => picker.value().join(",") };
   }
@@ -134,6 +135,8 @@ function createControl(spec) {
   }
   const text = { ...props, value, placeholder, maxlength, autocomplete: "off", spellcheck: "false" };
   const element = type === "textarea" ? h("textarea", { ...text, rows: 4 }) : h("input", { ...text, type, min, max });
+  // Otherwise typing would insert text before the initial value.
+  if (type === "text") element.selectionStart = element.value.length;
   return { element, read: () => element.value.trim() };
 }
 

@@ -1,19 +1,24 @@
-// A control for choosing tags.
+// A control for choosing tags, or other names from a list.
 
 import { button, iconButton } from "./buttons.js";
 import { h, show } from "./dom.js";
 
-const MAX_SUGGESTIONS = 12;
+const MAX_SUGGESTIONS = 15;
+
+/** @type {import("./types").Vocabulary} */
+const TAGS = { noun: "tag", prefix: "tag:", unknown: "is not defined in the policy. Add it to tagOwners first." };
 
 /**
  * Creates a tag picker. Text that is typed but not confirmed is part of the value, so it is never dropped.
- * @param {{ id: string, options: readonly string[], value?: string[], allowNew?: boolean, required?: boolean }} options
+ * @param {{ id: string, options: readonly string[], value?: string[], allowNew?: boolean, required?: boolean,
+ *   vocabulary?: import("./types").Vocabulary }} options
  */
-export function tagPicker({ id, options, value: initial = [], allowNew, required }) {
+export function tagPicker({ id, options, value: initial = [], allowNew, required, vocabulary = TAGS }) {
+  const { noun, prefix } = vocabulary;
   let chosen = initial;
   const input = h("input", {
     id,
-    placeholder: "Add a tag",
+    placeholder: `Add a ${noun}`,
     autocomplete: "off",
     autocapitalize: "off",
     spellcheck: "false",
@@ -22,7 +27,7 @@ export function tagPicker({ id, options, value: initial = [], allowNew, required
   const suggestions = h("div", { class: "tag-suggestions" });
   const problem = h("p", { class: "problem", role: "alert" });
 
-  const value = () => [...new Set([...chosen, ...parseTags(input.value)])];
+  const value = () => [...new Set([...chosen, ...parseNames(input.value, prefix)])];
   /** @type {(tags: string[], text: string) => void} */
   const set = (tags, text) => {
     chosen = tags;
@@ -34,8 +39,8 @@ export function tagPicker({ id, options, value: initial = [], allowNew, required
     const [, earlier = "", word = ""] = /^(.*?)([^\s,]*)$/.exec(input.value) ?? [];
     const matches = options.filter((tag) => !chosen.includes(tag) && tag.includes(word)).slice(0, MAX_SUGGESTIONS);
     const unknown = !allowNew && value().find((tag) => !options.includes(tag) && !initial.includes(tag));
-    const error = unknown ? `${unknown} is not defined in the policy. Add it to tagOwners first.` : "";
-    input.setCustomValidity(error || (required && !value().length ? "Choose at least one tag." : ""));
+    const error = unknown ? `${unknown} ${vocabulary.unknown}` : "";
+    input.setCustomValidity(error || (required && !value().length ? `Choose at least one ${noun}.` : ""));
     // The beginning of a valid tag is not reported until the form is submitted.
     problem.textContent = word && matches.length ? "" : error;
     show(
@@ -72,9 +77,12 @@ export function tagPicker({ id, options, value: initial = [], allowNew, required
   return { element, input, value };
 }
 
-/** @param {string} text */
-function parseTags(text) {
-  return (text.match(/[^\s,]+/g) ?? []).map((word) => (word.startsWith("tag:") ? word : `tag:${word}`));
+/**
+ * @param {string} text
+ * @param {string} prefix
+ */
+function parseNames(text, prefix) {
+  return (text.match(/[^\s,]+/g) ?? []).map((word) => (word.startsWith(prefix) ? word : prefix + word));
 }
 
 /**

@@ -29,6 +29,14 @@ export interface MenuAction {
 
 export type MenuItem = MenuAction | "separator" | false | null | undefined;
 
+export interface Vocabulary {
+  noun: string;
+  /** Added to a typed name that lacks it. */
+  prefix: string;
+  /** The text that follows an unknown name in its error message. */
+  unknown: string;
+}
+
 export interface Field {
   name: string;
   label: string;
@@ -48,6 +56,8 @@ export interface Field {
   options?: readonly Option[];
   /** Whether a `tags` field accepts tags that are not among its options. */
   allowNew?: boolean;
+  /** Makes a `tags` field choose other names than tags. */
+  vocabulary?: Vocabulary;
   /** While this returns false, the field is hidden, not validated and not submitted. */
   when?: (values: Record<string, string>) => boolean;
 }

@@ -136,7 +136,7 @@ function noPermission(app) {
   if (app.session.isOutage) return callout("info", "", "An outage session cannot view pending logins.");
   return callout(
     "info",
-    "Only admins can approve machines",
+    "Only admins can approve this request",
     "To sign in as an admin, run ",
     h("code", {}, "quorumscale console"),
     ".",

@@ -4,7 +4,7 @@ import { get } from "../../core/api.js";
 import { query } from "../../core/url.js";
 import { searchBox, select } from "../../ui/controls.js";
 import { debounce, h } from "../../ui/dom.js";
-import { toolbar } from "../../ui/layout.js";
+import { filterToolbar } from "../../ui/filters.js";
 import { CATEGORIES } from "./phrases.js";
 
 const FILTERS = ["q", "by", "action", "resource", "since", "until"];
@@ -65,7 +65,7 @@ export function filterBar(onChange) {
     return control;
   };
   const actors = h("datalist", { id: "audit-actors" });
-  const element = toolbar(
+  const element = filterToolbar(
     searchBox({
       label: "Search the audit log",
       placeholder: "Name, address or value",

@@ -71,25 +71,22 @@ export async function accessFields(current, defaultScopes) {
     descriptionField(current?.description),
     {
       name: "scopes",
-      label: "Scopes, separated by spaces",
+      label: "Scopes",
+      type: "tags",
+      options: [...SCOPES, ...SCOPES.map((scope) => `${scope}:read`)],
+      vocabulary: { noun: "scope", prefix: "", unknown: "is not a scope. Choose one of the suggestions." },
       value: current?.scopes?.join(" ") ?? defaultScopes,
       required: true,
-      hint: `${SCOPES.join(", ")}. Append :read for read-only access.`,
+      hint: "Type :read to list the read-only scopes.",
     },
     { ...tags, value: current?.tags?.join(",") },
   ];
 }
 
 /**
- * Converts the values of the fields to a request. An unknown scope is an error, unless the client already has it.
+ * Converts the values of the fields to a request.
  * @param {Record<string, string>} values
- * @param {Client} [current]
  */
-export function accessOf(values, current) {
-  const scopes = splitList(values.scopes);
-  const unknown = scopes.find(
-    (scope) => !SCOPES.includes(scope.replace(/:read$/, "")) && !current?.scopes?.includes(scope),
-  );
-  if (unknown) throw new Error(`${unknown} is not a scope. Use one from the list below the field.`);
-  return { description: values.description, scopes, tags: splitList(values.tags) };
+export function accessOf({ description, scopes, tags }) {
+  return { description, scopes: splitList(scopes), tags: splitList(tags) };
 }

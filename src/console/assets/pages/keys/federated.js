@@ -76,7 +76,7 @@ async function editIdentity(identity, reload) {
     await form(title, fields, identity ? "Save" : "Create", (values) => {
       const { issuer, subject, audience } = values;
       const customClaimRules = parseClaimRules(values.rules);
-      const body = { keyType: "federated", issuer, subject, audience, customClaimRules, ...accessOf(values, identity) };
+      const body = { keyType: "federated", issuer, subject, audience, customClaimRules, ...accessOf(values) };
       return identity ? request("PUT", `${KEYS}/${identity.id}`, body) : request("POST", KEYS, body);
     })
   );

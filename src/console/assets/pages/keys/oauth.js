@@ -60,7 +60,7 @@ async function create(reload) {
  */
 async function edit(client, reload) {
   const saved = await form(`Edit OAuth client ${client.id}`, await accessFields(client, ""), "Save", (values) =>
-    request("PUT", `${KEYS}/${client.id}`, { keyType: "client", ...accessOf(values, client) }),
+    request("PUT", `${KEYS}/${client.id}`, { keyType: "client", ...accessOf(values) }),
   );
   if (!saved) return;
   notify(`Updated OAuth client ${client.id}.`);

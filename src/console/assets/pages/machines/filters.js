@@ -4,7 +4,7 @@ import { query } from "../../core/url.js";
 import { optionElements, searchBox, select } from "../../ui/controls.js";
 import { show } from "../../ui/dom.js";
 import { number } from "../../ui/format.js";
-import { toolbar } from "../../ui/layout.js";
+import { filterToolbar } from "../../ui/filters.js";
 import { osName } from "./labels.js";
 
 /** @typedef {import("./types").Summary} Summary */
@@ -16,6 +16,7 @@ const STATUSES = {
   online: "Online",
   offline: "Offline",
   "needs-approval": "Needs approval",
+  "locked-out": "Locked out",
   "pending-routes": "Routes to approve",
   expiring: "Expiring soon",
   expired: "Expired",
@@ -25,6 +26,7 @@ const PROPERTIES = {
   "exit-node": "Exit node",
   subnets: "Subnets",
   ssh: "SSH",
+  funnel: "Funnel",
   ephemeral: "Ephemeral",
   "update-available": "Update available",
   "expiry-disabled": "Expiry disabled",
@@ -72,7 +74,7 @@ export function filterBar(app, onChange) {
     dropDown(filter, onChange),
   );
   return {
-    element: toolbar(
+    element: filterToolbar(
       search,
       lists.map(({ element }) => element),
     ),

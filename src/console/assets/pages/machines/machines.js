@@ -12,6 +12,7 @@ import machinePage from "./machine.js";
 
 /** The counts in the filters cost more than a page of the list, and matter less. */
 const COUNT_INTERVAL = 5000;
+const COUNT_DELAY = 100;
 
 /** @type {import("../../types").Page} */
 export default async function machines(app) {
@@ -35,7 +36,8 @@ export default async function machines(app) {
   const loadCounts = follow(app, COUNT_INTERVAL, affectsList, () =>
     get("/machines/summary").then(filters.setCounts, () => {}),
   );
-  loadCounts();
+  // Counting reads every machine, which must not compete with painting the first page.
+  requestAnimationFrame(() => setTimeout(loadCounts, COUNT_DELAY));
   const header = pageHeader({
     title,
     description: "The computers, phones and servers in your tailnet.",
