@@ -1,5 +1,6 @@
 //! Groups and roles from identity providers, in policies and in the console.
 
+use crate::console::{capture, open_page};
 use crate::support::{
     Browser, Chromium, Cluster, Provider, Reply, Settings, Tailscaled, eventually, eventually_some, request,
 };
@@ -132,6 +133,7 @@ async fn session_tracks_current_role() {
     browser.fill("dialog input", "travel").await;
     browser.run("document.querySelector('dialog button.main').click()").await;
     laptop.prints(&["status"], "travel").await;
+    member_inbox_has_only_own_nodes(&cluster, &browser).await;
 
     for n in 2..=51 {
         assert_eq!(status(&browser, "POST", "/preauthkey", "{}").await, if n <= 50 { 200 } else { 409 }, "key {n}");
@@ -155,6 +157,27 @@ async fn session_tracks_current_role() {
             assert_eq!(status(&browser, method, path, body).await, expected, "{shown}: {method} {path}");
         }
     }
+}
+
+async fn member_inbox_has_only_own_nodes(cluster: &Cluster, browser: &Chromium) {
+    open_page(browser, "#/approve").await;
+    browser.shows("No pending approvals", TIMEOUT).await;
+    for node in ["wiki", "travel"] {
+        cluster.cli(1, &format!("nodes approve --revoke -i {node}"));
+    }
+    browser.shows("Needs an admin", TIMEOUT).await;
+    let inbox = browser.run("return document.querySelector('.inbox').innerText").await.to_string();
+    assert!(inbox.contains("travel") && !inbox.contains("wiki"), "{inbox}");
+    assert_eq!(browser.run("return document.querySelectorAll('main [data-writes], main input').length").await, 0);
+    capture(browser, "member-inbox").await;
+    cluster.cli(1, "nodes reject -i travel");
+    browser.shows("No pending approvals", TIMEOUT).await;
+    open_page(browser, "#/approve?rejected=true").await;
+    browser.shows("Needs an admin", TIMEOUT).await;
+    for node in ["wiki", "travel"] {
+        cluster.cli(1, &format!("nodes approve -i {node}"));
+    }
+    browser.shows("No rejected requests", TIMEOUT).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,6 +2,7 @@
 
 pub mod receiver;
 
+use crate::console::capture;
 use crate::support::{Chromium, Cluster, Machine, Session, Settings, Tailscaled, eventually, request, server_key};
 use receiver::{ALLOW_LOOPBACK, Behavior, Receiver};
 use serde_json::{Value, json};
@@ -219,12 +220,15 @@ async fn console_manages_webhooks() {
     browser.shows("The last request failed: the receiver returned 401", TIMEOUT).await;
     receiver.log().secret = secret.as_str().expect("a secret").into();
     browser.shows("Last delivery", TIMEOUT).await;
+    capture(&browser, "webhook-list").await;
     choose("View recent deliveries").await;
     browser.shows("Delivered", TIMEOUT).await;
+    capture(&browser, "webhook-deliveries").await;
     browser.press("Close").await;
 
     choose("Edit events").await;
     browser.click("#field-on-userCreated").await;
+    capture(&browser, "webhook-events").await;
     browser.press("Save").await;
     browser.shows("Saved webhook 1", TIMEOUT).await;
     assert_eq!(cluster.json(1, &["webhooks", "list"])[0]["subscriptions"], json!(["nodeCreated", "userCreated"]));

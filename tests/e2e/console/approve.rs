@@ -15,7 +15,7 @@ async fn approval_link_survives_sign_in() {
     let browser = Chromium::start().await;
     browser.visit(&page).await;
     browser.press("Sign in to the console and approve").await;
-    browser.shows("Sign in to approve the machine", PAGE_TIMEOUT).await;
+    browser.shows("Sign in to review the request", PAGE_TIMEOUT).await;
     let key = cluster.ok(1, &["apikeys", "create"]);
     browser.fill("#key", key.trim()).await;
     browser.run("document.querySelector('form button').click()").await;
@@ -25,7 +25,7 @@ async fn approval_link_survives_sign_in() {
     let other = Chromium::start().await;
     other.visit(&page).await;
     other.press("Sign in to the console and approve").await;
-    other.shows("Sign in to approve the machine", PAGE_TIMEOUT).await;
+    other.shows("Sign in to review the request", PAGE_TIMEOUT).await;
     other.visit("about:blank").await;
     other.visit(cluster.ok(1, &["console"]).lines().next().expect("a link")).await;
     other.shows("laptop", PAGE_TIMEOUT).await;
@@ -78,16 +78,28 @@ async fn decides_ssh_sessions(cluster: &Cluster, browser: &Chromium) {
     let policy = json!({
         "tagOwners": {"tag:server": ["alice@"]},
         "grants": [{"src": ["*"], "dst": ["*"], "ip": ["*"]}],
-        "ssh": [{"action": "check", "src": ["alice@"], "dst": ["tag:server"], "users": ["root"]}],
+        "ssh": [{"action": "check", "checkPeriod": "always", "src": ["alice@"], "dst": ["tag:server"], "users": ["root"]}],
     });
     cluster.set_policy(1, &policy.to_string());
     let machine = Machine::new("db");
     let id = join(cluster, &machine, &cluster.cli(1, "preauthkeys create --tags tag:server")).await;
     let mut session = connect(cluster, &machine).await;
     let parse = |(_, text): (u16, String)| serde_json::from_str::<Value>(&text).expect("JSON");
-    for (button, verdict) in [("Reject", "reject"), ("Approve", "accept")] {
+    let decisions = [("Reject", "reject", "SSH session rejected"), ("Approve", "accept", "SSH session approved")];
+    for (by_link, (button, verdict, result)) in decisions.into_iter().flat_map(|each| [(false, each), (true, each)]) {
         let hold = parse(session.get(&format!("/machine/ssh/action/1/to/{id}?local_user=root")).await.expect("a hold"));
-        browser.press(&format!("{button} SSH from laptop to db as root")).await;
+        if by_link {
+            let mut words = hold["message"].as_str().expect("a message").split_whitespace();
+            browser.visit(words.find(|word| word.starts_with("http")).expect("a link")).await;
+            inspect(browser, "ssh-check", "light").await;
+            browser.press("Sign in to the console and approve").await;
+            browser.shows("Allow SSH from laptop to db?", PAGE_TIMEOUT).await;
+            browser.press(button).await;
+            browser.shows(result, PAGE_TIMEOUT).await;
+            open_page(browser, "#/approve").await;
+        } else {
+            browser.press(&format!("{button} SSH from laptop to db as root")).await;
+        }
         lists(browser, 0).await;
         let path = hold["holdAndDelegate"].as_str().expect("a URL").trim_start_matches("https://unused");
         assert_eq!(parse(session.get(path).await.expect("a verdict"))[verdict], true);

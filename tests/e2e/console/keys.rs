@@ -16,6 +16,7 @@ async fn creates_keys_invitations_and_backups() {
     creates_a_personal_key(&cluster, &browser).await;
     creates_a_tagged_key(&cluster, &browser).await;
     finds_and_removes_auth_keys(&browser).await;
+    pages_auth_keys(&cluster, &browser).await;
     manages_an_api_key(&cluster, &browser).await;
     manages_an_oauth_client(&cluster, &browser).await;
     revokes_a_link(&cluster, &browser).await;
@@ -97,6 +98,23 @@ async fn finds_and_removes_auth_keys(browser: &Chromium) {
     browser.shows("No auth keys match", PAGE_TIMEOUT).await;
     browser.press("User: alice").await;
     browser.shows("tag:web", PAGE_TIMEOUT).await;
+}
+
+async fn pages_auth_keys(cluster: &Cluster, browser: &Chromium) {
+    for _ in 0..25 {
+        cluster.cli(1, "preauthkeys create --user 1");
+    }
+    browser.reload().await;
+    for (button, position) in [("Next", "26–26 of 26"), ("Previous", "1–25 of 26"), ("Next", "26–26 of 26")] {
+        browser.press(button).await;
+        browser.shows(position, PAGE_TIMEOUT).await;
+    }
+    let created = browser.run("return document.querySelector('[data-head=Created] time').dateTime").await;
+    assert_eq!(created, cluster.json(1, &["preauthkeys", "list"])[0]["createdAt"]);
+    // Deleting the only key on the last page returns to the first page.
+    confirm(browser, "Delete", "auth key 2").await;
+    let is_one_page = "document.querySelectorAll('tbody tr').length === 25 && !document.querySelector('.pager')";
+    browser.until(is_one_page, PAGE_TIMEOUT).await;
 }
 
 async fn manages_an_api_key(cluster: &Cluster, browser: &Chromium) {

@@ -18,6 +18,7 @@ async fn machines_are_found_and_exported() {
     list::shows_badges_and_copies(&browser).await;
     list::searches(&browser).await;
     list::keeps_its_view_in_the_url(&browser).await;
+    list::folds_its_filters_on_a_phone(&browser).await;
     list::exports_every_page(&browser).await;
     list::updates_without_interrupting(&browser, &tailnet).await;
     list::is_read_only_for_auditors(&browser, &tailnet).await;

@@ -70,6 +70,19 @@ pub async fn keeps_its_view_in_the_url(browser: &Chromium) {
     browser.shows("got \"asleep\"", PAGE_TIMEOUT).await;
 }
 
+pub async fn folds_its_filters_on_a_phone(browser: &Chromium) {
+    let state = "return [document.querySelector('.toolbar select').checkVisibility(),
+        document.querySelector('.filter-toggle .count').innerText]";
+    browser.resize(390, 844).await;
+    open_list(browser, "os=linux", "machine-10").await;
+    assert_eq!(browser.run(state).await, json!([false, "1"]));
+    browser.press("Filters").await;
+    browser.fill("select[aria-label=Status]", "status=online").await;
+    browser.shows("No matching machines", PAGE_TIMEOUT).await;
+    assert_eq!(browser.run(state).await, json!([true, "2"]));
+    browser.resize(1280, 800).await;
+}
+
 pub async fn exports_every_page(browser: &Chromium) {
     for (query, machines) in [("", 1200), ("user=alice", 600)] {
         open_list(browser, query, "machine-1").await;
