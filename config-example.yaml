@@ -73,6 +73,37 @@ limits:
   # expired. The highest value can use a few hundred megabytes of memory.
   pending_logins: 10000
 
+# This replica's Funnel ingress, which only runs after "quorumscale funnel enable".
+funnel:
+  # The address that receives the connections to public port 443. An empty string turns the port
+  # off. Funnel can share the main TLS listener or the relay's listener. Default: the TLS listener
+  # that clients already reach on port 443, or else port 443 on the IP address of listen_addr (on
+  # all addresses if that one is loopback or in a different family from a public address).
+  # listen_addr_443: ":443"
+  # The address for public port 8443. Default: chosen in the same way as for port 443.
+  # listen_addr_8443: ":8443"
+  # The address for public port 10000. Default: chosen in the same way as for port 443.
+  # listen_addr_10000: ":10000"
+  # The IP addresses at which the internet reaches this replica. The name server returns them for
+  # published nodes. Default: cluster.client_addresses.
+  # public_addresses: [203.0.113.10]
+  # The tailscaled program that the replica runs to reach nodes. Default: the first one in PATH,
+  # /usr/sbin, /usr/local/bin, /usr/local/sbin or /usr/bin.
+  # tailscaled_path: /usr/sbin/tailscaled
+  # The UDP port for WireGuard traffic between the ingress and nodes. 0 selects a free port. Behind
+  # a firewall, choose a port and open it, so that traffic doesn't have to go through a relay.
+  wireguard_port: 0
+  # The maximum number of connections that this replica forwards. It is capped at one sixteenth of
+  # the open file limit. At this limit and at the limit per node, a new connection is only accepted
+  # if it can displace one from a busier address.
+  max_connections: 4096
+  # The maximum number of connections that this replica forwards to one node.
+  max_connections_per_node: 1024
+  # The maximum number of connections that this replica forwards from one IPv4 address or IPv6 /64.
+  max_connections_per_address: 128
+  # How long a connection may have no traffic in either direction before it is closed.
+  idle_timeout: 10m
+
 # The host name for which the cluster obtains and renews a certificate from Let's Encrypt or another
 # ACME CA. The certificate is served on listen_addr. Default: none.
 # tls_letsencrypt_hostname: vpn.example.com

@@ -18,6 +18,7 @@ mod acme;
 mod build;
 mod console;
 mod example;
+mod funnel;
 mod headscale;
 mod keys;
 mod listen_addr;
@@ -42,6 +43,7 @@ pub use acme::{Acme, AcmeChallenge, ExternalAccount};
 pub use build::own_region;
 pub use console::Console;
 pub use example::TEXT as EXAMPLE;
+pub use funnel::{FunnelConfig, FunnelLimits, FunnelListener, FunnelPort};
 pub use headscale::{HeadscaleConfig, HeadscaleDatabase, HeadscalePolicy, HeadscalePostgres, load_headscale};
 pub use load::{ClientConfig, Environment, LoadError, LoadedConfig, Notice, load, load_client};
 #[allow(deprecated)]
@@ -116,6 +118,7 @@ pub struct Config {
     pub offline_grace: Duration,
     pub dns: Dns,
     pub derp: Derp,
+    pub funnel: FunnelConfig,
     pub policy: PolicySource,
     /// The identity providers. If there are none, an administrator must authorize logins.
     pub oidc: Vec<Oidc>,

@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 /// Replica-specific keys, which are not copied to a joining replica.
-const OWN: [&str; 21] = [
+const OWN: [&str; 22] = [
     "cli",
     "cluster.advertise_addr",
     "cluster.client_addresses",
@@ -29,18 +29,22 @@ const OWN: [&str; 21] = [
     "derp.server.region_code",
     "derp.server.region_id",
     "derp.server.region_name",
+    "funnel.public_addresses",
     "noise",
     "unix_socket",
 ];
 
 /// Listener keys. A joining replica keeps the ports but substitutes its own addresses.
-const LISTENERS: [&str; 6] = [
+const LISTENERS: [&str; 9] = [
     "listen_addr",
     "metrics_listen_addr",
     "tls_letsencrypt_listen",
     "derp.server.listen_addr",
     "derp.server.stun_listen_addr",
     "dns.authoritative.listen_addr",
+    "funnel.listen_addr_443",
+    "funnel.listen_addr_8443",
+    "funnel.listen_addr_10000",
 ];
 
 /// The default port for clients if no server URL is given.

@@ -121,6 +121,7 @@ fn is_own(path: &str) -> bool {
         || path.starts_with("console.")
         || path.starts_with("devices.")
         || ["oidc.roles.", "oidc.refresh_", "oidc.providers"].iter().any(|start| path.starts_with(start))
+        || path.starts_with("funnel.")
         || path.starts_with("limits.")
 }
 

@@ -39,7 +39,12 @@ pub struct BatchReader {
 
 impl BatchReader {
     pub fn new(inner: TcpStream) -> Self {
-        Self { inner, unread: Bytes::new(), tick: None, window_start: Instant::now(), window_bytes: 0 }
+        Self::with_unread(inner, Bytes::new())
+    }
+
+    /// Creates a reader that first returns bytes that were already read from the socket.
+    pub fn with_unread(inner: TcpStream, unread: Bytes) -> Self {
+        Self { inner, unread, tick: None, window_start: Instant::now(), window_bytes: 0 }
     }
 
     /// Counts received bytes, and begins or ends a bulk transfer.

@@ -21,6 +21,7 @@ mod http;
 mod listen;
 mod map;
 mod meters;
+mod port_sharing;
 mod registry;
 mod relay;
 mod revocation;
@@ -37,10 +38,11 @@ pub use bootstrap::Bootstrap;
 pub use certificate::{Certificate, CertificateError};
 pub use files::{FileError, load_or_make_key};
 pub use http::router;
-pub use listen::serve_relay;
+pub use listen::{serve_relay, serve_shared_relay};
 pub use map::{
     LoadedMap, MapError, MapLoader, MapSource, MapSources, Mistake, NodeError, ParseError, check_map, keep_current,
 };
+pub use port_sharing::PortSharing;
 pub use relay::{Options, Relay, debug_text};
 pub use revocation::disconnect_revoked;
 pub use stun::serve_stun;

@@ -1,7 +1,7 @@
 //! The relay's dedicated TLS listener. It serves HTTP/1.1, which the protocol upgrade requires.
 
-use super::batch_reader::BatchReader;
 use super::fast_start::{ResponseSuppressor, SuppressibleStream};
+use super::port_sharing::PortSharing;
 use super::relay::{HandshakePermit, Relay};
 use super::session::HANDSHAKE_TIMEOUT;
 use axum::Router;
@@ -41,6 +41,18 @@ pub async fn serve_relay(
     router: Router,
     proxies: Arc<TrustedProxies>,
 ) {
+    serve_shared_relay(listener, tls, relay, router, proxies, PortSharing::default()).await;
+}
+
+/// Like [`serve_relay`], but first offers each connection to another service on the same port.
+pub async fn serve_shared_relay(
+    listener: TcpListener,
+    tls: Arc<rustls::ServerConfig>,
+    relay: Relay,
+    router: Router,
+    proxies: Arc<TrustedProxies>,
+    sharing: PortSharing,
+) {
     let acceptor = TlsAcceptor::from(tls);
     let tasks = relay.inner.tasks.clone();
     loop {
@@ -51,14 +63,14 @@ pub async fn serve_relay(
         match accepted {
             Ok((mut stream, peer)) => {
                 let permit = relay.handshake_permit(peer.ip());
-                let (acceptor, router, relay, proxies) =
-                    (acceptor.clone(), router.clone(), relay.clone(), proxies.clone());
+                let (acceptor, router, relay, proxies, sharing) =
+                    (acceptor.clone(), router.clone(), relay.clone(), proxies.clone(), sharing.clone());
                 tasks.spawn(async move {
                     let ends = while_admitted(&relay, &permit, proxies.ends(&mut stream, peer, HANDSHAKE_TIMEOUT));
                     let Some(client) = ends.await.flatten().map(|ends| ends.client) else { return };
                     // Count a load balancer's connection against the client's address rather than its own.
                     let permit = if client == peer { permit } else { relay.handshake_permit(client.ip()) };
-                    let connection = connection(stream, client, acceptor, router, permit.clone());
+                    let connection = connection(stream, client, sharing, acceptor, router, permit.clone());
                     while_admitted(&relay, &permit, connection).await;
                 });
             }
@@ -85,12 +97,14 @@ async fn while_admitted<T>(relay: &Relay, permit: &HandshakePermit, future: impl
 async fn connection(
     stream: TcpStream,
     peer: SocketAddr,
+    sharing: PortSharing,
     acceptor: TlsAcceptor,
     router: Router,
     permit: HandshakePermit,
 ) {
     let _ = stream.set_nodelay(true);
-    let stream = match timeout(HANDSHAKE_TIMEOUT, acceptor.accept(BatchReader::new(stream))).await {
+    let Some(stream) = sharing.offer(stream, peer).await else { return };
+    let stream = match timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(e)) => return tracing::debug!(%peer, "relay: TLS failed: {e}"),
         Err(_) => return tracing::debug!(%peer, "relay: TLS handshake timed out"),

@@ -11,6 +11,7 @@ use axum::Router;
 use axum::extract::ConnectInfo;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorumscale_control::{Cork, Corked};
+use quorumscale_derp::PortSharing;
 use quorumscale_limits::{ConnectionPermit, accept_client};
 use quorumscale_web::{ConnectionEnds, LocalIp};
 use socket2::TcpKeepalive;
@@ -54,12 +55,19 @@ const MAX_HEAD: usize = 16 * 1024;
 /// loop until some connections close.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// The TLS side of a listener.
+#[derive(Clone)]
+pub struct Tls {
+    pub acceptor: TlsAcceptor,
+    pub sharing: PortSharing,
+}
+
 /// Serves `router` over TCP until `stop` is canceled, with TLS if an acceptor is given. Handlers receive the client's
 /// address as `ConnectInfo<SocketAddr>`. It is the peer address, unless a trusted load balancer supplies one through
 /// the PROXY protocol.
 pub async fn tcp(
     listener: TcpListener,
-    tls: Option<TlsAcceptor>,
+    tls: Option<Tls>,
     router: Router,
     limiter: ListenerLimiter,
     stop: CancellationToken,
@@ -133,7 +141,7 @@ async fn while_admitted(
 async fn tcp_connection(
     mut stream: TcpStream,
     peer: SocketAddr,
-    tls: Option<TlsAcceptor>,
+    tls: Option<Tls>,
     router: Router,
     limiter: ListenerLimiter,
     stop: CancellationToken,
@@ -153,7 +161,7 @@ async fn tcp_connection(
 async fn tls_connection(
     stream: TcpStream,
     ConnectionEnds { client, local }: ConnectionEnds,
-    tls: Option<TlsAcceptor>,
+    tls: Option<Tls>,
     router: Router,
     limiter: ListenerLimiter,
     stop: CancellationToken,
@@ -162,11 +170,11 @@ async fn tls_connection(
         extensions.insert(ConnectInfo(client));
         local.and_then(|local| extensions.insert(LocalIp(local)));
     };
-    let Some(acceptor) = tls else { return serve(stream, ends, router, stop).await };
+    let Some(Tls { acceptor, sharing }) = tls else { return serve(stream, ends, router, stop).await };
+    // This returns the relay's batching reader, because a TLS listener may also serve the relay.
+    let Some(stream) = sharing.offer(stream, client).await else { return };
     let slot = limiter.handshake_slot(client).await;
-    // Use the relay's batching reader, because a TLS listener may also serve the relay.
-    let accepted =
-        tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(quorumscale_derp::BatchReader::new(stream))).await;
+    let accepted = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(stream)).await;
     drop(slot);
     match accepted {
         Ok(Ok(stream)) => serve(stream, ends, router, stop).await,

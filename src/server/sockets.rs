@@ -5,6 +5,7 @@ use super::metrics_listener::MetricsListener;
 use super::tls_files::TlsReload;
 use super::{Routers, StartError, directory_permissions, listen, relay};
 use quorumscale_config::{AcmeChallenge, Config, RelayListener, Tls};
+use quorumscale_derp::{PortSharing, serve_shared_relay};
 use quorumscale_util::supervisor::spawn_until;
 use quorumscale_web::TrustedProxies;
 use socket2::{Domain, Socket, Type};
@@ -15,7 +16,6 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::net::{TcpListener, UdpSocket, UnixListener};
-use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 /// The maximum number of connections waiting to be accepted.
@@ -82,8 +82,8 @@ impl Sockets {
     pub fn serve(
         self,
         routers: Routers,
-        tls: Option<TlsAcceptor>,
-        relay: Option<relay::RelayParts>,
+        tls: Option<listen::Tls>,
+        relay: Option<(relay::RelayParts, PortSharing)>,
         proxies: Arc<TrustedProxies>,
         limiter: impl Fn() -> ListenerLimiter,
         stop: &CancellationToken,
@@ -94,11 +94,11 @@ impl Sockets {
             spawn_until(stop, listen::tcp(listener, None, router, limiter(), stop.clone()));
         }
         spawn_until(stop, listen::unix(self.admin, routers.socket, stop.clone()));
-        if let (Some(listener), Some(parts)) = (self.relay, relay)
+        if let (Some(listener), Some((parts, sharing))) = (self.relay, relay)
             && let Some(tls) = parts.listener.clone()
         {
             let router = parts.router();
-            spawn_until(stop, quorumscale_derp::serve_relay(listener, tls, parts.relay, router, proxies));
+            spawn_until(stop, serve_shared_relay(listener, tls, parts.relay, router, proxies, sharing));
         }
         if let Some(socket) = self.stun {
             let stopped = stop.clone();
@@ -116,7 +116,12 @@ enum Wildcard {
 }
 
 fn tcp(key: &str, addr: SocketAddr) -> Result<TcpListener, StartError> {
-    tcp_socket(addr, Wildcard::DualStack).map_err(|e| taken(key, addr, e))
+    bind_tcp(addr).map_err(|e| taken(key, addr, e))
+}
+
+/// Binds a TCP listener. `[::]` includes IPv4.
+pub(super) fn bind_tcp(addr: SocketAddr) -> io::Result<TcpListener> {
+    tcp_socket(addr, Wildcard::DualStack)
 }
 
 fn udp(key: &str, addr: SocketAddr) -> Result<UdpSocket, StartError> {

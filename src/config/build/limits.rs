@@ -54,7 +54,7 @@ fn login_lifetime(reader: &mut Reader, default: Duration) -> Duration {
     lifetime.clamp(Duration::from_secs(1), LONGEST_LOGIN)
 }
 
-fn number<T>(reader: &mut Reader, key: &str, default: T, range: RangeInclusive<T>) -> T
+pub(super) fn number<T>(reader: &mut Reader, key: &str, default: T, range: RangeInclusive<T>) -> T
 where
     T: Copy + Display + FromStr + PartialOrd,
 {

@@ -9,6 +9,7 @@ mod cluster;
 mod console;
 mod derp;
 mod dns;
+mod funnel;
 pub(super) mod general;
 mod limits;
 mod oidc;
@@ -52,6 +53,15 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
             },
         },
     );
+    let funnel = funnel::funnel(
+        reader,
+        &funnel::FunnelDefaults {
+            listen_addr,
+            tls_port: tls.is_some().then(|| server_url.port()),
+            derp: &derp,
+            client_addresses: &cluster.client_addresses,
+        },
+    );
     let mut oidc = oidc::providers(reader);
     let config = Config {
         file: None,
@@ -87,6 +97,7 @@ pub(super) fn config(reader: &mut Reader, source: Source, root: bool) -> Config 
         tls,
         data_dir,
         derp,
+        funnel,
         cluster,
     };
     general::check_proxies(reader, &config);

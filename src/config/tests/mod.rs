@@ -3,6 +3,7 @@
 mod acme;
 mod console;
 mod dns;
+mod funnel;
 mod fuzz;
 mod keys;
 mod lookup;

@@ -1,0 +1,110 @@
+//! Parses the `funnel` section.
+
+use super::limits::number;
+use crate::reader::Reader;
+use crate::{Derp, FunnelConfig, FunnelLimits, FunnelListener, FunnelPort, RelayListener, duration};
+use quorumscale_state::FUNNEL_PORTS;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::num::NonZeroU16;
+use std::time::Duration;
+
+/// The values from other sections on which the defaults depend.
+pub(super) struct FunnelDefaults<'a> {
+    pub(super) listen_addr: SocketAddr,
+    /// The port in `server_url`, if the main listener uses TLS.
+    pub(super) tls_port: Option<u16>,
+    pub(super) derp: &'a Derp,
+    pub(super) client_addresses: &'a [IpAddr],
+}
+
+pub(super) fn funnel(reader: &mut Reader, defaults: &FunnelDefaults<'_>) -> FunnelConfig {
+    let public_addresses = public_addresses(reader, defaults.client_addresses);
+    FunnelConfig {
+        ports: ports(reader, defaults, default_ip(defaults.listen_addr.ip(), &public_addresses)),
+        public_addresses,
+        tailscaled_path: reader.path("funnel.tailscaled_path"),
+        wireguard_port: number(reader, "funnel.wireguard_port", 0, 0..=u16::MAX),
+        limits: FunnelLimits {
+            total: number(reader, "funnel.max_connections", 4096, 1..=1_000_000),
+            per_node: number(reader, "funnel.max_connections_per_node", 1024, 1..=1_000_000),
+            per_address: number(reader, "funnel.max_connections_per_address", 128, 1..=1_000_000),
+        },
+        idle_timeout: idle_timeout(reader),
+    }
+}
+
+/// A TLS listener that Funnel can share.
+struct Shared {
+    listener: FunnelListener,
+    addr: SocketAddr,
+    public_port: u16,
+}
+
+fn shared_listeners(defaults: &FunnelDefaults<'_>) -> Vec<Shared> {
+    let main = |public_port| Shared { listener: FunnelListener::Main, addr: defaults.listen_addr, public_port };
+    let relay = defaults.derp.server.as_ref().and_then(|relay| {
+        let RelayListener::Own(addr) = relay.listener else { return None };
+        let public_port = relay.advertise_port.map_or(addr.port(), NonZeroU16::get);
+        Some(Shared { listener: FunnelListener::Relay, addr, public_port })
+    });
+    defaults.tls_port.map(main).into_iter().chain(relay).collect()
+}
+
+/// Returns the main listener's IP address, or `[::]` if connections to a public address could not arrive there.
+fn default_ip(main: IpAddr, public: &[IpAddr]) -> IpAddr {
+    let is_missed = |ip: &IpAddr| main.is_loopback() && !ip.is_loopback() || main.is_ipv4() != ip.is_ipv4();
+    if public.iter().any(is_missed) { Ipv6Addr::UNSPECIFIED.into() } else { main }
+}
+
+fn ports(reader: &mut Reader, defaults: &FunnelDefaults<'_>, default_ip: IpAddr) -> Vec<FunnelPort> {
+    let key = |port| format!("funnel.listen_addr_{port}");
+    let shared = shared_listeners(defaults);
+    let mut configured = FUNNEL_PORTS.map(|port| (port, reader.listen_addr(&key(port))));
+    // A listener serves only one public port, and explicit addresses take precedence over defaults.
+    configured.sort_by_key(|(_, addr)| addr.is_none());
+    let mut ports: Vec<FunnelPort> = Vec::new();
+    for (port, explicit) in configured {
+        let forwarded = shared.iter().find(|shared| shared.public_port == port);
+        let default = forwarded.map_or(SocketAddr::new(default_ip, port), |shared| shared.addr);
+        let Some(addr) = explicit.unwrap_or(Some(default)) else { continue };
+        let existing = shared.iter().find(|shared| overlaps(shared.addr, addr));
+        let listener = existing.map_or(FunnelListener::Own(addr), |shared| shared.listener);
+        match ports.iter().find(|other| other.listener == listener) {
+            None => ports.push(FunnelPort { port, listener }),
+            Some(other) if explicit.is_some() => {
+                reader.problem(&key(port), &addr.to_string(), format!("must differ from {}", key(other.port)));
+            }
+            Some(_) => {}
+        }
+    }
+    ports.sort_by_key(|port| port.port);
+    ports
+}
+
+/// Returns true if two listeners can't both be bound. `[::]` includes IPv4.
+fn overlaps(a: SocketAddr, b: SocketAddr) -> bool {
+    let includes =
+        |wide: SocketAddr, other: SocketAddr| wide.ip().is_unspecified() && (wide.is_ipv6() || other.is_ipv4());
+    a.port() == b.port() && (a.ip() == b.ip() || includes(a, b) || includes(b, a))
+}
+
+fn public_addresses(reader: &mut Reader, default: &[IpAddr]) -> Vec<IpAddr> {
+    const KEY: &str = "funnel.public_addresses";
+    let mut addresses = Vec::new();
+    for text in reader.list(KEY) {
+        match text.parse::<IpAddr>().map(|address| address.to_canonical()) {
+            Ok(address) if !address.is_unspecified() && !address.is_multicast() => addresses.push(address),
+            _ => reader.problem(KEY, &text, "must be an IP address at which the internet reaches this replica"),
+        }
+    }
+    if reader.is_set(KEY) { addresses } else { default.to_vec() }
+}
+
+fn idle_timeout(reader: &mut Reader) -> Duration {
+    const KEY: &str = "funnel.idle_timeout";
+    let timeout = reader.duration(KEY).unwrap_or(Duration::from_secs(600));
+    if !(Duration::from_secs(1)..=Duration::from_secs(24 * 3600)).contains(&timeout) {
+        reader.problem(KEY, &duration::display(timeout), "must be between 1s and 24h");
+    }
+    timeout
+}

@@ -1,0 +1,107 @@
+//! The Funnel ingress, which forwards TLS connections from the internet to the nodes that publish a service.
+//!
+//! A replica reads the server name from the client's hello (`hello`), finds the node and applies the limits (`router`,
+//! `connections`), opens a tunnel to the node (`tunnel`) and copies bytes in both directions (`pipe`). The node
+//! terminates TLS, so the replica never has the plaintext or the key.
+//!
+//! The tunnel goes through a stock `tailscaled` that the replica supervises (`tailscaled`). That reuses Tailscale's own
+//! WireGuard, NAT traversal, relay client and tailnet lock checks, and keeps them in a process whose failure can't
+//! affect Raft.
+//!
+//! Routing only reads this replica's view of the state, so it continues without a quorum.
+
+mod connections;
+mod hello;
+mod listener;
+mod meters;
+mod pipe;
+mod report;
+mod router;
+mod tailscaled;
+mod tunnel;
+
+use quorumscale_cluster::Cluster;
+use quorumscale_config::LiveConfig;
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_web::TrustedProxies;
+use report::Health;
+use router::Router;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::net::{TcpListener, TcpStream};
+
+/// The parts of the replica that the ingress depends on.
+pub struct Environment {
+    pub cluster: Cluster,
+    pub policies: Arc<CompiledPolicies>,
+    pub config: LiveConfig,
+    pub proxies: Arc<TrustedProxies>,
+    /// Opens a listener in the same way as the replica's other listeners.
+    pub bind: fn(SocketAddr) -> io::Result<TcpListener>,
+}
+
+/// This replica's ingress. Clones refer to the same one.
+#[derive(Clone)]
+pub struct Ingress {
+    env: Arc<Environment>,
+    router: Arc<Router>,
+}
+
+impl Ingress {
+    pub fn new(env: Environment) -> Self {
+        let env = Arc::new(env);
+        Self { router: Arc::new(Router::new(env.clone())), env }
+    }
+
+    /// Runs the ingress whenever Funnel is enabled. Dropping the future closes the ports and kills `tailscaled`.
+    pub async fn run(self) {
+        loop {
+            self.wait_until_enabled_is(true).await;
+            tracing::info!("Funnel is enabled, starting the ingress");
+            meters::register();
+            meters::set_enabled(true);
+            tokio::select! {
+                () = self.serve() => {}
+                () = self.wait_until_enabled_is(false) => {}
+            }
+            self.router.close_withdrawn();
+            meters::set_enabled(false);
+            tracing::info!("Funnel is disabled, stopped the ingress");
+        }
+    }
+
+    /// Takes over a new connection on a shared TLS listener if it is for a published node. It then runs in its own task
+    /// and no longer counts against that listener's limits. Any other connection is returned, together with the bytes
+    /// that were read from it.
+    pub async fn divert(&self, mut stream: TcpStream, client: SocketAddr, port: u16) -> Option<(TcpStream, Vec<u8>)> {
+        if !self.env.cluster.view().is_funnel_enabled() {
+            return Some((stream, Vec::new()));
+        }
+        let hello = hello::read(&mut stream).await;
+        let Some(target) = hello.server_name.and_then(|name| self.router.target(&name, port)) else {
+            return Some((stream, hello.bytes));
+        };
+        self.router.forward(stream, client, target, port, hello.bytes);
+        None
+    }
+
+    async fn serve(&self) {
+        let health = Health::default();
+        tokio::join!(
+            listener::serve(&self.env, &self.router, &health),
+            tailscaled::supervise(&self.env, &health),
+            report::publish(&self.env, &health),
+            self.router.follow_state(),
+        );
+    }
+
+    async fn wait_until_enabled_is(&self, enabled: bool) {
+        let mut applied = self.env.cluster.applied();
+        while self.env.cluster.view().is_funnel_enabled() != enabled {
+            if applied.changed().await.is_err() {
+                return std::future::pending().await;
+            }
+        }
+    }
+}

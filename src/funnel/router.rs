@@ -1,0 +1,139 @@
+//! Finds the node for a server name, and forwards connections for as long as that node may publish.
+
+use crate::connections::{Connections, Route};
+use crate::meters::{self, Outcome};
+use crate::tailscaled::{self, LocalApi};
+use crate::{Environment, pipe, tunnel};
+use quorumscale_config::{Config, FunnelLimits};
+use quorumscale_limits::SourceNetwork;
+use quorumscale_policy::FunnelTarget;
+use rustix::process::{Resource, getrlimit};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
+
+/// Each connection uses two file descriptors, and as many connections again may be sending their hello. Funnel
+/// therefore uses at most 3/16 of the descriptors.
+const FILES_PER_CONNECTION: u64 = 16;
+/// The minimum time between checks of the open connections, so that their cost doesn't grow with the write rate.
+const RECHECK_PAUSE: Duration = Duration::from_millis(50);
+/// The maximum time between checks, because a key can expire without a change to the state.
+const EXPIRY_CHECK: Duration = Duration::from_secs(1);
+/// Limits the kernel memory for a client that doesn't read.
+const MAX_UNSENT: u32 = 128 * 1024;
+
+pub struct Router {
+    env: Arc<Environment>,
+    connections: Connections,
+    api: LocalApi,
+    idle_timeout: Duration,
+    /// The configured limits, reduced to fit the open file limit.
+    pub limits: FunnelLimits,
+}
+
+impl Router {
+    pub fn new(env: Arc<Environment>) -> Self {
+        let config = env.config.borrow().clone();
+        let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        let share = usize::try_from(files / FILES_PER_CONNECTION).unwrap_or(usize::MAX);
+        let limits = FunnelLimits { total: config.funnel.limits.total.min(share), ..config.funnel.limits };
+        let api = LocalApi::in_directory(&tailscaled::directory(&config));
+        Self { env, connections: Connections::new(limits), api, idle_timeout: config.funnel.idle_timeout, limits }
+    }
+
+    /// Returns the node that publishes this name and port. Callers don't learn the reason for `None`, because a client
+    /// must not be able to distinguish a private node from one that doesn't exist.
+    pub fn target(&self, name: &str, port: u16) -> Option<FunnelTarget> {
+        if is_own_name(&self.env.config.borrow(), name.trim_end_matches('.')) {
+            return None;
+        }
+        let state = self.env.cluster.view();
+        let target = self.env.policies.in_force(&state).funnel_target(&state, name, port);
+        let target = target.inspect_err(|reason| tracing::debug!(name, port, %reason, "not published")).ok()?;
+        // The state only records an expiry while there is a quorum, so check the clock too.
+        state.check_certificate_access(state.node(target.node)?, self.env.cluster.now()).is_ok().then_some(target)
+    }
+
+    /// Forwards a connection in a new task, or closes it if it exceeds a limit. `hello` was already read from it.
+    pub fn forward(
+        self: &Arc<Self>,
+        stream: TcpStream,
+        client: SocketAddr,
+        target: FunnelTarget,
+        port: u16,
+        hello: Vec<u8>,
+    ) {
+        let client = SocketAddr::new(client.ip().to_canonical(), client.port());
+        let FunnelTarget { node, name, peer_api } = target;
+        let route = Route { node, name, port };
+        let source = (!self.env.proxies.trusts(client.ip())).then(|| SourceNetwork::of(client.ip()));
+        let permit = match self.connections.admit(source, &route) {
+            Ok(permit) => permit,
+            Err(limit) => return limit.record(),
+        };
+        // `close_withdrawn` may have run between the caller's lookup and the admission.
+        if !self.is_valid(&route) {
+            return Outcome::UnknownName.record();
+        }
+        let router = self.clone();
+        tokio::spawn(async move { permit.run(router.connect(stream, client, &route, peer_api, hello)).await });
+    }
+
+    /// Closes withdrawn connections whenever the state changes.
+    pub async fn follow_state(&self) {
+        let mut applied = self.env.cluster.applied();
+        loop {
+            self.close_withdrawn();
+            tokio::time::sleep(RECHECK_PAUSE).await;
+            let _ = tokio::time::timeout(EXPIRY_CHECK, applied.changed()).await;
+        }
+    }
+
+    /// Closes the connections that would not be accepted now.
+    pub fn close_withdrawn(&self) {
+        self.connections.close_unless(|route| self.is_valid(route));
+    }
+
+    fn is_valid(&self, route: &Route) -> bool {
+        self.target(&route.name, route.port).is_some_and(|target| target.node == route.node)
+    }
+
+    async fn connect(
+        &self,
+        mut stream: TcpStream,
+        client: SocketAddr,
+        route: &Route,
+        peer_api: SocketAddr,
+        hello: Vec<u8>,
+    ) {
+        let started = Instant::now();
+        let node = match tunnel::open(&self.api, peer_api, client, route).await {
+            Ok(node) => node,
+            Err(error) => {
+                tracing::debug!(%client, name = route.name, port = route.port, %error, "cannot forward a connection");
+                return error.outcome().record();
+            }
+        };
+        Outcome::Forwarded.record();
+        meters::record_dial(started.elapsed());
+        configure(&stream);
+        let (reader, writer) = stream.split();
+        pipe::run((hello.as_slice().chain(reader), writer), tokio::io::split(node), self.idle_timeout).await;
+    }
+}
+
+/// Returns true for the names of the control server and the relay, which a node must not be able to take over.
+fn is_own_name(config: &Config, name: &str) -> bool {
+    let others = config.derp.server.iter().map(|relay| &relay.host_name).chain(&config.trusted_hosts);
+    others.map(String::as_str).chain([config.server_url.host()]).any(|own| own.eq_ignore_ascii_case(name))
+}
+
+fn configure(stream: &TcpStream) {
+    let _ = stream.set_nodelay(true);
+    let socket = socket2::SockRef::from(stream);
+    let _ = socket.set_tcp_notsent_lowat(MAX_UNSENT);
+    // The main listener's timeout would close a paused download before the idle timeout.
+    let _ = socket.set_tcp_user_timeout(None);
+}

@@ -1,0 +1,52 @@
+//! Starts the Funnel ingress, and connects it to the listeners whose ports it shares.
+
+use super::sockets;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{FunnelListener, LiveConfig};
+use quorumscale_derp::{BatchReader, PortSharing};
+use quorumscale_funnel::{Environment, Ingress};
+use quorumscale_policy::CompiledPolicies;
+use quorumscale_util::supervisor::spawn_cancellable;
+use quorumscale_web::TrustedProxies;
+use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
+
+/// The hooks through which the TLS listeners pass connections to Funnel.
+pub struct SharedPorts {
+    pub main: PortSharing,
+    pub relay: PortSharing,
+}
+
+/// Starts the task that runs the ingress whenever Funnel is enabled.
+pub fn start(
+    config: &LiveConfig,
+    cluster: &Cluster,
+    policies: &Arc<CompiledPolicies>,
+    proxies: &Arc<TrustedProxies>,
+    stop: &CancellationToken,
+) -> SharedPorts {
+    let ingress = Ingress::new(Environment {
+        cluster: cluster.clone(),
+        policies: policies.clone(),
+        config: config.clone(),
+        proxies: proxies.clone(),
+        bind: sockets::bind_tcp,
+    });
+    spawn_cancellable(stop, ingress.clone().run());
+    let ports = config.borrow().funnel.ports.clone();
+    let sharing = |listener| {
+        let shared = ports.iter().find(|port| port.listener == listener);
+        shared.map(|shared| share(ingress.clone(), shared.port)).unwrap_or_default()
+    };
+    SharedPorts { main: sharing(FunnelListener::Main), relay: sharing(FunnelListener::Relay) }
+}
+
+fn share(ingress: Ingress, port: u16) -> PortSharing {
+    PortSharing::new(move |stream, client| {
+        let ingress = ingress.clone();
+        Box::pin(async move {
+            let (stream, unread) = ingress.divert(stream, client, port).await?;
+            Some(BatchReader::with_unread(stream, unread.into()))
+        })
+    })
+}
