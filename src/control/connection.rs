@@ -79,6 +79,10 @@ impl Handler for MachineHandler {
         self.handshake = None;
     }
 
+    fn extra_body_size(&self, head: &http::Request<()>) -> u32 {
+        super::machine::extra_body_size(&self.shared.cluster, &self.peer.machine_key, head.uri().path())
+    }
+
     fn handle(&mut self, mut request: http::Request<Bytes>) -> BoxFuture<'static, Response> {
         request.extensions_mut().insert(self.peer);
         request.extensions_mut().insert(self.activity.clone());

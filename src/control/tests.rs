@@ -84,7 +84,7 @@ async fn unsupported_endpoints_return_errors() {
         assert_eq!(text, format!("this control server does not support {feature}\n"), "{path}");
     }
     assert_eq!(client.send("POST", "/machine/update-health", "{}").await.0, StatusCode::NO_CONTENT);
-    for path in ["/machine/tka/bootstrap", "/machine/webclient/init/1/to/2", "/machine", "/key", "/"] {
+    for path in ["/machine/tka/unknown", "/machine/webclient/init/1/to/2", "/machine", "/key", "/"] {
         assert_eq!(client.send("GET", path, "").await.0, StatusCode::NOT_FOUND, "{path}");
     }
 }

@@ -33,6 +33,11 @@ pub trait Handler {
     /// Called when the client's connection preface has been received.
     fn begin(&mut self);
 
+    /// Returns the number of bytes by which this request's body may exceed the usual limit. Must be less than 1 GiB.
+    fn extra_body_size(&self, _head: &Request<()>) -> u32 {
+        0
+    }
+
     /// Handles a request. The future and the response body are dropped if the client resets the stream.
     fn handle(&mut self, request: Request<Bytes>) -> BoxFuture<'static, Response>;
 

@@ -7,7 +7,7 @@ use super::head::{self, BadHead, MAX_HEADERS};
 use super::hpack::Decoder;
 use super::stream::{PartialRequest, Phase, Stream};
 use super::stream_ids::{Inactive, StreamIds};
-use http::StatusCode;
+use http::{Request, StatusCode};
 use std::task::Context;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -30,7 +30,7 @@ pub const MAX_RESETS: u32 = 1000;
 /// The initial and the maximum size of a flow-control window.
 const DEFAULT_WINDOW: u32 = 65_535;
 const MAX_WINDOW: i64 = i32::MAX as i64;
-/// The window advertised to clients. It exceeds the largest body, so only the connection window needs updates. Memory
+/// The window advertised to clients. It exceeds [`MAX_BODY`], so a stream's window rarely needs an update. Memory
 /// is bounded by the limits above, not by flow control.
 const RECEIVE_WINDOW: u32 = 2 * MAX_BODY as u32;
 
@@ -254,10 +254,7 @@ impl<H: Handler> Protocol<H> {
         }
         self.last_accepted = id;
         let phase = match head {
-            Ok(head) => {
-                let deadline = Instant::now() + self.body_timeout;
-                Phase::Request(Box::new(PartialRequest { head, body: Vec::new(), deadline }))
-            }
+            Ok(head) => self.start_request(id, head),
             Err(BadHead::TooLarge) => Phase::refusal(
                 StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
                 format!("request headers exceed {MAX_HEADERS} bytes"),
@@ -267,6 +264,16 @@ impl<H: Handler> Protocol<H> {
         self.streams.reserve_exact(1);
         self.streams.push(Stream { id, window: self.stream_window, is_receiving: true, phase });
         self.body(id, &[], ends_stream)
+    }
+
+    /// Prepares to read a request's body, and widens the stream's window if the body may be unusually large.
+    fn start_request(&mut self, id: u32, head: Request<()>) -> Phase {
+        let extra_size = self.handler.extra_body_size(&head);
+        if extra_size > 0 {
+            frame::write(&mut self.output, frame::WINDOW_UPDATE, 0, id, &extra_size.to_be_bytes());
+        }
+        let deadline = Instant::now() + self.body_timeout;
+        Phase::Request(Box::new(PartialRequest { head, body: Vec::new(), extra_size: extra_size as usize, deadline }))
     }
 
     /// Handles a header block on a stream that is no longer idle.
@@ -307,10 +314,11 @@ impl<H: Handler> Protocol<H> {
         }
         let Phase::Request(request) = &mut stream.phase else { return Ok(()) };
         request.body.extend_from_slice(bytes);
-        if request.body.len() > MAX_BODY {
-            let text = format!("request body is too large: the limit is {MAX_BODY} bytes");
+        let limit = MAX_BODY + request.extra_size;
+        if request.body.len() > limit {
+            let text = format!("request body is too large: the limit is {limit} bytes");
             stream.phase = Phase::refusal(StatusCode::PAYLOAD_TOO_LARGE, text);
-        } else if partial + bytes.len() > MAX_PARTIAL_BODIES {
+        } else if partial + bytes.len() > MAX_PARTIAL_BODIES + request.extra_size {
             return self.reset(id, ErrorCode::RefusedStream);
         } else if is_end {
             if !head::has_declared_length(&request.head, request.body.len()) {

@@ -40,6 +40,8 @@ pub enum Phase {
 pub struct PartialRequest {
     pub head: Request<()>,
     pub body: Vec<u8>,
+    /// See [`Handler::extra_body_size`](super::Handler::extra_body_size).
+    pub extra_size: usize,
     pub deadline: Instant,
 }
 

@@ -8,6 +8,7 @@ use super::lock;
 use super::meters::METERS;
 use super::propagation_timer::PropagationTimer;
 use super::update_scheduler::UpdateScheduler;
+use quorumscale_state::tka::AumHash;
 use quorumscale_state::{NodeChange, NodeId, UserId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -34,6 +35,8 @@ pub(super) struct PendingChanges {
     pub derp_map: bool,
     /// Replicas were added, removed or changed.
     pub replicas: bool,
+    /// The cluster's or the client's tailnet lock log changed.
+    pub tailnet_lock: bool,
     /// The changes are unknown, so a full map must be sent.
     pub everything: bool,
 }
@@ -96,6 +99,8 @@ struct Content {
     ping: Option<String>,
     /// The c2n requests to send, oldest first. The limit on requests in flight bounds their number.
     requests: Vec<QueuedRequest>,
+    /// Boxed because most tailnets don't use tailnet lock.
+    lock_head: Option<Box<AumHash>>,
     /// The log index of the last full map.
     full_map_index: u64,
     /// The timer of the oldest pending change.
@@ -201,6 +206,16 @@ impl Mailbox {
     /// Takes the pending ping, if any.
     pub fn take_ping(&self) -> Option<String> {
         lock(&self.content).ping.take()
+    }
+
+    /// Stores the tailnet lock head that the client reported. Returns true if it changed.
+    pub fn set_lock_head(&self, head: Option<AumHash>) -> bool {
+        std::mem::replace(&mut lock(&self.content).lock_head, head.map(Box::new)).as_deref() != head.as_ref()
+    }
+
+    /// Returns the tailnet lock head that the client last reported.
+    pub fn lock_head(&self) -> Option<AumHash> {
+        lock(&self.content).lock_head.as_deref().copied()
     }
 
     /// Queues a c2n request.

@@ -7,6 +7,7 @@ use super::meters::METERS;
 use super::propagation_timer::PropagationTimer;
 use super::render::{Delta, SentState};
 use super::session::StreamSession;
+use super::tailnet_lock::LockAnnouncer;
 use super::{Inner, MapStream, StreamOptions, frame, ping};
 use bytes::{Bytes, BytesMut};
 use quorumscale_state::Refused;
@@ -41,6 +42,7 @@ struct Stream {
     /// True if the full map is rendered but none of it has been sent.
     is_first: bool,
     keep_alive_at: Instant,
+    tailnet_lock: LockAnnouncer,
     /// The full map that is being sent.
     transfer: Option<MapTransfer>,
     /// The timer of the change that is being sent.
@@ -67,6 +69,7 @@ pub(super) fn stream(
         parts: VecDeque::new(),
         is_first: false,
         keep_alive_at,
+        tailnet_lock: LockAnnouncer::default(),
         transfer: None,
         timer: None,
         is_last: false,
@@ -120,6 +123,7 @@ impl Stream {
         let renderer = &self.inner.renderer;
         let Some((map, sent)) = renderer.full_map(&view, self.session.stream.node, self.options) else { return false };
         self.session.mailbox.record_full_map(view.index());
+        self.tailnet_lock.record_full_map(&view);
         self.parts = renderer.frame(map, self.options.zstd).into();
         let bytes = self.parts.iter().map(|part| part.len() as u64).sum();
         self.transfer = permit.map(|permit| permit.start(bytes, self.activity.clone()));
@@ -157,10 +161,18 @@ impl Stream {
             return None;
         }
         loop {
+            // This follows the message with the node changes, so clients have the signatures before they require them.
+            if let Some(message) = self.lock_message() {
+                return Some(message);
+            }
+            let wake_at = self.wake_at();
             tokio::select! {
                 biased;
                 () = self.session.mailbox.wait() => {}
-                () = sleep_until(self.keep_alive_at), if self.options.keep_alive => {
+                () = sleep_until(wake_at.unwrap_or(self.keep_alive_at)), if wake_at.is_some() => {
+                    if self.tailnet_lock.is_due() {
+                        continue;
+                    }
                     if !self.sent.as_ref().is_some_and(SentState::are_messages_due) {
                         return Some(self.keep_alive());
                     }
@@ -182,7 +194,13 @@ impl Stream {
                 self.session.mailbox.record_full_map(view.index());
             }
             let sent = self.sent.as_mut()?;
+            let had_access = sent.own.access.is_granted();
             let delta = self.inner.renderer.delta(&view, self.options, &changes, sent);
+            if changes.everything || had_access != sent.own.access.is_granted() {
+                self.tailnet_lock.record_full_map(&view);
+            } else if changes.tailnet_lock {
+                self.tailnet_lock.record_change();
+            }
             self.inner.updates.rendered();
             match delta {
                 Delta::Message(draft) => {
@@ -196,6 +214,19 @@ impl Stream {
                 Delta::NodeGone => return self.last_message(StreamEnd::NodeGone),
             }
         }
+    }
+
+    /// Returns the tailnet lock announcement, if one is due.
+    fn lock_message(&mut self) -> Option<Bytes> {
+        if !self.tailnet_lock.is_due() {
+            return None;
+        }
+        self.tailnet_lock.message(&self.inner.cluster.view(), self.session.mailbox.lock_head(), self.options.zstd)
+    }
+
+    /// Returns the time at which the stream has something to send even if nothing changes.
+    fn wake_at(&self) -> Option<Instant> {
+        self.options.keep_alive.then_some(self.keep_alive_at).into_iter().chain(self.tailnet_lock.due()).min()
     }
 
     fn keep_alive(&self) -> Bytes {

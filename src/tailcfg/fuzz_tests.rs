@@ -15,11 +15,12 @@ fn valid() -> Vec<Value> {
         json!({
             "Version": 142, "NodeKey": key("nodekey"), "OldNodeKey": key("nodekey"), "Hostinfo": hostinfo,
             "Auth": {"AuthKey": "hskey-auth-x"}, "Expiry": "2030-01-02T03:04:05Z", "Followup": "http://x/register/y",
+            "NLKey": key("nlpub"), "NodeKeySignature": "AAEC",
         }),
         json!({
             "Version": 142, "NodeKey": key("nodekey"), "DiscoKey": key("discokey"), "Hostinfo": hostinfo,
             "Endpoints": ["192.0.2.1:41641", "[2001:db8::1]:1"], "EndpointTypes": [1, 2], "Stream": true,
-            "OmitPeers": false, "KeepAlive": true, "Compress": "zstd",
+            "OmitPeers": false, "KeepAlive": true, "Compress": "zstd", "TKAHead": "A".repeat(52),
         }),
     ]
 }

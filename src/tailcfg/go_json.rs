@@ -26,8 +26,6 @@ pub(super) enum FieldType {
     Numbers,
     Struct(&'static StructSchema),
     Structs(&'static StructSchema),
-    /// A field that is neither read nor forwarded.
-    Ignored,
 }
 
 /// Renames known fields to their Go spelling, checks their types and drops nulls. Unknown fields with ASCII names are
@@ -55,9 +53,7 @@ pub(super) fn fold(
             continue;
         }
         let path = if path.is_empty() { (*name).to_owned() } else { format!("{path}.{name}") };
-        if let Some(value) = check(value, *kind, &path)? {
-            folded.insert((*name).to_owned(), value);
-        }
+        folded.insert((*name).to_owned(), check(value, *kind, &path)?);
     }
     Ok(folded)
 }
@@ -68,10 +64,9 @@ pub(super) fn peek_int(object: &Map<String, Value>, name: &str) -> Option<i64> {
     exact.or_else(|| object.iter().find(|(key, _)| name.eq_ignore_ascii_case(key)).map(|(_, value)| value))?.as_i64()
 }
 
-fn check(value: Value, kind: FieldType, path: &str) -> Result<Option<Value>, RequestError> {
+fn check(value: Value, kind: FieldType, path: &str) -> Result<Value, RequestError> {
     let type_error = |expected| Err(RequestError::Type { field: path.to_owned(), expected });
     let checked = match (kind, value) {
-        (FieldType::Ignored, _) => return Ok(None),
         (FieldType::Text, value @ Value::String(_)) | (FieldType::Bool, value @ Value::Bool(_)) => value,
         (FieldType::Number, value @ Value::Number(_)) => value,
         (FieldType::Int, value) if is_int(&value) => value,
@@ -100,7 +95,7 @@ fn check(value: Value, kind: FieldType, path: &str) -> Result<Option<Value>, Req
         (FieldType::Struct(_) | FieldType::Numbers, _) => return type_error("an object"),
         (FieldType::Structs(_), _) => return type_error("a list of objects"),
     };
-    Ok(Some(checked))
+    Ok(checked)
 }
 
 fn is_int(value: &Value) -> bool {

@@ -96,6 +96,10 @@ public_key! {
     NodeKey, "nodekey:"
 }
 public_key! {
+    /// A node's Ed25519 public key for tailnet lock, as it appears in a registration.
+    NlKey, "nlpub:"
+}
+public_key! {
     /// A node's public key for path discovery.
     DiscoKey, "discokey:"
 }

@@ -13,6 +13,7 @@ mod mapresponse;
 mod node;
 mod peerchange;
 mod service;
+pub mod tka;
 mod userprofile;
 
 // Client requests and the registration response.
@@ -27,7 +28,7 @@ pub use derpmap::{DerpMap, DerpNode, DerpRegion};
 pub use dialplan::{ControlDialPlan, ControlIpCandidate};
 pub use display_message::{ClientRelease, ClientVersion, DisplayMessage, Severity};
 pub use hostinfo::{Hostinfo, PeerHostinfo};
-pub use key::{DiscoKey, KeyParseError, MachineKey, NodeKey, PrivateKey};
+pub use key::{DiscoKey, KeyParseError, MachineKey, NlKey, NodeKey, PrivateKey};
 pub use mapresponse::{Debug, MapResponse};
 pub use node::{ExitNodeResolver, Node, ShownHostinfo, WireguardFields};
 pub use peerchange::{KeyExpiry, PeerChange};

@@ -1,5 +1,6 @@
 //! One message of a map stream (docs/contributing/protocol.md, "Map response").
 
+use super::tka::TkaInfo;
 use super::{ClientVersion, ControlDialPlan, DisplayMessage, UserProfile};
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -55,6 +56,9 @@ pub struct MapResponse<'a> {
     pub health: Option<&'a [String]>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_version: Option<&'a ClientVersion>,
+    /// The state of tailnet lock. If a stream's first message omits it, the lock is disabled.
+    #[serde(rename = "TKAInfo", skip_serializing_if = "Option::is_none")]
+    pub tka_info: Option<&'a TkaInfo>,
 }
 
 /// `tailcfg.Debug`.

@@ -1,5 +1,6 @@
 //! An incremental update to one peer (docs/contributing/protocol.md, "Patches").
 
+use super::tka::Base64;
 use super::{DiscoKey, NodeKey};
 use serde::Serialize;
 use std::net::SocketAddr;
@@ -18,6 +19,8 @@ pub struct PeerChange {
     pub endpoints: Option<Vec<SocketAddr>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<NodeKey>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_signature: Option<Base64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disco_key: Option<DiscoKey>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -14,7 +14,8 @@ pub struct RegisterResponse {
     /// The URL at which the user completes the login. Empty if no interactive login is needed.
     #[serde(rename = "AuthURL")]
     pub auth_url: String,
-    /// Always `null`, because Tailnet Lock is not supported.
+    /// The tailnet lock signature of the previous node key, in base64. If it is set, the client generates another node
+    /// key, signs it, and registers again.
     pub node_key_signature: Option<String>,
     /// A human-readable error, which `tailscale up` prints.
     pub error: String,

@@ -3,7 +3,8 @@
 
 use super::go_json::{FieldType, StructSchema, fold, peek_int};
 use super::hostinfo_parse::HOSTINFO;
-use super::{CapVer, DiscoKey, Hostinfo, KeyParseError, NodeKey};
+use super::{CapVer, DiscoKey, Hostinfo, KeyParseError, NlKey, NodeKey};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::Timestamp;
 use quorumscale_util::sensitive::Sensitive;
 use serde_json::{Map, Value};
@@ -14,7 +15,7 @@ use std::str::FromStr;
 /// container host reports one for each of its networks.
 pub const MAX_ENDPOINTS: usize = 512;
 
-/// The maximum length of an auth key or a followup URL, in bytes.
+/// The maximum length of an auth key, a followup URL or a hash, in bytes.
 const MAX_TEXT: usize = 2048;
 
 /// The error returned for an invalid request body.
@@ -63,6 +64,11 @@ pub struct RegisterRequest {
     /// Whether to delete the node once it is inactive. Set by `tailscaled --state=mem:` and by ephemeral tsnet
     /// programs.
     pub ephemeral: bool,
+    /// The key that `node_key` replaces. Clients keep sending it after the replacement.
+    pub old_node_key: Option<NodeKey>,
+    pub nl_key: Option<NlKey>,
+    /// The tailnet lock signature of `node_key`, which has not been verified yet.
+    pub node_key_signature: Option<Vec<u8>>,
 }
 
 /// The fields of `tailcfg.MapRequest` that this server uses.
@@ -83,12 +89,16 @@ pub struct MapRequest {
     pub endpoints: Vec<(SocketAddr, i32)>,
     /// Whether `DebugFlags` reports that the node advertises routes, but IP forwarding is turned off.
     pub ip_forwarding_off: bool,
+    /// The hash of the last entry in the client's tailnet lock log.
+    pub tka_head: Option<String>,
 }
 
 const REGISTER: &StructSchema = &[
     ("Version", FieldType::Int),
     ("NodeKey", FieldType::Text),
-    ("OldNodeKey", FieldType::Ignored),
+    ("OldNodeKey", FieldType::Text),
+    ("NLKey", FieldType::Text),
+    ("NodeKeySignature", FieldType::Text),
     ("Auth", FieldType::Struct(AUTH)),
     ("Expiry", FieldType::Text),
     ("Followup", FieldType::Text),
@@ -111,6 +121,7 @@ const MAP: &StructSchema = &[
     ("Endpoints", FieldType::Texts),
     ("EndpointTypes", FieldType::Ints),
     ("DebugFlags", FieldType::Texts),
+    ("TKAHead", FieldType::Text),
 ];
 
 impl RegisterRequest {
@@ -126,6 +137,9 @@ impl RegisterRequest {
             followup: fields.bounded_text("Followup")?,
             hostinfo: Hostinfo::from_request(fields.object("Hostinfo"))?,
             ephemeral: fields.bool("Ephemeral"),
+            old_node_key: fields.key::<NodeKey>("OldNodeKey")?.filter(|key| !key.is_zero()),
+            nl_key: fields.key::<NlKey>("NLKey")?.filter(|key| !key.is_zero()),
+            node_key_signature: fields.bytes("NodeKeySignature")?,
         })
     }
 }
@@ -147,6 +161,7 @@ impl MapRequest {
             hostinfo: hostinfo.map(Hostinfo::from_request).transpose()?,
             endpoints: endpoints(&fields.object)?,
             ip_forwarding_off: fields.list_contains("DebugFlags", "warn-ip-forwarding-off"),
+            tka_head: fields.bounded_text("TKAHead")?,
         })
     }
 }
@@ -180,6 +195,11 @@ impl Fields {
         let text = self.text(name);
         RequestError::check(name, text.as_ref().map_or(0, String::len), MAX_TEXT, "bytes")?;
         Ok(text)
+    }
+
+    fn bytes(&mut self, name: &str) -> Result<Option<Vec<u8>>, RequestError> {
+        let decoded = self.text(name).map(|text| BASE64_STANDARD.decode(text)).transpose();
+        decoded.map_err(|_| RequestError::Type { field: name.into(), expected: "base64" })
     }
 
     fn list_contains(&self, name: &str, text: &str) -> bool {

@@ -31,6 +31,7 @@ pub struct Machine {
     private: [u8; 32],
     pub node_key: String,
     disco_key: String,
+    lock_key: String,
 }
 
 /// The server's response to a registration request.
@@ -62,6 +63,7 @@ impl Machine {
             name: name.into(),
             private: rand::random(),
             node_key: format!("nodekey:{}", hex::encode(node.as_bytes())),
+            lock_key: format!("nlpub:{}", hex::encode(rand::random::<[u8; 32]>())),
             disco_key: format!("discokey:{}", hex::encode(rand::random::<[u8; 32]>())),
         }
     }
@@ -83,7 +85,7 @@ impl Machine {
             "Version": VERSION,
             "NodeKey": self.node_key,
             "OldNodeKey": format!("nodekey:{}", "0".repeat(64)),
-            "NLKey": format!("nlpub:{}", hex::encode(rand::random::<[u8; 32]>())),
+            "NLKey": self.lock_key,
             "Expiry": "0001-01-01T00:00:00Z",
             "Followup": "",
             "Hostinfo": {"IPNVersion": "1.102.5", "BackendLogID": "00", "OS": "linux", "Hostname": self.name},
@@ -203,7 +205,8 @@ impl Session {
         self.send("GET", path, b"").await
     }
 
-    async fn send(&mut self, method: &str, path: &str, body: &[u8]) -> Result<(u16, String), String> {
+    /// Sends a request over the Noise connection, and returns the status and body of the response.
+    pub async fn send(&mut self, method: &str, path: &str, body: &[u8]) -> Result<(u16, String), String> {
         let request = http::Request::builder()
             .method(method)
             .uri(format!("https://control{path}"))

@@ -6,6 +6,8 @@ use quorumscale_util::sensitive::Sensitive;
 use sha2::{Digest, Sha256};
 
 const PREFIX: &str = "hskey-auth-";
+/// Accepted in place of [`PREFIX`], because `tailscale lock sign` recognizes an auth key only by this prefix.
+const TAILSCALE_PREFIX: &str = "tskey-auth-";
 /// The lengths of the public prefix and of the secret.
 const PUBLIC_LEN: usize = 12;
 const SECRET_LEN: usize = 64;
@@ -46,7 +48,7 @@ impl AuthKey {
         }
         let is_url_safe = |part: &str| part.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
         let is_legacy = text.len() == LEGACY_LEN && text.bytes().all(|b| b.is_ascii_hexdigit());
-        let (prefix, secret) = match text.strip_prefix(PREFIX) {
+        let (prefix, secret) = match text.strip_prefix(PREFIX).or_else(|| text.strip_prefix(TAILSCALE_PREFIX)) {
             Some(rest) if is_url_safe(rest) => key_parts(rest).filter(|(_, secret)| secret.len() == SECRET_LEN),
             None if is_legacy => Some(text.split_at(PUBLIC_LEN)),
             _ => None,

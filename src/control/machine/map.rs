@@ -16,6 +16,7 @@ use http::uri::Authority;
 use http::{StatusCode, Uri, header};
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_netmap::{ClientActivity, Hub, StreamOptions};
+use quorumscale_state::tka::{AumHash, ParseError};
 use quorumscale_state::{Endpoint, Node, NodeUpdate, Refused};
 use quorumscale_tailcfg::{Hostinfo, MapRequest};
 use std::convert::Infallible;
@@ -77,6 +78,8 @@ enum MapError {
     NotFound,
     #[error("too many open map streams for this machine (limit {max})", max = super::stream_limiter::MAX_STREAMS)]
     TooManyStreams,
+    #[error("field TKAHead: {0}")]
+    LockHead(#[from] ParseError),
     #[error(transparent)]
     RateLimited(#[from] RetryLater),
     #[error(transparent)]
@@ -88,6 +91,7 @@ impl IntoResponse for MapError {
         let text = self.to_string();
         let status = match self {
             MapError::NotFound => StatusCode::NOT_FOUND,
+            MapError::LockHead(_) => StatusCode::BAD_REQUEST,
             MapError::TooManyStreams => StatusCode::TOO_MANY_REQUESTS,
             MapError::RateLimited(RetryLater(seconds)) => {
                 let retry_after = [(header::RETRY_AFTER, seconds.to_string())];
@@ -112,6 +116,7 @@ impl MapHandler {
         request: MapRequest,
         connection: ConnectionInfo<'_>,
     ) -> Result<Response, MapError> {
+        let lock_head = request.tka_head.as_deref().map(str::parse::<AumHash>).transpose()?;
         let is_ours = |node: &Node| node.machine_key == peer.machine_key;
         if !self.cluster.view().node_by_key(&request.node_key).is_some_and(|node| is_ours(node)) {
             self.lookups.record(peer)?;
@@ -133,13 +138,18 @@ impl MapHandler {
             let node = self.cluster.view().node(node.id).cloned().ok_or(MapError::NotFound)?;
             let sent = update(&node, request);
             let update = if guard.may_be_stale() { without_stale_fields(&node, sent) } else { sent };
-            return self.stream(update, options, connection, permit).await;
+            let response = self.stream(update, options, connection, permit).await?;
+            self.hub.report_lock_head(node.id, lock_head);
+            return Ok(response);
         }
         let (lite, read_only) = (request.omit_peers && !request.read_only, request.read_only);
         // A node that has received a map can no longer retry its login, so its first request is recorded even if it is
         // read-only.
         if !read_only || self.cluster.view().login_retry_deadline(node.id).is_some() {
             let mut guard = self.reports.lock(node.id).await;
+            if lite {
+                self.hub.report_lock_head(node.id, lock_head);
+            }
             self.hub.update(update(&node, request)).await?;
             if !read_only {
                 guard.record_update();

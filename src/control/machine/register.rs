@@ -9,6 +9,7 @@ use super::login_waiters::LoginWaiters;
 use super::lookup_limiter::LookupLimiter;
 use super::node_lookup::{find, is_logged_in, now};
 use super::register_error::{RegisterError, refusal};
+use super::tka::LockRegistrar;
 use axum::extract;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -45,6 +46,7 @@ pub(super) struct Registrar {
     /// Rate-limits invalid auth keys per client address.
     pub failed_keys: FailureLimiter,
     pub lookups: LookupLimiter,
+    pub tailnet_lock: LockRegistrar,
     /// [`FOLLOWUP_TIMEOUT`], except in tests.
     pub time_limit: Duration,
 }
@@ -96,6 +98,23 @@ impl Registrar {
         if is_logout {
             return self.log_out(peer, &request.node_key).await;
         }
+        let (node_key, nl_key, is_followup) = (request.node_key, request.nl_key, request.followup.is_some());
+        let mut response = self.log_in(peer, request, requested_expiry).await?;
+        if !response.node_key_expired {
+            self.tailnet_lock.remember_key(peer, node_key, nl_key);
+        } else if !is_followup {
+            response.node_key_signature = self.tailnet_lock.signature_of_expired(peer, &node_key, nl_key);
+        }
+        Ok(response)
+    }
+
+    /// Processes any request other than a logout.
+    async fn log_in(
+        &self,
+        peer: &ClientMachine,
+        request: RegisterRequest,
+        requested_expiry: Option<Time>,
+    ) -> Result<RegisterResponse, RegisterError> {
         let is_new = self.cluster.view().node_by_key(&request.node_key).is_none();
         if is_new && request.auth_key.is_none() && request.followup.is_none() {
             return self.start_first_login(peer, request, requested_expiry).await;
@@ -275,12 +294,17 @@ impl Registrar {
                 checked?;
             }
         }
+        if let Some(response) = self.tailnet_lock.request_rotation(peer, &request).await? {
+            return Ok(response);
+        }
+        let lock = self.tailnet_lock.credentials(peer, &request).await?;
         let is_new_key = self.cluster.view().node_by_key(&request.node_key).is_none();
         let hostinfo = home_relay::complete(&self.cluster.view(), peer, &request.node_key, request.hostinfo);
         let registration = Registration {
             expiry: request.expiry.map(Time::from_jiff),
             seed: rand::random(),
             v4_pools: self.pools(&key),
+            lock,
             ephemeral: request.ephemeral,
             ..Registration::new(peer.machine_key, request.node_key, hostinfo, request.version)
         };
@@ -424,6 +448,10 @@ impl Registrar {
         }
         let now = Time::now();
         self.check_login_limits(login_source(peer.ip), now)?;
+        if let Some(response) = self.tailnet_lock.request_rotation(peer, &request).await? {
+            return Ok(response);
+        }
+        let lock = self.tailnet_lock.credentials(peer, &request).await?;
         let login = PendingLogin {
             id: AuthId::generate(),
             machine_key: peer.machine_key,
@@ -435,6 +463,7 @@ impl Registrar {
             created: now,
             deadline: now + self.limits.login_lifetime,
             verdict: LoginDecision::Waiting,
+            lock,
             ephemeral: request.ephemeral,
         };
         let response = self.login_url_response(&login.id);

@@ -42,6 +42,10 @@ struct Echo {
 impl Handler for Echo {
     fn begin(&mut self) {}
 
+    fn extra_body_size(&self, head: &Request<()>) -> u32 {
+        if head.uri().path() == "/large" { MAX_PARTIAL_BODIES as u32 } else { 0 }
+    }
+
     fn handle(&mut self, request: Request<Bytes>) -> BoxFuture<'static, Response> {
         let taken = self.taken.clone();
         match request.uri().path() {
@@ -138,6 +142,15 @@ fn fields(decoder: &mut hpack::Decoder, block: &[u8]) -> Option<Vec<String>> {
 fn status(frames: &[(u8, u32, Vec<u8>)]) -> String {
     let (_, _, block) = frames.iter().find(|(kind, ..)| *kind == HEADERS).unwrap();
     fields(&mut hpack::Decoder::default(), block).unwrap().remove(0)
+}
+
+#[tokio::test]
+async fn handler_can_allow_a_larger_body() {
+    let limit = MAX_BODY + MAX_PARTIAL_BODIES;
+    for (path, size, status) in [("/large", limit, 200), ("/large", limit + 1, 413), ("/echo", MAX_BODY + 1, 413)] {
+        let mut client = hyper_client(serve(&Echo::default(), &LONG_TIMEOUTS).0, 65_535).await;
+        assert_eq!(client.send_request(post(path, vec![0; size])).await.unwrap().status(), status, "{path} {size}");
+    }
 }
 
 #[test]

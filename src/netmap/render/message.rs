@@ -5,6 +5,7 @@ use super::shared_list::Object;
 use super::{Json, filter_json};
 use quorumscale_policy::PacketFilter;
 use quorumscale_state::Time;
+use quorumscale_tailcfg::tka::TkaInfo;
 use quorumscale_tailcfg::{ClientVersion, ControlDialPlan, Debug, DisplayMessage, MapResponse, UserProfile};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -27,6 +28,8 @@ pub struct Message {
     pub client_version: Option<ClientVersion>,
     /// Set only in full maps.
     pub constants: Option<Constants>,
+    /// Set only in full maps. Changes are announced in messages of their own.
+    pub tailnet_lock: Option<TkaInfo>,
     /// True if one of the client's exit nodes was added, removed or expired, so that it has to select one again. Not
     /// sent.
     pub exits_changed: bool,
@@ -94,6 +97,7 @@ impl Message {
             display_messages: self.display_messages.as_ref(),
             health: self.health.as_deref(),
             client_version: self.client_version.as_ref(),
+            tka_info: self.tailnet_lock.as_ref(),
         };
         serde_json::to_vec(&response).expect("all keys are strings")
     }

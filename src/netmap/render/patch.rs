@@ -3,6 +3,7 @@
 use super::node::{NodeFields, home_derp};
 use super::{Json, to_json};
 use quorumscale_state::{NodeChange, Time};
+use quorumscale_tailcfg::tka::Base64;
 use quorumscale_tailcfg::{KeyExpiry, PeerChange};
 
 /// How a change is sent to peers.
@@ -32,11 +33,13 @@ pub fn patch(fields: &NodeFields, node_change: NodeChange) -> Patch {
         return Patch::Patches(Vec::new());
     }
     let offline = node_change.online && !fields.online;
+    let signature = fields.signature.as_ref().filter(|_| node_change.key);
     let mut change = PeerChange {
         node_id: node.id.0,
         derp_region: node_change.home_derp.then(|| home_derp(node)),
         endpoints: node_change.endpoints.then(|| node.endpoints.iter().map(|e| e.addr).collect()),
         key: node_change.key.then_some(node.node_key),
+        key_signature: signature.map(|signature| Base64(signature.as_bytes().to_vec())),
         disco_key: node.disco_key.filter(|_| node_change.disco_key),
         online: node_change.online.then_some(fields.online),
         last_seen: node.last_seen.filter(|_| offline).map(Time::to_jiff),

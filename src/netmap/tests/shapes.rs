@@ -43,7 +43,7 @@ async fn first_message_is_complete() {
             "https://tailscale.com/cap/is-admin": [], "https://tailscale.com/cap/ssh": [],
             "https://tailscale.com/cap/file-sharing": [], "default-auto-update": [false],
             "disable-captive-portal-detection": [], "cache-network-maps": [],
-            "ssh-env-vars": [], "store-appc-routes": [],
+            "ssh-env-vars": [], "store-appc-routes": [], "https://tailscale.com/cap/tailnet-lock": [],
         },
     });
     assert_eq!(first["Node"], own);
