@@ -72,6 +72,7 @@ pub use status::{PodStatus, Rejoin};
 pub use store::{StoreError, has_data};
 pub use write::request_context::RequestContext;
 
+use futures::future::BoxFuture;
 use membership::MembershipChange;
 use quorumscale_state::{Batch, Command, Done, ReplicaId, State};
 use quorumscale_util::sensitive::Sensitive;
@@ -124,6 +125,8 @@ impl Drop for RunningReplica {
     }
 }
 
+// The body of an `async fn` is compiled again in every crate that awaits it, along with everything that it awaits.
+// Methods that reach into Raft return boxed futures, so that it is compiled only here.
 impl Cluster {
     /// Starts this replica's cluster layer: opens its store and joins its peers, or starts a
     /// new cluster if the store is empty and `options` allow it. Returns when the replica is
@@ -149,8 +152,8 @@ impl Cluster {
     }
 
     /// Returns a view that contains every write that any replica acknowledged before the call.
-    pub async fn linearizable(&self) -> Result<Arc<State>, Unavailable> {
-        self.replica.reader.linearizable().await
+    pub fn linearizable(&self) -> BoxFuture<'_, Result<Arc<State>, Unavailable>> {
+        Box::pin(self.replica.reader.linearizable())
     }
 
     /// Returns this replica's view if it passes `check`, and otherwise a linearizable one. This saves a round trip
@@ -173,11 +176,13 @@ impl Cluster {
 
     /// Applies a command like [`Cluster::write`], on behalf of an external request. The context may carry an
     /// `Idempotency-Key`, and the command is added to the audit log if the context has an origin.
-    pub async fn write_once(&self, ctx: RequestContext, command: Command) -> Result<Done, WriteError> {
-        let started_at = tokio::time::Instant::now();
-        let done = self.replica.writer.write(ctx, command).await?;
-        self.replica.local_status.counters.count_write(started_at.elapsed());
-        Ok(done)
+    pub fn write_once(&self, ctx: RequestContext, command: Command) -> BoxFuture<'_, Result<Done, WriteError>> {
+        Box::pin(async move {
+            let started_at = tokio::time::Instant::now();
+            let done = self.replica.writer.write(ctx, command).await?;
+            self.replica.local_status.counters.count_write(started_at.elapsed());
+            Ok(done)
+        })
     }
 
     /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,
@@ -188,8 +193,8 @@ impl Cluster {
 
     /// Waits until every replica has caught up with this one. Gives up after `time_limit`, because an unresponsive
     /// replica may be down permanently.
-    pub async fn applied_everywhere(&self, time_limit: std::time::Duration) {
-        self.replica.prober.applied_everywhere(self.view().index(), time_limit).await;
+    pub fn applied_everywhere(&self, time_limit: std::time::Duration) -> BoxFuture<'_, ()> {
+        Box::pin(self.replica.prober.applied_everywhere(self.view().index(), time_limit))
     }
 
     /// Returns a receiver for the log index of [`Cluster::view`]. Unlike [`Cluster::changes`], it reports every write.
@@ -286,14 +291,14 @@ impl Cluster {
 
     /// Polls every replica for its status, and reports the responses that arrive within a second plus three round
     /// trips.
-    pub async fn status(&self) -> ClusterStatus {
-        self.replica.reporter.summarize(&self.replica.reporter.poll().await)
+    pub fn status(&self) -> BoxFuture<'_, ClusterStatus> {
+        Box::pin(async move { self.replica.reporter.summarize(&self.replica.reporter.poll().await) })
     }
 
     /// Compares all replicas' records at one log index, and each replica's disk with its memory. This reads every
     /// record.
-    pub async fn verify(&self) -> Result<Verification, Unavailable> {
-        self.replica.verifier.verify().await
+    pub fn verify(&self) -> BoxFuture<'_, Result<Verification, Unavailable>> {
+        Box::pin(self.replica.verifier.verify())
     }
 
     /// Adds a replica as a learner, and returns when it has caught up.
@@ -312,12 +317,12 @@ impl Cluster {
     }
 
     /// Creates an invitation for one new replica. See [`invite`].
-    pub async fn invite(
+    pub fn invite(
         &self,
         ctx: RequestContext,
         request: invite::InvitationRequest,
-    ) -> Result<invite::IssuedInvitation, MembershipError> {
-        self.replica.issuer.invite(ctx, request).await
+    ) -> BoxFuture<'_, Result<invite::IssuedInvitation, MembershipError>> {
+        Box::pin(self.replica.issuer.invite(ctx, request))
     }
 
     /// Sets the YAML configuration that invited replicas copy. Only the first call has an effect.
@@ -342,8 +347,8 @@ impl Cluster {
 
     /// Switches to the secret in `cluster.secret_path`, if all replicas accept it in addition to
     /// the one in `cluster.previous_secret_path`.
-    pub async fn rotate_secret(&self) -> Result<Rotation, MembershipError> {
-        self.replica.rotation.rotate_secret().await
+    pub fn rotate_secret(&self) -> BoxFuture<'_, Result<Rotation, MembershipError>> {
+        Box::pin(self.replica.rotation.rotate_secret())
     }
 
     /// Returns a backup of `view` as an archive in parts, or `None` before the cluster has its
@@ -381,12 +386,14 @@ impl Cluster {
     /// Starts a graceful shutdown: cancels [`Cluster::leaving`], notifies the other replicas so that clients are
     /// directed to them, and transfers leadership if necessary. Requests in progress continue. This is best effort and
     /// takes about a second.
-    pub async fn leave(&self) {
-        self.replica.leave().await;
+    pub fn leave(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.replica.leave())
     }
 
     /// Transfers leadership if necessary, stops the replica, and closes the store.
-    pub async fn shutdown(self) {
-        self.replica.shutdown().await;
+    pub fn shutdown(self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            self.replica.shutdown().await;
+        })
     }
 }

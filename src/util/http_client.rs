@@ -2,6 +2,7 @@
 
 use crate::outbound::{Outbound, RestrictedAddress};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http::header::InvalidHeaderValue;
 use http::uri::{InvalidUri, PathAndQuery};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header};
@@ -165,9 +166,12 @@ impl HttpClient {
         timeout(within, self.open(request)).await.map_err(|_| RequestError::HeaderTimeout(within))?
     }
 
-    async fn fetch(&self, request: Request<Bytes>) -> Result<Response<Bytes>, RequestError> {
-        let limit = self.limits.time;
-        timeout(limit, self.fetch_without_timeout(request)).await.map_err(|_| RequestError::Timeout(limit))?
+    /// Returns a boxed future, so that the HTTP and TLS clients are not compiled again in every crate that calls this.
+    fn fetch(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Bytes>, RequestError>> {
+        Box::pin(async move {
+            let limit = self.limits.time;
+            timeout(limit, self.fetch_without_timeout(request)).await.map_err(|_| RequestError::Timeout(limit))?
+        })
     }
 
     async fn fetch_without_timeout(&self, request: Request<Bytes>) -> Result<Response<Bytes>, RequestError> {

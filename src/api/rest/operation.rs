@@ -4,9 +4,12 @@
 use crate::Options;
 use crate::auth::Permission;
 use crate::openapi::{Describe, Draft};
+use axum::extract::{Request, State};
 use axum::handler::Handler;
 use axum::http::Method;
+use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, on};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 
 /// An HTTP method and path, with its handler.
@@ -29,6 +32,13 @@ pub struct Operation {
     pub route: MethodRouter<Arc<Options>>,
 }
 
+type ErasedHandler = Arc<dyn Fn(Request, Arc<Options>) -> BoxFuture<'static, Response> + Send + Sync>;
+
+/// Routes a method to a handler. Erasing the handler's type keeps axum's services from being compiled for each one.
+fn route(method: MethodFilter, handler: ErasedHandler) -> MethodRouter<Arc<Options>> {
+    on(method, move |State(options): State<Arc<Options>>, request: Request| handler(request, options))
+}
+
 macro_rules! methods {
     ($($name:ident $method:ident)*) => {
         $(
@@ -47,7 +57,10 @@ macro_rules! methods {
                     permissions: Vec::new(),
                     errors: &[],
                     describe: H::describe,
-                    route: on(MethodFilter::$method, handler),
+                    route: route(
+                        MethodFilter::$method,
+                        Arc::new(move |request, options| Box::pin(handler.clone().call(request, options))),
+                    ),
                 }
             }
         )*

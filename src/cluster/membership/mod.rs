@@ -16,6 +16,7 @@ use crate::wire::{self, ErrorCode};
 use crate::write::Writer;
 use crate::write::compat::ReleaseGate;
 use crate::{MembershipError, RequestContext, Unavailable};
+use futures::future::BoxFuture;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{BasicNode, ChangeMembers, ServerState};
 use quorumscale_state::{Command, ReplicaId};
@@ -87,22 +88,24 @@ impl MembershipChanges {
     }
 
     /// Applies a change through the current leader.
-    pub async fn change(self: &Arc<Self>, change: MembershipChange) -> Result<ReplicaId, MembershipError> {
-        if self.node.stopping().is_cancelled() {
-            return Err(Unavailable::Stopping.into());
-        }
-        if self.node.options().stateful_set.is_some() && matches!(change, MembershipChange::Add(..)) {
-            return Err(MembershipError::refused(Refusal::Automatic));
-        }
-        // A spawned task does not inherit the trace ID.
-        let (this, trace) = (self.clone(), TraceId::current());
-        let task = async move {
-            tokio::select! {
-                () = this.node.stopping().cancelled() => Err(Unavailable::Stopping.into()),
-                changed = this.change_somewhere(change, trace) => changed,
+    pub fn change(self: &Arc<Self>, change: MembershipChange) -> BoxFuture<'_, Result<ReplicaId, MembershipError>> {
+        Box::pin(async move {
+            if self.node.stopping().is_cancelled() {
+                return Err(Unavailable::Stopping.into());
             }
-        };
-        self.node.runtime().spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
+            if self.node.options().stateful_set.is_some() && matches!(change, MembershipChange::Add(..)) {
+                return Err(MembershipError::refused(Refusal::Automatic));
+            }
+            // A spawned task does not inherit the trace ID.
+            let (this, trace) = (self.clone(), TraceId::current());
+            let task = async move {
+                tokio::select! {
+                    () = this.node.stopping().cancelled() => Err(Unavailable::Stopping.into()),
+                    changed = this.change_somewhere(change, trace) => changed,
+                }
+            };
+            self.node.runtime().spawn(task).await.unwrap_or_else(|_| Err(Unavailable::Stopping.into()))
+        })
     }
 
     async fn change_somewhere(

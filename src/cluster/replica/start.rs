@@ -17,6 +17,7 @@ use crate::replica::{Replica, ShutdownHandles};
 use crate::stateful_set::{self, Member, PodService};
 use crate::store::{StateMachine, Store};
 use crate::{Options, StartError};
+use futures::future::BoxFuture;
 use openraft::{Config, SnapshotPolicy};
 use quorumscale_util::supervisor::supervised_until;
 use std::sync::Arc;
@@ -36,7 +37,14 @@ pub async fn start(options: Options) -> Result<Arc<Replica>, StartError> {
 }
 
 /// Starts a replica. A pod of a StatefulSet first determines its ID, and reports in `waiting` why that takes time.
-pub async fn start_reporting(
+pub fn start_reporting(
+    options: Options,
+    waiting: &watch::Sender<Option<String>>,
+) -> BoxFuture<'_, Result<Arc<Replica>, StartError>> {
+    Box::pin(join_and_start(options, waiting))
+}
+
+async fn join_and_start(
     mut options: Options,
     waiting: &watch::Sender<Option<String>>,
 ) -> Result<Arc<Replica>, StartError> {
