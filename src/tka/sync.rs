@@ -14,7 +14,7 @@ pub struct Offer {
     pub head: AumHash,
     /// The checkpoints of the active chain, newest first. A client's oldest entry is always a checkpoint.
     pub ancestors: Vec<AumHash>,
-    /// The entries that the client may lack, oldest first. If they don't all fit, the next sync continues with the rest.
+    /// The entries that the client may lack, oldest first. If they don't all fit, the next sync returns the rest.
     pub missing: Vec<Aum>,
 }
 

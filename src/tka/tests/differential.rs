@@ -174,7 +174,10 @@ impl<'a> Tree<'a> {
     fn key(&mut self) -> TrustedKey {
         let votes: &[u32] = if self.rarely() { &[0, 4096, 4097] } else { &[1, 1, 2] };
         let sizes: &[usize] = if self.rarely() { &[509, 510] } else { &[0, 30] };
-        let meta = self.rng.random_bool(0.5).then(|| meta(*sizes.choose(&mut self.rng).unwrap())).unwrap_or_default();
+        let meta = match self.rng.random_bool(0.5) {
+            true => meta(*sizes.choose(&mut self.rng).unwrap()),
+            false => Default::default(),
+        };
         TrustedKey { public: self.signer().key(), votes: *votes.choose(&mut self.rng).unwrap(), meta }
     }
 
