@@ -5,8 +5,12 @@ use super::types::FunnelCheckState::{self, Missing, Unverified};
 use super::types::{FunnelCheck, FunnelCheckKind};
 use quorumscale_dns::Certificates;
 use quorumscale_policy::PolicyView;
-use quorumscale_state::{ReplicaId, State as View};
+use quorumscale_state::{IngressReport, ReplicaId, State as View};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// Top-level domains for private networks, in which public CAs don't issue certificates.
+const PRIVATE_DOMAINS: [&str; 7] = ["arpa", "corp", "home", "internal", "lan", "local", "localhost"];
 
 type Finding = (FunnelCheckState, String);
 
@@ -25,27 +29,44 @@ pub fn all(view: &View, policy: &PolicyView, local: &LocalDns) -> Vec<FunnelChec
         (FunnelCheckKind::Dns, dns(view, local)),
         (FunnelCheckKind::Policy, attribute(policy)),
     ];
-    findings.into_iter().map(|(kind, (state, message))| FunnelCheck { kind, state, message }).collect()
+    let addresses = private_addresses(view).map(|finding| (FunnelCheckKind::Addresses, finding));
+    findings.into_iter().chain(addresses).map(|(kind, (state, message))| FunnelCheck { kind, state, message }).collect()
 }
 
 fn domain(view: &View) -> Finding {
+    const FIX: &str = r#"Set a subdomain of a domain that you own with "quorumscale dns set-domain"."#;
     match view.base_domain() {
-        "" => (Missing, "The tailnet has no base domain. Set it to a subdomain of a domain that you own.".into()),
+        "" => (Missing, format!("The tailnet has no base domain. {FIX}")),
+        domain if !is_public(domain) => (Missing, format!("{domain} is not a public domain. {FIX}")),
         domain => (FunnelCheckState::Ok, format!("Public names end in {domain}.")),
     }
+}
+
+fn is_public(domain: &str) -> bool {
+    domain.rsplit_once('.').is_some_and(|(_, top_level)| !PRIVATE_DOMAINS.contains(&top_level))
+}
+
+/// Reports private ingress addresses, which are the default behind NAT. They may be intended, on an internal network.
+fn private_addresses(view: &View) -> Option<Finding> {
+    let is_private = |address: &IpAddr| match address {
+        IpAddr::V4(v4) => v4.is_private() || v4.is_loopback(),
+        IpAddr::V6(v6) => v6.is_unique_local() || v6.is_loopback(),
+    };
+    let replicas = name_replicas(&reporting(view, |report| report.addresses.iter().any(is_private)))?;
+    let message = format!(
+        "The internet cannot reach the private addresses of {replicas}. Behind NAT or a load balancer, set \
+         funnel.public_addresses."
+    );
+    Some((Unverified, message))
 }
 
 /// Checks every replica, because a node gets its certificate through the one that it is connected to. The other
 /// replicas report their configuration only while Funnel is enabled.
 fn certificates(view: &View, local: &LocalDns) -> Finding {
-    let is_lacking = |id: &ReplicaId| view.ingress_report(*id).is_some_and(|report| !report.has_certificates);
-    let mut lacking: BTreeSet<_> = view.replicas().map(|replica| replica.id).filter(is_lacking).collect();
+    let mut lacking = reporting(view, |report| !report.has_certificates);
     lacking.extend((local.certificates == Certificates::Nowhere).then_some(local.replica));
-    let ids: Vec<_> = lacking.iter().map(ToString::to_string).collect();
-    let replicas = match ids.as_slice() {
-        [] => return (FunnelCheckState::Ok, "Certificates for nodes are configured.".into()),
-        [only] => format!("replica {only}"),
-        [others @ .., last] => format!("replicas {} and {last}", others.join(", ")),
+    let Some(replicas) = name_replicas(&lacking) else {
+        return (FunnelCheckState::Ok, "Certificates for nodes are configured.".into());
     };
     let message = format!(
         "Nodes cannot get certificates through {replicas}. Set dns.authoritative.listen_addr, dns.rfc2136.server or \
@@ -57,7 +78,7 @@ fn certificates(view: &View, local: &LocalDns) -> Finding {
 fn dns(view: &View, local: &LocalDns) -> Finding {
     let domain = view.base_domain();
     match (&local.certificates, &local.delegation_problem) {
-        _ if domain.is_empty() => (Missing, "Set a base domain first.".into()),
+        _ if !is_public(domain) => (Missing, "Set a public base domain first.".into()),
         (Certificates::NameServer, Some(problem)) => (Missing, sentence(problem)),
         (Certificates::NameServer, None) => (FunnelCheckState::Ok, format!("The replicas serve the zone {domain}.")),
         (Certificates::Nowhere, _) => {
@@ -77,5 +98,27 @@ fn attribute(policy: &PolicyView) -> Finding {
         (FunnelCheckState::Ok, "The policy grants the funnel attribute.".into())
     } else {
         (Missing, format!("No node may use Funnel. Add an entry to nodeAttrs in the policy, such as {EXAMPLE}."))
+    }
+}
+
+/// Returns the replicas whose ingress report matches.
+fn reporting(view: &View, matches: impl Fn(&IngressReport) -> bool) -> BTreeSet<ReplicaId> {
+    view.replicas().map(|replica| replica.id).filter(|id| view.ingress_report(*id).is_some_and(&matches)).collect()
+}
+
+fn name_replicas(replicas: &BTreeSet<ReplicaId>) -> Option<String> {
+    let ids: Vec<_> = replicas.iter().map(ToString::to_string).collect();
+    Some(match ids.split_last()? {
+        (only, []) => format!("replica {only}"),
+        (last, others) => format!("replicas {} and {last}", others.join(", ")),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn default_domain_is_not_public() {
+        let domains = ["tailnet.internal", "tailnet", "", "internal.example.com"];
+        assert_eq!(domains.map(super::is_public), [false, false, false, true]);
     }
 }

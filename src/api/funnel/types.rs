@@ -31,7 +31,7 @@ pub struct FunnelCheck {
     pub message: String,
 }
 
-/// The subject of a check.
+/// The subject of a check. `addresses` is listed only if an ingress has a private address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FunnelCheckKind {
@@ -39,9 +39,10 @@ pub enum FunnelCheckKind {
     Certificates,
     Dns,
     Policy,
+    Addresses,
 }
 
-/// The result of a check. The server does not query external name servers, so their records are `unverified`.
+/// The result of a check. An admin must confirm an `unverified` one, such as the records on external name servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FunnelCheckState {

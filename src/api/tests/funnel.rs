@@ -59,6 +59,15 @@ async fn status_names_the_replica_with_a_problem() {
 }
 
 #[tokio::test]
+async fn private_address_is_reported() {
+    let world = enabled().await;
+    assert_eq!(status(&world).await["checks"][4], Value::Null);
+    report(&world, 1, IngressReport { addresses: vec![[10, 0, 0, 1].into()], ..ingress_report(1, 7) }).await;
+    let check = status(&world).await["checks"][4].take();
+    assert!(check["message"].as_str().unwrap().contains("private addresses of replica 1"), "{check}");
+}
+
+#[tokio::test]
 async fn dns_check_follows_the_configuration() {
     let world = enabled().await;
     for (certificates, problem, state, text) in [

@@ -110,6 +110,7 @@ fn check(context: &Context<'_>, check: &FunnelCheck) -> String {
         FunnelCheckKind::Domain => "Base domain",
         FunnelCheckKind::Certificates => "Certificates",
         FunnelCheckKind::Dns => "Public DNS",
+        FunnelCheckKind::Addresses => "Addresses",
         FunnelCheckKind::Policy => "Policy",
     };
     let (state, color) = match check.state {
