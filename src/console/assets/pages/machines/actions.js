@@ -38,6 +38,8 @@ export function handler(context, machine, action) {
 export function menuItems(context, machine, first) {
   const { canWrite, canChangeNetwork, isMember } = context.app;
   const canEdit = canWrite || isMember;
+  // A replica controls the identity, access and client of its ingress.
+  const canManage = canWrite && !machine.funnelIngress;
   /** @type {(label: string, icon: import("../../ui/types").IconName, action: Action, danger?: boolean) => MenuItem} */
   const item = (label, icon, action, danger) => ({
     label,
@@ -50,15 +52,15 @@ export function menuItems(context, machine, first) {
     canWrite && machine.awaitsApproval && item("Approve", "check", approve),
     canChangeNetwork && machine.pendingRoutes.length > 0 && item("Approve routes", "route", approvePendingRoutes),
     canEdit && item("Rename", "edit", rename),
-    canWrite && item("Edit tags", "tag", editTags),
-    canWrite && item("Change owner", "user", changeOwner),
+    canManage && item("Edit tags", "tag", editTags),
+    canManage && item("Change owner", "user", changeOwner),
     canChangeNetwork && item("Edit addresses", "globe", editAddresses),
-    canWrite && item("Key expiry", "clock", editExpiry),
-    canWrite && machine.online && item("Update client", "arrow-up", updateClient),
+    canManage && item("Key expiry", "clock", editExpiry),
+    canManage && machine.online && item("Update client", "arrow-up", updateClient),
   ];
   const removals = [
-    canWrite && !machine.awaitsApproval && item("Revoke access", "lock", revoke, true),
-    canEdit && !machine.wireguard && item("Expire key", "sign-out", expire, true),
+    canManage && !machine.awaitsApproval && item("Revoke access", "lock", revoke, true),
+    canEdit && !machine.wireguard && !machine.funnelIngress && item("Expire key", "sign-out", expire, true),
     canEdit && item("Delete", "trash", remove, true),
   ];
   const groups = [first, edits, removals].filter((group) => group.some(Boolean));
@@ -100,7 +102,9 @@ async function expire(machine) {
 /** @type {Action} */
 async function remove(machine) {
   const name = machine.givenName;
-  const text = "The machine is disconnected and loses its addresses. To rejoin, it must register again.";
+  const text = machine.funnelIngress
+    ? "Connections through this ingress are closed. While Funnel is enabled, its replica creates a new one."
+    : "The machine is disconnected and loses its addresses. To rejoin, it must register again.";
   if (!(await confirm({ title: `Delete ${name}?`, text, action: "Delete machine" }))) return null;
   await request("DELETE", `/node/${machine.id}`);
   if (location.hash === `#/machines/${machine.id}`) location.hash = "#/machines";

@@ -4,6 +4,7 @@ import { copyValue } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
 import { dateTime } from "../../ui/format.js";
 import { callout, card, definitions } from "../../ui/layout.js";
+import { signatureCallout } from "../lock/signing.js";
 import { lastSeen, ownerLinks, shortVersion, system } from "./labels.js";
 
 /** @typedef {import("./types").Machine} Machine */
@@ -23,6 +24,7 @@ const missing = (text) => h("span", { class: "soft" }, text);
 export function details({ machine, connection }) {
   const { warnings, messages } = connection;
   return [
+    signatureCallout(machine),
     warnings?.map((warning) => callout("warn", "", `Warning: ${warning}`)),
     messages.length > 0 &&
       callout(
@@ -49,7 +51,8 @@ function general(machine) {
     ],
     ["Last seen", lastSeen(machine)],
     ["Created", dateTime(machine.createdAt)],
-    [
+    machine.funnelIngress && ["Managed by", h("a", { href: "#/funnel" }, "Funnel")],
+    !machine.funnelIngress && [
       "Joined with",
       machine.preAuthKey ? h("span", { class: "mono" }, machine.preAuthKey.key) : METHODS[machine.registerMethod],
     ],
@@ -71,6 +74,8 @@ function network(machine, { replicas, relay, endpoints }) {
     ...machine.ipAddresses.map((address) => [address.includes(":") ? "IPv6" : "IPv4", copyValue(address)]),
     ["Node key", key(machine.nodeKey, "Copy the node key")],
     isClient && ["Machine key", key(machine.machineKey, "Copy the machine key")],
+    machine.lockKey && ["Lock key", key(machine.lockKey, "Copy the lock key")],
+    machine.signedBy && ["Signed by", key(machine.signedBy, "Copy the signing key")],
     isClient && ["Replica", replicas.join(", ") || missing("not connected")],
     isClient && ["Home relay", relay ? relay.name || `region ${relay.region}` : missing("none yet")],
     [

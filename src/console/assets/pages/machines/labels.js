@@ -59,9 +59,12 @@ export function machineBadges(machine) {
   return [
     machine.expired && badge(machine.user?.disabled ? "User disabled" : "Expired", "bad"),
     machine.awaitsApproval && (machine.rejected ? badge("Rejected", "bad") : badge("Needs approval", "warn")),
+    machine.lockedOut && badge("Locked out", "bad", { icon: "lock", title: "Not signed by a trusted key" }),
     machine.expiring && badge(h("span", {}, "Expires ", relativeTime(machine.expiry)), "warn"),
     routeBadge(machine, "Exit node", isExit),
     routeBadge(machine, "Subnets", (route) => !isExit(route)),
+    machine.funnel && badge("Funnel", "info", { icon: "funnel", title: "Publishes a service on the internet" }),
+    machine.funnelIngress && badge("Ingress", "", { title: "A replica forwards Funnel traffic through this machine" }),
     machine.ssh && badge("SSH", "", { title: "Runs the Tailscale SSH server" }),
     machine.ephemeral && badge("Ephemeral", "", { title: "Deleted automatically after it goes offline" }),
     machine.wireguard && badge("WireGuard"),

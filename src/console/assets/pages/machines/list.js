@@ -19,9 +19,13 @@ import { PAGE_SIZES, lastList, readView } from "./view.js";
 const RELOAD_INTERVAL = 2000;
 /** Unchanged rows are redrawn this often, to advance their relative times. */
 const CLOCK_INTERVAL = 60000;
+/** The minimum height of a row, in pixels. */
+const ROW_HEIGHT = 56;
+/** The time that the browser gets to display a frame. */
+const FRAME = 16;
 
 /** @param {import("../../core/api.js").ChangeEvent} change */
-export const affectsList = ({ kinds }) => kinds.some((kind) => ["node", "user", "settings"].includes(kind));
+export const affectsList = ({ kinds }) => kinds.some((kind) => ["node", "policy", "user", "settings"].includes(kind));
 
 export class MachineTable {
   view = readView();
@@ -97,8 +101,10 @@ export class MachineTable {
     if (view !== this.view) return;
     if (offset > 0 && offset >= total) return this.navigate({ page: total > limit && Math.ceil(total / limit) });
     const isUnchanged = machines.length > 0 && JSON.stringify(machines) === JSON.stringify(this.#shown?.machines);
+    const isNewView = view !== this.#shown?.view;
     this.#shown = result;
     if (!isUnchanged) this.table.setRows(machines);
+    if (!isUnchanged && isNewView && scrollY === 0) paintVisibleRowsFirst(this.table.element);
     this.status.update({ total, unfiltered, isFiltered: Object.values(view.filters).some(Boolean) });
     this.footer.update({ offset, limit, total });
   }
@@ -137,6 +143,18 @@ export class MachineTable {
     const pageSize = select("Page size", sizes, String(position.limit), (limit) => this.navigate({ limit }));
     return h("div", { class: "machines-footer" }, pageSize, pager({ ...position, onPage }));
   }
+}
+
+/**
+ * Leaves the rows below the window out of the next frame. Laying out a whole page takes longer than loading it.
+ * @param {HTMLElement} table
+ */
+function paintVisibleRowsFirst(table) {
+  const below = [...table.querySelectorAll("tbody tr")].slice(Math.ceil(innerHeight / ROW_HEIGHT));
+  const setHidden = (/** @type {boolean} */ isHidden) =>
+    below.forEach((row) => row.toggleAttribute("hidden", isHidden));
+  setHidden(true);
+  requestAnimationFrame(() => setTimeout(() => setHidden(false), FRAME));
 }
 
 /**

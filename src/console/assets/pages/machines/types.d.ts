@@ -13,6 +13,12 @@ export interface Machine extends Node {
   pendingRoutes: string[];
   ephemeral: boolean;
   ssh: boolean;
+  funnel: boolean;
+  funnelIngress: boolean;
+  lockedOut: boolean;
+  lockKey: string | null;
+  signedBy: string | null;
+  signCommand: string | null;
   rejected: boolean;
   updateAvailable: boolean;
   updating: boolean;

@@ -1,0 +1,105 @@
+//! The Funnel page, and Funnel's badges on the Machines page.
+
+use super::{PAGE_TIMEOUT, RECORD_ERRORS, capture, inspect_all_viewports, open_page, wait_until_loaded};
+use crate::support::funnel::{FunnelLan, OUTSIDE, POLICY};
+use crate::support::lan::{Lan, TIMEOUT, address_of, host_of};
+use crate::support::{Chromium, Process, eventually, program};
+use tokio_util::task::AbortOnDropHandle;
+
+/// Forwards a loopback port to replica 1, because the browser runs outside the LAN's namespaces.
+struct Tunnel {
+    url: String,
+    _task: AbortOnDropHandle<()>,
+    _relay: Process,
+}
+
+impl Tunnel {
+    async fn open(net: &FunnelLan) -> Tunnel {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        let script = "net.createServer((client) => {
+            stream.pipeline(client, net.connect(8080, process.argv[1]), client, () => {});
+        }).listen(process.argv[2])";
+        let socket = net.dir().join("tunnel.sock");
+        let mut relay = net.lan.command(OUTSIDE);
+        relay.args(["node", "-e", script, &address_of(host_of(1)).to_string()]).arg(&socket);
+        let relay = Process::start(&mut relay, &net.dir().join("tunnel.log"));
+        eventually("the tunnel listens", TIMEOUT, || socket.exists()).await;
+        let task = tokio::spawn(async move {
+            while let Ok((mut browser, _)) = listener.accept().await {
+                let mut server = tokio::net::UnixStream::connect(&socket).await.expect("the relay is running");
+                tokio::spawn(async move { tokio::io::copy_bidirectional(&mut browser, &mut server).await });
+            }
+        });
+        Tunnel { url, _task: AbortOnDropHandle::new(task), _relay: relay }
+    }
+
+    async fn sign_in(&self, lan: &Lan, role: &str) -> Chromium {
+        let printed = lan.cli(1, &format!("console --role {role} --owner alice"));
+        let (_, link) = printed.lines().next().and_then(|line| line.split_once("/console")).expect("a link");
+        let browser = Chromium::start().await;
+        browser.resize(1280, 800).await;
+        browser.visit(&format!("{}/console{link}", self.url)).await;
+        wait_until_loaded(&browser).await;
+        open_page(&browser, "#/funnel").await;
+        browser
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, and needs root"]
+async fn admin_sets_up_funnel() {
+    let mut net = FunnelLan::new("").await;
+    let (installed, missing) = (program("tailscaled"), net.dir().join("tailscaled"));
+    net.lan.reconfigure(3, &installed.display().to_string(), &missing.display().to_string());
+    net.lan.start().await;
+    let tunnel = Tunnel::open(&net).await;
+    let browser = tunnel.sign_in(&net.lan, "admin").await;
+    let shows = async |text: &str| browser.shows(text, TIMEOUT).await;
+    browser.run(RECORD_ERRORS).await;
+    shows("No node may use Funnel").await;
+    capture(&browser, "funnel-disabled").await;
+    browser.click("#funnel-switch").await;
+    browser.press("Cancel").await;
+    assert_eq!(browser.run("return document.querySelector('#funnel-switch').checked").await, false);
+
+    // The page names the missing program, and follows each fix without a reload.
+    browser.click("#funnel-switch").await;
+    browser.press("Enable Funnel").await;
+    shows("2 of 3 ready").await;
+    shows("funnel.tailscaled_path").await;
+    net.set_policy(1, POLICY);
+    shows("Degraded").await;
+    inspect_all_viewports(&browser, "funnel-degraded").await;
+    std::os::unix::fs::symlink(installed, missing).expect("a link");
+    shows("3 of 3 ready").await;
+    let _web = net.publish(20, "web").await;
+    shows("web.net.example.com").await;
+    inspect_all_viewports(&browser, "funnel-ready").await;
+
+    open_page(&browser, "#/machines").await;
+    let badges = "return [...document.querySelectorAll('main .badge')].map((badge) => badge.textContent)
+        .filter((text) => ['Funnel', 'Ingress'].includes(text)).join()";
+    assert_eq!(browser.run(badges).await, "Ingress,Ingress,Ingress,Funnel");
+    capture(&browser, "funnel-machines").await;
+    browser.press("funnel-ingress-1").await;
+    shows("Managed by").await;
+    capture(&browser, "funnel-ingress").await;
+
+    open_page(&browser, "#/funnel").await;
+    browser.click("#funnel-switch").await;
+    shows("1 machine will no longer be public").await;
+    browser.press("Disable Funnel").await;
+    shows("Blocked").await;
+    capture(&browser, "funnel-blocked").await;
+    assert!(net.fetch(2, "web").is_err());
+    open_page(&browser, "#/audit").await;
+    shows("disabled Funnel").await;
+    shows("joined as a Funnel ingress for replica 3").await;
+    assert_eq!(browser.run("return errors").await, serde_json::json!([]));
+    drop(browser);
+
+    let browser = tunnel.sign_in(&net.lan, "network-admin").await;
+    browser.shows("An admin can enable Funnel", PAGE_TIMEOUT).await;
+    assert_eq!(browser.run("return document.querySelectorAll('#funnel-switch').length").await, 0);
+}
