@@ -12,6 +12,8 @@
 # The server runs as an unprivileged user, needs no capabilities, and writes only to /var/lib/quorumscale and
 # /run/quorumscale. Everything else can be read-only (see docker-compose.yml).
 #
+# Funnel also needs tailscaled in the image: see docs/guides/funnel.md.
+#
 # BASE can be any image of Debian 12 or later, or of an equally recent Ubuntu.
 ARG BASE=debian:bookworm-slim
 

@@ -213,6 +213,38 @@ tests:
               summary: "Clients that restart depend on a single replica or address."
               action: "\"cluster status\" shows the cause and the remedy. See docs/guides/client-access.md."
 
+  - name: an ingress fails, and Funnel is then disabled
+    interval: 1m
+    input_series:
+      - { series: 'quorumscale_funnel_enabled{job="quorumscale", instance="a:9090"}', values: "1x14 0x10" }
+      - { series: 'quorumscale_funnel_ready{job="quorumscale", instance="a:9090"}', values: "1x4 0x20" }
+    alert_rule_test:
+      - { eval_time: 8m, alertname: QuorumscaleFunnelNotReady, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: QuorumscaleFunnelNotReady
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorumscale, instance: "a:9090" }
+            exp_annotations:
+              summary: "The Funnel ingress of a:9090 is not ready."
+              action: "\"funnel status\" shows the cause. See \"Troubleshooting\" in docs/guides/funnel.md."
+      - { eval_time: 24m, alertname: QuorumscaleFunnelNotReady, exp_alerts: [] }
+
+  - name: only Funnel's shared limits raise an alert
+    interval: 1m
+    input_series:
+      - series: 'quorumscale_funnel_connections_total{job="quorumscale", instance="a:9090", result="address_limit"}'
+        values: "0+5x20"
+      - series: 'quorumscale_funnel_connections_total{job="quorumscale", instance="a:9090", result="node_limit"}'
+        values: "0+5x20"
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: QuorumscaleFunnelAtLimit
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorumscale, instance: "a:9090", result: node_limit }
+            exp_annotations:
+              summary: "a:9090 is refusing Funnel connections (node_limit)."
+              action: "If the traffic is legitimate, raise the limit. See \"Funnel\" in docs/reference/limits.md."
+
   - name: the virtual IP moves, and is then lost
     interval: 1m
     input_series:

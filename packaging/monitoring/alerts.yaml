@@ -174,6 +174,23 @@ groups:
           summary: "Identity provider {{ $labels.provider }} has not confirmed {{ $value }} users for a long time."
           action: "Find them with \"users roles\", and disable anyone who has left. The leader's log has the reason."
 
+      - alert: QuorumscaleFunnelNotReady
+        expr: quorumscale_funnel_ready{job="quorumscale"} == 0 and quorumscale_funnel_enabled{job="quorumscale"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The Funnel ingress of {{ $labels.instance }} is not ready."
+          action: "\"funnel status\" shows the cause. See \"Troubleshooting\" in docs/guides/funnel.md."
+
+      - alert: QuorumscaleFunnelAtLimit
+        # The limit per address is omitted, because it affects only the visitor that exceeds it.
+        expr: rate(quorumscale_funnel_connections_total{job="quorumscale", result=~"node_limit|total_limit"}[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is refusing Funnel connections ({{ $labels.result }})."
+          action: "If the traffic is legitimate, raise the limit. See \"Funnel\" in docs/reference/limits.md."
+
       - alert: QuorumscaleFilesRunOut
         expr: process_open_fds{job="quorumscale"} / process_max_fds{job="quorumscale"} > 0.8
         for: 5m
