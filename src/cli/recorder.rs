@@ -23,7 +23,7 @@ pub(super) struct RecorderArgs {
     #[arg(long, value_name = "string", default_value = "/var/run/tailscale/tailscaled.sock")]
     socket: PathBuf,
     /// IP address and port to listen on (default: port 80 on this node's tailnet addresses)
-    #[arg(long, value_name = "address")]
+    #[arg(long, value_name = "address", value_parser = address)]
     listen: Option<SocketAddr>,
     /// Maximum number of concurrent sessions
     #[arg(long, value_name = "uint", default_value_t = 1000, value_parser = value_parser!(u16).range(1..))]
@@ -103,6 +103,10 @@ pub(super) fn run(context: &mut Context<'_>, args: RecorderArgs) -> Result<(), E
         let stop = stop_on_signal().map_err(cannot_start)?;
         quorumscale_recorder::run(options, stop).await.map_err(|error| Error::message(error.to_string()))
     })
+}
+
+fn address(text: &str) -> Result<SocketAddr, &'static str> {
+    text.parse().map_err(|_| "must be an IP address and a port, such as 127.0.0.1:80")
 }
 
 fn stop_on_signal() -> io::Result<CancellationToken> {

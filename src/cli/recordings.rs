@@ -47,7 +47,7 @@ struct List {
     #[arg(long, value_name = "string")]
     node: Option<String>,
     /// Last day to list in UTC, such as 2026-01-31 (default: today)
-    #[arg(long, value_name = "date")]
+    #[arg(long, value_name = "date", value_parser = date)]
     until: Option<Date>,
     /// Number of days to list
     #[arg(long, value_name = "uint", default_value_t = 7, value_parser = value_parser!(u16).range(1..=3660))]
@@ -112,6 +112,10 @@ async fn list(context: &mut Context<'_>, args: &List) -> Result<(), Error> {
         false => table(&entries).render(context.terminal.style()),
     };
     context.show(text, &entries)
+}
+
+fn date(text: &str) -> Result<Date, &'static str> {
+    text.parse().map_err(|_| "must be a date such as 2026-01-31")
 }
 
 async fn entry(archive: &Archive, name: RecordingName) -> Result<Entry, ArchiveError> {

@@ -570,6 +570,7 @@ fn every_page_with_commands_has_a_reader() {
         include_str!("documented/identity.rs"),
         include_str!("documented/multi_region.rs"),
         include_str!("documented/outages.rs"),
+        include_str!("documented/funnel.rs"),
         include_str!("documented/recording.rs"),
         include_str!("documented/services.rs"),
         include_str!("documented/settings.rs"),

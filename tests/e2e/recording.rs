@@ -13,6 +13,23 @@ const UNAVAILABLE: &str = "no recorder is available";
 const CLOSED: &str = "its recording failed";
 const DEVICE: Option<&str> = Some("tailscale0");
 
+#[test]
+fn command_errors_name_the_next_step() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for (line, step) in [
+        ("recorder --socket missing", "start tailscaled"),
+        ("recorder status --socket missing", "use \"recordings status\""),
+        ("recorder --listen 80 --socket missing", "such as 127.0.0.1:80"),
+        ("recordings list --until yesterday", "such as 2026-01-31"),
+        ("recordings get ../secret", "must be an ID"),
+        ("recordings get 20260102T150405Z-web-1a2b3c4d", "check --dir or --s3"),
+    ] {
+        let mut command = Command::new(tailnet::BINARY);
+        let output = command.args(line.split(' ')).arg("--dir=.").current_dir(&dir).output().expect("the CLI runs");
+        assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(step), "{output:?}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for a TUN device"]
 async fn enforced_sessions_are_recorded_or_refused() {

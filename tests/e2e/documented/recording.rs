@@ -46,6 +46,8 @@ async fn session_recording_guide() {
     assert!(!problems.contains("recorder.service"), "{problems}");
     let command = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/usr/bin/")).expect("a command");
     let _service = start("service.log", format!("{AS_SERVICE} /run/{command}")).await;
+    page.fill("ExecStart=/usr/bin/quorumscale", "quorumscale");
+    page.skip_mention("ExecStart=/usr/bin/quorumscale recorder").await;
 
     page.write("policy.hujson", &page.block("enforceRecorder"));
     page.run_until("sudo quorumscale recordings list").await;

@@ -133,7 +133,8 @@ pub async fn examples_are_valid(cluster: &Cluster, browser: &Chromium) {
         browser.click("dialog[open] button.main").await;
         browser.hides("Insert an example", PAGE_TIMEOUT).await;
     }
-    shows(browser, "This policy can be saved.").await;
+    shows(browser, "This policy can be saved, but").await;
+    shows(browser, "no active node has tag:recorder").await;
     let policy = text(browser).await;
     for expected in ["// The wiki", r#""tag:server": [],"#, r#""exitNode": ["tag:exit"]"#, "// CI runners can deploy."]
     {

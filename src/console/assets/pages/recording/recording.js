@@ -91,7 +91,10 @@ function ruleSection(rules) {
     mode(rule),
   ]);
   const description = "The first matching rule decides whether a session is recorded. Check rules are evaluated first.";
-  return section({ title: "SSH rules", description }, table(["Rule", "Sources", "Destinations", "Logins", "Recording"], rows));
+  return section(
+    { title: "SSH rules", description },
+    table(["Rule", "Sources", "Destinations", "Logins", "Recording"], rows, "No SSH rules"),
+  );
 }
 
 /** @param {RecordingRule} rule */
