@@ -89,9 +89,13 @@ async fn ingress_is_isolated_under_allow_all() {
 
     let status = parse(&run(command_of(&web), "status --json"));
     let peer_api = status["Self"]["PeerAPIURL"][0].as_str().expect("a URL").trim_start_matches("http://");
-    assert!(response(&command_of(&other), peer_api, "OPTIONS /v0/drive/").await.starts_with("HTTP/1.0 200"));
+    std::fs::write(net.dir().join("notes"), "for the tailnet").expect("a file");
+    run(command_of(&web), &format!("drive share docs {}", net.dir().display()));
+    let read_share = "GET /v0/drive/docs/notes";
+    let is_shared = || request(&command_of(&other), peer_api, read_share).ends_with("for the tailnet");
+    eventually("an ordinary peer reads the share", TIMEOUT, is_shared).await;
     assert!(response(&command_of(&other), peer_api, "POST /v0/ingress").await.contains("no ingress cap"));
-    for line in ["OPTIONS /v0/drive/", "PUT /v0/put/file", "GET /v0/env"] {
+    for line in [read_share, "PUT /v0/put/file", "GET /v0/env"] {
         let response = response(&ingress(), peer_api, line).await;
         assert!(response.starts_with("HTTP/1.0 403"), "{line}: {response}");
     }

@@ -178,7 +178,8 @@ impl Renderer {
     /// Returns the peers whose ID divided by [`IDS`] is `number`, as this viewer sees them.
     fn peers_of_segment(&self, number: u64, context: &RenderContext, sent: &mut SentState) -> Vec<Json> {
         let all = (number * IDS..(number + 1) * IDS).filter_map(|id| context.state.node(NodeId(id)));
-        self.render_peers(all.filter(|peer| context.sees(peer)), context, sent)
+        // Ingresses are added separately, because shared segments never contain them.
+        self.render_peers(all.filter(|peer| !peer.ingress && context.sees(peer)), context, sent)
     }
 
     pub(super) fn render_peers<'a>(

@@ -115,7 +115,7 @@ async fn no_rule_matches_the_ingress() {
         }
     };
     let from = |sources: &[&str]| {
-        let app = json!({"tailscale.com/cap/drive": [{"shares": ["*"], "access": "rw"}]});
+        let app = json!({"example.com/cap/admin": [{}]});
         let grant = json!({"src": sources, "dst": ["*"], "ip": ["*"], "app": app});
         json!({"tagOwners": {"tag:funnel-ingress": []}, "grants": [grant]})
     };

@@ -206,8 +206,15 @@ struct Resolver<'a> {
 struct FilterRule<'a> {
     #[serde(rename = "SrcIPs", borrow)]
     src_ips: Vec<&'a str>,
-    #[serde(borrow)]
-    dst_ports: Vec<DstPort<'a>>,
+    #[serde(borrow, flatten)]
+    effect: RuleEffect<'a>,
+}
+
+#[derive(Deserialize)]
+#[allow(dead_code)]
+enum RuleEffect<'a> {
+    DstPorts(#[serde(borrow)] Vec<DstPort<'a>>),
+    CapGrant(Vec<Value>),
 }
 
 #[derive(Deserialize)]
