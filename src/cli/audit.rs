@@ -20,10 +20,10 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const COLUMNS: &[Column] = &[
     Column::new("ID"),
     Column::new("Time"),
-    Column::new("Who").min_width(10),
+    Column::new("Who").min_width(9),
     Column::new("From").min_width(15).priority(1),
     Column::new("Action").min_width(18),
-    Column::new("Subject").min_width(12),
+    Column::new("Subject").min_width(20),
     Column::new("Detail").min_width(16).priority(2),
 ];
 
