@@ -121,6 +121,7 @@ fn check_ignored(path: &[&str], ignored: &[String]) -> Result<(), Error> {
     let fix = match path {
         ["nodes", "approve-routes" | "reject-routes"] => "list the routes after --routes, separated by commas",
         ["lock", "allow-init"] => "select the node with --node, or withdraw the consent with --revoke",
+        ["recorder"] => "use \"recordings status\" or \"recordings list\", or remove it to run a recorder",
         ["nodes", "tag"] => "list the tags after --tags, separated by commas",
         ["nodes", "expire"] => "select one node with --identifier, and set a time with --expiry",
         _ => return Ok(()),

@@ -9,7 +9,7 @@ use quorumscale_state::{ConsoleSession, Expiry, Origin, Role};
 use std::collections::BTreeSet;
 
 /// The operations that members may call, listed here so that none is added by accident.
-const OPEN: [&str; 23] = [
+const OPEN: [&str; 24] = [
     "authRegister",
     "countNodes",
     "createPreAuthKey",
@@ -23,6 +23,7 @@ const OPEN: [&str; 23] = [
     "getNodeConnection",
     "getNodeDetails",
     "getNodeHealth",
+    "isLockEnabled",
     "listInbox",
     "listNodes",
     "listPendingAuth",

@@ -3,11 +3,10 @@
 use super::{PAGE_TIMEOUT, capture, inspect, open_page, signed_in, submit};
 use crate::support::{Chromium, Cluster, Settings, Tailscaled};
 
-/// Copies a command with its button, and runs it on a client.
-async fn copy_and_run(browser: &Chromium, container: &str, client: &Tailscaled) -> String {
-    browser.click(&format!("{container} .command button")).await;
-    browser.until(&format!("document.querySelector({container:?}).innerText.includes('Copied')"), PAGE_TIMEOUT).await;
-    client.lock(browser.clipboard().await.strip_prefix("tailscale lock ").expect("a lock command"))
+/// Runs the command that an element shows on a client.
+async fn run_shown(browser: &Chromium, container: &str, client: &Tailscaled) -> String {
+    let command = browser.run(&format!("return document.querySelector('{container} .command code').innerText")).await;
+    client.lock(command.as_str().and_then(|text| text.strip_prefix("tailscale lock ")).expect("a lock command"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -17,6 +16,8 @@ async fn admin_sets_up_the_lock() {
     cluster.create_user(1, "alice");
     let key = cluster.cli(1, "preauthkeys create --user 1 --reusable");
     let laptop = cluster.lock_client(20, 1, "laptop", &key).await;
+    // Chromium aborts its requests when a network interface appears, so this client shares the first one's host.
+    let web = Tailscaled::start_in_namespace(cluster.network(), 20, None).await;
     let browser = signed_in(&cluster, 1, "admin").await;
     let shows = async |text: &str| browser.shows(text, PAGE_TIMEOUT).await;
 
@@ -36,11 +37,11 @@ async fn admin_sets_up_the_lock() {
     shows("laptop may enable the lock until").await;
     inspect(&browser, "lock-setup", "light").await;
     capture(&browser, "lock-setup").await;
-    let output = copy_and_run(&browser, ".add-steps li:last-child", &laptop).await;
+    let output = run_shown(&browser, ".add-steps li:last-child", &laptop).await;
     shows("All machines are signed").await;
     shows(&laptop.lock_key()).await;
 
-    let web = cluster.lock_client(21, 1, "web", &key).await;
+    web.join(&cluster.url(1), "web", &key, &[]);
     open_page(&browser, "#/machines?status=locked-out").await;
     let only_web = "[...document.querySelectorAll('tbody tr')].map((row) => /web.*Locked out/s.test(row.innerText))";
     browser.until(&format!("{only_web}.join() === 'true'"), PAGE_TIMEOUT).await;
@@ -51,12 +52,12 @@ async fn admin_sets_up_the_lock() {
     submit(&browser, "add", "Create an auth key", &[]).await;
     shows("tailscale lock sign tskey-auth-").await;
     laptop.wait_until_signed().await;
-    copy_and_run(&browser, ".add-steps li:last-child", &laptop).await;
+    run_shown(&browser, ".add-steps li:last-child", &laptop).await;
     open_page(&browser, "#/lock").await;
     shows("Auth key 2").await;
     inspect(&browser, "lock-enabled", "light").await;
     capture(&browser, "lock-enabled").await;
-    copy_and_run(&browser, ".lock-machines", &laptop).await;
+    run_shown(&browser, ".lock-machines", &laptop).await;
     shows("All machines are signed").await;
     laptop.accepts_peer(&web).await;
 

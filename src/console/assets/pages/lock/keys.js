@@ -21,7 +21,7 @@ export function trustedKeys(keys) {
   return section(
     {
       title: "Trusted keys",
-      description: "Each of these keys can sign machines, and add or remove keys.",
+      description: "Each of these keys can sign machines. A signing machine can also add or remove keys.",
       manual: "guides/tailnet-lock#change-the-signing-nodes",
     },
     keys.filter((key) => key.holders.total > 0).length < 2 &&
