@@ -41,7 +41,7 @@ async fn lock_excludes_nodes_until_signed() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, and needs root: run by tools/slow-test"]
-async fn revoke_keys_undoes_a_keys_changes() {
+async fn revoke_keys_forks_the_log() {
     let tailnet = Tailnet::start(3).await;
     let (first, second, stolen) = (tailnet.join(1).await, tailnet.join(2).await, tailnet.join(3).await);
     first.init_lock(&tailnet.cluster, 1, &[&second, &stolen]).await;
@@ -52,7 +52,8 @@ async fn revoke_keys_undoes_a_keys_changes() {
     first.accepts_peer(&unwanted).await;
 
     let last_word = |output: String| output.split_whitespace().last().expect("an entry").to_owned();
-    let entry = last_word(first.lock(&format!("revoke-keys {}", stolen.lock_key())));
+    // The client keeps every key that is not named, even one that the stolen key added.
+    let entry = last_word(first.lock(&format!("revoke-keys {} {}", stolen.lock_key(), unwanted.lock_key())));
     let entry = last_word(second.lock(&format!("revoke-keys --cosign {entry}")));
     second.lock(&format!("revoke-keys --finish {entry}"));
     for client in [&first, &second, &stolen] {
