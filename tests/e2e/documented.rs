@@ -499,6 +499,10 @@ async fn command_reference() {
     // Alice is user 3, after carol and bob.
     let server = machines(&cluster, "3").await;
     add_gateway(&cluster, "10.0.0.0/8,0.0.0.0/0");
+    // The ingresses need network namespaces, so the test of the Funnel guide runs this command instead.
+    page.run_until("quorumscale funnel enable").await;
+    page.skip_mention("quorumscale funnel enable").await;
+    page.skip_mention("quorumscale funnel enable --wait 0").await;
     page.run_until("quorumscale auth register").await;
     let pending = Machine::new("waits").register(cluster.address(1), &server_key(&cluster.url(1)).await, "").await;
     page.fill("KEY", pending.expect("a response").auth_url().rsplit('/').next().expect("an auth ID"));

@@ -53,6 +53,7 @@ async fn enforced_sessions_are_recorded_or_refused() {
     let ssh = net.hold("crash").await;
     node.stores("active", "crash").await;
     recorder.kill();
+    net.resume_output();
     exits(ssh, false, CLOSED).await;
     net.audits(3, "recording.terminate", "recorder 100.64.0.3").await;
     let _recorder = node.start().await;
@@ -230,6 +231,7 @@ async fn minio_outage_and_crash_lose_nothing() {
     let ssh = net.hold("crash").await;
     node.stores("active", "crash").await;
     recorder.kill();
+    net.resume_output();
     exits(ssh, false, CLOSED).await;
     let recorder = node.start().await;
     eventually("the recorder logs the outage", TIMEOUT, || recorder.output().contains("Recordings stay in")).await;

@@ -112,10 +112,16 @@ impl Tailnet {
     /// Starts a session with a terminal that prints `word`, and continues after [`Self::release`].
     pub async fn hold(&self, word: &str) -> Process {
         let dir = self.cluster.dir().display();
-        let wait = format!("while [ -d {dir} ] && [ ! -e {dir}/{word} ]; do sleep 0.2; done");
+        let step = format!("sleep 0.2; [ ! -e {dir}/noisy ] || echo");
+        let wait = format!("while [ -d {dir} ] && [ ! -e {dir}/{word} ]; do {step}; done");
         let ssh = self.start_ssh(&["-tt"], &format!("echo {word}; {wait}; echo after-{word}; sleep 0.3"));
         eventually("the session starts", TIMEOUT, || ssh.output().contains(word)).await;
         ssh
+    }
+
+    /// Makes the held sessions print continuously. In a quiet session, the client takes 30 seconds to notice a crash.
+    pub fn resume_output(&self) {
+        self.cluster.file("noisy", "");
     }
 
     pub async fn release(&self, ssh: Process, word: &str) {
