@@ -93,6 +93,12 @@ async fn revoke(context: &mut Context<'_>) -> Result<(), Error> {
     context.show("Consent withdrawn. No node can enable tailnet lock.", &response)
 }
 
+/// Returns a hint if `name` is a subcommand of `tailscale lock`. The server has no keys to run those with.
+pub(super) fn client_command_hint(name: &str) -> Option<String> {
+    let is_client_command = ["init", "sign", "add", "remove", "revoke-keys", "disable", "log"].contains(&name);
+    is_client_command.then(|| format!("; run \"tailscale lock {name}\" on a signing node"))
+}
+
 /// Returns the instructions for signing a new auth key, if the lock is enabled. Errors are ignored, because the key
 /// has been created and must be shown.
 pub(super) async fn auth_key_hint(client: &Client, key: &str) -> Option<String> {

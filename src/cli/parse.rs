@@ -184,7 +184,8 @@ fn unknown_command(name: &str, root: &Command, words: &[String]) -> String {
     let full_name = [&[root.get_name()], path.as_slice()].concat().join(" ");
     // At the top level, the message is the same as Headscale's.
     let see_help = || (!path.is_empty()).then(|| format!("; run \"{full_name} --help\" to see all commands"));
-    let hint = suggest::subcommands(group, name).or_else(see_help).unwrap_or_default();
+    let on_client = (path == ["lock"]).then(|| super::lock::client_command_hint(name)).flatten();
+    let hint = on_client.or_else(|| suggest::subcommands(group, name)).or_else(see_help).unwrap_or_default();
     format!("unknown command {name:?} for {full_name:?}{hint}")
 }
 

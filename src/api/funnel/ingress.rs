@@ -26,7 +26,11 @@ pub fn describe(view: &View, replica: ReplicaId) -> FunnelIngress {
         ports: report.map(|report| report.ports.clone()).unwrap_or_default(),
         problems: match state {
             IngressState::Off | IngressState::Starting | IngressState::Ready => Vec::new(),
-            IngressState::Unsigned => vec!["Tailnet lock is enabled. Run this command on a signing node:".into()],
+            IngressState::Unsigned => vec![
+                "Tailnet lock is enabled. Signing this ingress gives a signed node to anyone who compromises its \
+                 replica. If you accept that, run this command on a signing node:"
+                    .into(),
+            ],
             _ => health.to_string().lines().map(sentence).collect(),
         },
         command: node.filter(|_| state == IngressState::Unsigned).and_then(|node| sign_command(view, node)),

@@ -82,11 +82,13 @@ fn init_steps(consent: &LockConsent, terminal: &Terminal, now: Timestamp) -> Str
     let progress = if consent.started { " It has started, but has not finished." } else { "" };
     let text = format!(
         "{node} may enable it until {}.{progress} Every existing node will be signed, including unapproved nodes and \
-         Funnel ingresses, so first delete those that you don't trust. Get each signing node's key from \
-         \"tailscale lock status\" on that node, and then run:",
+         Funnel ingresses, so first delete those that you don't trust. Ingresses rejoin unless Funnel is disabled. Get \
+         each signing node's key from \"tailscale lock status\" on that node. Store a secret from \
+         \"openssl rand -hex 32\", get its value from \"tailscale lock disablement-kdf SECRET\", and then run:",
         relative_time::long(Some(&consent.expiration), now)
     );
-    format!("{}\n  tailscale lock init --gen-disablements 2 OWN_KEY OTHER_KEY...", paragraph(&text, terminal))
+    let command = "tailscale lock init --confirm --gen-disablements 2 OWN_KEY OTHER_KEY... DISABLEMENT_VALUE";
+    format!("{}\n  {command}", paragraph(&text, terminal))
 }
 
 fn rotation_warning(status: &LockStatus) -> Option<String> {
@@ -94,7 +96,9 @@ fn rotation_warning(status: &LockStatus) -> Option<String> {
     Some(if status.enabled {
         format!(
             "These nodes were signed without their lock key, and will be locked out at their next login: {nodes}. \
-             Restart Tailscale on each, and sign it again with the command from \"nodes get\"."
+             Restart Tailscale on each, and sign it again with the command from \"nodes get\". If you ran \
+             \"tailscale lock sign\" with one argument, a compromised server can reuse that signature until you \
+             remove the key that made it."
         )
     } else {
         format!(

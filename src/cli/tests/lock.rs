@@ -58,3 +58,9 @@ fn ambiguous_consent_is_not_sent() {
     }
     assert!(fake.lines().is_empty());
 }
+
+#[test]
+fn client_commands_point_to_tailscale() {
+    let error = call("lock sign web").at(&server(true)).err;
+    assert!(error.contains("run \"tailscale lock sign\" on a signing node"), "{error}");
+}

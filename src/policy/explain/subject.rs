@@ -108,6 +108,9 @@ impl Explainer<'_> {
     pub fn no_access(&self, node: &Node) -> Option<String> {
         let reason = match self.state.node_access(node, self.state.clock()) {
             _ if node.ingress => "it is a Funnel ingress, which only forwards public connections".into(),
+            NodeAccess::Granted if self.state.is_locked_out(node.id) => {
+                "it needs a tailnet lock signature; run \"lock status\"".into()
+            }
             NodeAccess::Granted => return None,
             NodeAccess::AwaitingApproval => format!("it is awaiting approval; run \"nodes approve -i {}\"", node.id),
             NodeAccess::Expired => "its key has expired; log in again on the node".into(),
@@ -120,6 +123,7 @@ impl Explainer<'_> {
 
     fn has_access(&self, device: &Device) -> bool {
         self.state.node(device.id).is_some_and(|node| self.state.node_access(node, self.state.clock()).is_granted())
+            && !self.state.is_locked_out(device.id)
     }
 
     fn named(&self, alias: Alias, notes: &mut Vec<String>) -> Vec<Subject> {

@@ -311,6 +311,25 @@ fn nodes_without_access_are_reported() {
     }
 }
 
+#[test]
+fn locked_out_nodes_have_no_access() {
+    use quorumscale_state::{LockEdit, tka::testing::Signer};
+    let (mut state, text, signer, node) = (world(), document(RULES), Signer::new(1), NodeId(2));
+    let signed = state.nodes().filter(|node| node.id != NodeId(1));
+    let signatures: Vec<_> = signed.map(|node| signer.sign_node(node.node_key, None)).collect();
+    let begin = [
+        LockEdit::AllowInit { node: None, by: "admin".into() },
+        LockEdit::BeginInit { node, genesis: signer.genesis() },
+    ];
+    for edit in begin.into_iter().chain(LockEdit::finish_init(node, signer.genesis().hash(), &signatures)) {
+        run(&mut state, Command::EditLock { edit });
+    }
+    let ssh = Question::Ssh { source: "1".into(), destination: "root@4".into() };
+    assert!(query_error(&text, &state, ssh).contains("needs a tailnet lock signature"));
+    let group = access(&text, &state, "group:dev", "4:5432");
+    assert_eq!((group.asked, group.allowed), (1, 1), "only bob's node counts");
+}
+
 const POOL: [&str; 12] = [
     r#"{"action": "accept", "src": ["*"], "dst": ["tag:server:80,90-95"]}"#,
     r#"{"action": "accept", "src": ["group:dev"], "dst": ["carol@:*"]}"#,

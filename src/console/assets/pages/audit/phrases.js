@@ -148,7 +148,11 @@ export const PHRASES = {
   "preauthkey.revoke": "{actor} revoked the auth key {subject}",
   "recording.fail": extended("{actor} allowed an unrecorded SSH session from {subject}", LOGIN, "as {1}"),
   "recording.reject": extended("{actor} refused an unrecorded SSH session from {subject}", LOGIN, "as {1}"),
-  "recording.terminate": extended("{actor} closed an unrecorded SSH session from {subject}", LOGIN, "as {1}"),
+  "recording.terminate": extended(
+    "{actor} could not finish recording and closed an SSH session from {subject}",
+    LOGIN,
+    "as {1}",
+  ),
   "replica.add": staged("add {subject} to the cluster", "added {subject} to the cluster"),
   "replica.promote": staged("promote {subject} to a voter", "promoted {subject} to a voter"),
   "replica.remove": staged("remove {subject} from the cluster", "removed {subject} from the cluster"),

@@ -8,6 +8,7 @@ import { loadEvents } from "../cluster/events.js";
 import { followStatus, redraw } from "../cluster/follow.js";
 import { hasQuorum, singlePointOfFailure, unknownStatus, verdict, warningList } from "../cluster/status.js";
 import { activityCharts } from "./activity.js";
+import { tailnetAlerts } from "./alerts.js";
 import { checklist } from "./checklist.js";
 import { details } from "./details.js";
 import { RECENT_EVENTS, recentEvents } from "./recent.js";
@@ -22,9 +23,9 @@ export default async function overview(app) {
     h("div"),
     h("div"),
   ];
-  const [activity, recent] = [activityCharts(), recentEvents()];
+  const [activity, recent, alerts] = [activityCharts(), recentEvents(), tailnetAlerts()];
   const columns = h("div", { class: "overview-columns" }, recent.element, card({ title: "Details" }, facts));
-  const body = h("div", {}, picture, warnings, activity.element, columns);
+  const body = h("div", {}, picture, warnings, alerts.element, activity.element, columns);
   /** @type {() => Promise<void>} */
   const reload = () => refresh();
   const load = () => loadEvents(RECENT_EVENTS);
@@ -42,6 +43,7 @@ export default async function overview(app) {
     redraw(facts, details(app, status, reload));
     // These load separately, so that they never delay the status during an outage.
     void activity.refresh();
+    if (hasQuorum(status)) void alerts.refresh();
     void recent.refresh(events);
   });
   return h("div", {}, pageHeader({ title: "Overview", actions }), headline, body);
