@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
-/// Each connection uses two file descriptors, and as many connections again may be sending their hello. Funnel
-/// therefore uses at most 3/16 of the descriptors.
+/// Each connection uses up to three file descriptors, and as many connections again may be sending their hello. Funnel
+/// therefore uses at most a quarter of the descriptors.
 const FILES_PER_CONNECTION: u64 = 16;
 /// The minimum time between checks of the open connections, so that their cost doesn't grow with the write rate.
 const RECHECK_PAUSE: Duration = Duration::from_millis(50);

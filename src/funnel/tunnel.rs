@@ -8,6 +8,8 @@ use std::time::Duration;
 
 /// Allows for one lost WireGuard handshake, which is retried after five seconds.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The time after which a second dial starts.
+const HEDGE_DELAY: Duration = Duration::from_millis(250);
 
 #[derive(Debug, thiserror::Error)]
 pub enum TunnelError {
@@ -38,9 +40,57 @@ pub async fn open(
          Tailscale-Ingress-Target: {name}:{port}\r\nContent-Length: 0\r\n\r\n"
     );
     let opening = async {
-        let mut stream = api.dial(peer_api).await.map_err(TunnelError::Dial)?;
+        let mut stream = hedge(|| api.dial(peer_api)).await.map_err(TunnelError::Dial)?;
         upgrade(&mut stream, &request).await.map_err(TunnelError::Ingress)?;
         Ok(stream)
     };
     tokio::time::timeout(TIMEOUT, opening).await.unwrap_or(Err(TunnelError::Timeout))
+}
+
+/// Returns the result of the first dial to finish, with at most two in progress.
+///
+/// `tailscaled` picks source ports at random, and a dial hangs if the node still has a closed connection from that port.
+/// Another dial gets another port. The first one continues, because the path may just be slow.
+async fn hedge<F: Future>(dial: impl Fn() -> F) -> F::Output {
+    let retries = async {
+        let mut limit = HEDGE_DELAY;
+        tokio::time::sleep(limit).await;
+        loop {
+            match tokio::time::timeout(limit, dial()).await {
+                Ok(result) => return result,
+                Err(_) => limit += HEDGE_DELAY,
+            }
+        }
+    };
+    tokio::select! {
+        result = dial() => result,
+        result = retries => result,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    const HANG: u64 = 60_000;
+
+    /// Returns the index of the dial that wins, if each takes this many milliseconds and all later ones hang.
+    async fn winner(durations: &[u64]) -> usize {
+        let started = Cell::new(0);
+        let dial = || async {
+            let index = started.replace(started.get() + 1);
+            tokio::time::sleep(Duration::from_millis(durations.get(index).copied().unwrap_or(HANG))).await;
+            index
+        };
+        hedge(dial).await
+    }
+
+    #[tokio::test]
+    async fn hanging_dial_is_replaced() {
+        assert_eq!(winner(&[1]).await, 0);
+        assert_eq!(winner(&[400]).await, 0);
+        assert_eq!(winner(&[HANG, 1]).await, 1);
+        assert_eq!(winner(&[HANG, HANG, 400]).await, 2);
+    }
 }
