@@ -41,7 +41,7 @@ pub struct PendingGenesis {
     pub genesis: Aum,
 }
 
-/// When and by whom the lock was enabled.
+/// The time and origin of the lock's activation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockActivation {
     pub time: Time,

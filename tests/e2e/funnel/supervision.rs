@@ -1,4 +1,4 @@
-//! A replica keeps its `tailscaled` running and confined, and reports what prevents that.
+//! A replica keeps its `tailscaled` running and confined, and reports failures.
 
 use super::*;
 use crate::support::program;

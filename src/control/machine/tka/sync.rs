@@ -28,7 +28,7 @@ pub(super) async fn bootstrap(caller: Caller) -> Result<Response, LockError> {
     Ok(Json(BootstrapResponse::DisablementSecret(Base64(former.disablement.secret()))).into_response())
 }
 
-/// Returns the entries that the client lacks, and the hashes from which it works out what the cluster lacks.
+/// Returns the client's missing entries, and the hashes that it needs to find a common ancestor.
 pub(super) async fn offer(caller: Caller) -> Result<Response, LockError> {
     let SyncOfferRequest { head, ancestors } = caller.parse()?;
     let hashes = std::iter::once(&head).chain(ancestors.iter().flatten()).map(|hash| hash.parse());
