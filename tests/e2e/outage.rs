@@ -6,6 +6,7 @@ use serde_json::Value;
 use std::time::Duration;
 
 const BANNER_IS_HIDDEN: &str = "document.querySelector('#banner')?.hidden";
+const ALERT_COUNT: &str = "return document.querySelectorAll('#banner:not([hidden]), .callout:not([hidden] *)').length";
 
 /// Returns the events as a replica lists them, oldest first.
 fn events(cluster: &Cluster, id: u64) -> Vec<Value> {
@@ -61,11 +62,13 @@ async fn console_shows_an_outage_and_recovers() {
     admin.shows("Recover the cluster", PAGE_TIMEOUT).await;
     let text = admin.text().await;
     assert!(!text.contains("healthy") && !text.contains("Try another replica"), "{text}");
+    assert_eq!(admin.run(ALERT_COUNT).await, 1);
     capture(&admin, "outage-open-tab").await;
     open_page(&admin, "#/users").await;
     admin.shows("This page is unavailable", PAGE_TIMEOUT).await;
     admin.reload().await;
-    admin.shows("open the link for a read-only session", PAGE_TIMEOUT).await;
+    admin.shows("Open a read-only session", PAGE_TIMEOUT).await;
+    assert_eq!(admin.run(ALERT_COUNT).await, 1);
     capture(&admin, "outage-reloaded").await;
 
     let reader = Chromium::start().await;
@@ -73,7 +76,7 @@ async fn console_shows_an_outage_and_recovers() {
     reader.shows("API keys and single sign-on do not work", PAGE_TIMEOUT).await;
     reader.visit(&link).await;
     reader.shows("No quorum: 1 of 3 replicas healthy", PAGE_TIMEOUT).await;
-    for text in ["No leader", "online before the outage", "There is no response from replicas 1 and 2"] {
+    for text in ["No leader", "Lag unknown", "online before the outage", "There is no response from replicas 1 and 2"] {
         reader.shows(text, PAGE_TIMEOUT).await;
     }
     capture(&reader, "outage-overview").await;
@@ -82,6 +85,8 @@ async fn console_shows_an_outage_and_recovers() {
     for text in ["Went down", "The quorum was lost", "Not replicated yet", "quorumscale cluster recover"] {
         reader.shows(text, PAGE_TIMEOUT).await;
     }
+    let lags = "return [...document.querySelectorAll('[data-head=Lag]')].map((cell) => cell.innerText).join(' ')";
+    assert_eq!(reader.run(lags).await, "– – –", "lag is unknown without a quorum");
     capture(&reader, "outage-cluster").await;
 
     cluster.start_replica(1);

@@ -11,7 +11,7 @@ import { menu } from "../../ui/menu.js";
 import { cell, table } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
 import { downSince } from "./events.js";
-import { healthBadge, roleBadges, sentence } from "./status.js";
+import { healthBadge, knownLag, roleBadges, sentence } from "./status.js";
 
 /** @typedef {import("../../types").Member} Member */
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
@@ -35,7 +35,9 @@ export function memberTable(context, events) {
       cell(badges(healthBadge(member), roleBadges(status, member)), !member.healthy && downSince(events, member.id)),
       member.problems.map((problem) => h("p", { class: "problem" }, sentence(problem.text))),
     ],
-    ...[member.clients, member.lag, member.applied, member.term].map((value) => (value === null ? "–" : number(value))),
+    ...[member.clients, knownLag(status, member), member.applied, member.term].map((value) =>
+      value === null ? "–" : number(value),
+    ),
     cell(member.version || "–", member.secret && `Secret ID ${member.secret}`),
     context.canWrite && actions(context, member),
   ]);

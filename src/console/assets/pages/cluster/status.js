@@ -35,6 +35,13 @@ export function hasQuorum(status) {
 }
 
 /**
+ * Returns a replica's lag, or null if it is unknown. Without a quorum, unreachable replicas may have newer entries.
+ * @param {ClusterStatus} status
+ * @param {Member} member
+ */
+export const knownLag = (status, member) => (hasQuorum(status) ? member.lag : null);
+
+/**
  * Returns the headline and the next step.
  * @param {ClusterStatus} status
  * @param {Children} [link] A link to the details, which is shown when a replica is unhealthy.
@@ -88,43 +95,33 @@ export function warningList({ warnings }) {
   );
 }
 
-/** Returns the troubleshooting steps to show while the status cannot be loaded. */
+/** Returns the troubleshooting steps to show while the status cannot be loaded. The banner is the only alert. */
 export function unknownStatus() {
   const { state } = reachability();
   if (state === "no-quorum") {
     return [
-      notice(
-        "bad",
-        "No quorum",
-        "This replica cannot reach a majority of the cluster, so it cannot verify your session. Machines keep their existing connections.",
-      ),
       card(
         {
           title: "Open a read-only session",
           description:
-            "Run this on a surviving replica, and open the link for a read-only session. In a container, omit sudo.",
+            "This replica cannot reach a majority of the cluster, so it cannot verify your session. Machines keep their existing connections.",
           manual: "guides/outages#open-the-console",
         },
+        h("p", {}, "Run this on a surviving replica, and open the link that it prints. In a container, omit sudo."),
         copyable("sudo quorumscale console"),
       ),
       recoverySteps(null),
     ];
   }
-  return [
-    notice(
-      "warn",
-      "The status of the cluster is unknown",
-      "It could not be loaded from the server. This page retries automatically.",
-    ),
-    card(
-      {
-        title: "Check from the command line",
-        description: "Run this on any replica that is up. In a container, omit sudo.",
-        manual: "guides/outages#inspect-the-outage",
-      },
-      copyable("sudo quorumscale cluster status"),
-    ),
-  ];
+  return card(
+    {
+      title: "The status of the cluster is unknown",
+      description: "It could not be loaded from the server. This page retries automatically.",
+      manual: "guides/outages#inspect-the-outage",
+    },
+    h("p", {}, "To check it from the command line, run this on any replica that is up. In a container, omit sudo."),
+    copyable("sudo quorumscale cluster status"),
+  );
 }
 
 /**

@@ -7,7 +7,7 @@ import { icon } from "../../ui/icons.js";
 import { card } from "../../ui/layout.js";
 import { duration, roundTrip } from "../cluster/distances.js";
 import { downSince } from "../cluster/events.js";
-import { hasQuorum, healthBadge, isHealthy, isVoter, roleBadges, sentence } from "../cluster/status.js";
+import { hasQuorum, healthBadge, isHealthy, isVoter, knownLag, roleBadges, sentence } from "../cluster/status.js";
 
 /** @typedef {import("../../types").ClusterStatus} ClusterStatus */
 /** @typedef {import("../../types").ClusterEvents} ClusterEvents */
@@ -93,13 +93,13 @@ function replica(status, events, member) {
  * @param {ClusterStatus} status
  * @param {Member} member
  */
-function load(status, { clients, lag, healthy }) {
-  const total = status.members.reduce((sum, member) => sum + (member.clients ?? 0), 0);
+function load(status, member) {
+  const { clients, healthy } = member;
+  const total = status.members.reduce((sum, other) => sum + (other.clients ?? 0), 0);
   const share = h("div", { class: "topology-share" });
   share.style.setProperty("--share", `${(100 * (clients ?? 0)) / (total || 1)}%`);
-  // Without a quorum, the replicas that are down may have newer entries.
-  const progress =
-    lag === null || !hasQuorum(status) ? "Lag unknown" : lag ? `${count(lag, "entry", "entries")} behind` : "No lag";
+  const lag = knownLag(status, member);
+  const progress = lag === null ? "Lag unknown" : lag ? `${count(lag, "entry", "entries")} behind` : "No lag";
   return h(
     "div",
     { class: "topology-load" },
