@@ -157,8 +157,6 @@ async function render(route, current, path) {
     cleanUps = pageCleanUps;
     show(content, page);
     content.focus({ preventScroll: true });
-    // On a phone, tabs scroll sideways.
-    content.querySelector("nav [aria-current]:not([aria-current=false])")?.scrollIntoView({ inline: "center" });
     scrollTo(0, 0);
     content.querySelector(".target")?.scrollIntoView({ block: "center" });
   } catch (error) {

@@ -26,6 +26,7 @@ async fn settings_are_found_saved_and_reset() {
     page.saves_each_type().await;
     page.reset_and_import().await;
     page.backups().await;
+    page.current_tab_stays_in_view().await;
 
     page.browser.press("Sign out").await;
     page.browser.shows("API key", PAGE_TIMEOUT).await;
@@ -147,6 +148,21 @@ impl Page {
         browser.press("Reset Taildrop").await;
         browser.click("dialog .main").await;
         browser.shows("taildrop.enabled uses the value from this replica's file", PAGE_TIMEOUT).await;
+    }
+
+    async fn current_tab_stays_in_view(&self) {
+        let browser = &self.browser;
+        let is_in_view = "[...document.querySelectorAll('main nav :is([aria-current=true], [aria-current=page])')]
+            .map((tab) => tab.getBoundingClientRect()).some(({left, right}) => left >= 0 && right <= 390)";
+        browser.resize(390, 844).await;
+        browser.until(is_in_view, PAGE_TIMEOUT).await;
+        browser.press("DNS").await;
+        browser.until(is_in_view, PAGE_TIMEOUT).await;
+        for fragment in ["#/keys/sessions", "#/settings/cluster.preferred_leader"] {
+            open_page(browser, fragment).await;
+            browser.until(is_in_view, PAGE_TIMEOUT).await;
+        }
+        browser.resize(1280, 800).await;
     }
 
     async fn backups(&self) {

@@ -117,7 +117,26 @@ export function tabs(label, items) {
       item.count !== undefined && h("span", { class: "count" }, number(item.count)),
     ),
   );
-  return h("nav", { class: "tabs", "aria-label": label }, links);
+  return tabStrip({ class: "tabs", "aria-label": label }, links);
+}
+
+/**
+ * Renders tabs that scroll sideways on a phone, and keeps the current one in view.
+ * @param {Record<string, string>} props
+ * @param {HTMLElement[]} items
+ */
+export function tabStrip(props, items) {
+  const strip = h("nav", props, items);
+  const center = () => {
+    const tab = strip.querySelector("[aria-current]:not([aria-current=false])")?.getBoundingClientRect();
+    const frame = strip.getBoundingClientRect();
+    // scrollIntoView() would also scroll the page.
+    if (tab) strip.scrollLeft += tab.left - frame.left - (frame.width - tab.width) / 2;
+  };
+  const sizes = new ResizeObserver(center);
+  for (const element of [strip, ...items]) sizes.observe(element);
+  new MutationObserver(center).observe(strip, { subtree: true, attributeFilter: ["aria-current"] });
+  return strip;
 }
 
 /**

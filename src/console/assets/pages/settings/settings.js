@@ -6,7 +6,7 @@ import { button, writeButton } from "../../ui/buttons.js";
 import { searchBox } from "../../ui/controls.js";
 import { confirm } from "../../ui/dialog.js";
 import { h, show } from "../../ui/dom.js";
-import { callout, emptyState, pageHeader } from "../../ui/layout.js";
+import { callout, emptyState, pageHeader, tabStrip } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 import { sectionTitle } from "./labels.js";
 import { BACKUP_DESTINATIONS, BACKUPS_ENABLED } from "./save.js";
@@ -114,7 +114,7 @@ function navigation(sections, key) {
   return h(
     "div",
     { class: "settings" },
-    h("div", { class: "settings-side" }, search, h("nav", { "aria-label": "Sections" }, links)),
+    h("div", { class: "settings-side" }, search, tabStrip({ "aria-label": "Sections" }, links)),
     h(
       "div",
       {},
