@@ -29,6 +29,7 @@ async fn machines_are_edited_singly_and_in_bulk() {
     let tailnet = Tailnet::start(40).await;
     let browser = signed_in(&tailnet.cluster, 1, "admin").await;
     bulk::approves(&browser, &tailnet).await;
+    detail::shows_identifiers_on_a_phone(&browser, &tailnet).await;
     detail::pages_and_explains_peers(&browser, &tailnet).await;
     detail::decides_routes(&browser, &tailnet).await;
     detail::edits(&browser, &tailnet).await;

@@ -2,6 +2,7 @@
 
 import { button, iconButton } from "./buttons.js";
 import { h, show } from "./dom.js";
+import { breakable } from "./format.js";
 import { icon } from "./icons.js";
 import { notify } from "./toast.js";
 
@@ -18,12 +19,13 @@ export function copyable(text) {
     setTimeout(() => show(control, icon("copy"), "Copy"), CONFIRMATION_TIME);
   };
   const control = button("Copy", run, { icon: "copy", class: "small" });
-  // Browsers would break the line at the hyphens in a flag.
-  const parts = text
-    .split(/(?<= )(--[a-z-]{1,22})/)
-    .map((part, n) => (n % 2 ? h("span", { class: "nowrap" }, part) : part));
+  // Browsers would break the line at the hyphens in a flag, or in the middle of a URL.
+  const parts = text.split(/(?<= )(--[a-z-]{1,22}|https?:\S+)/).map((part, n) => (n % 2 ? flagOrUrl(part) : part));
   return h("div", { class: "command" }, h("code", { tabindex: "0" }, parts), control);
 }
+
+/** @param {string} text */
+const flagOrUrl = (text) => h("span", { class: text.startsWith("--") ? "nowrap" : "command-url" }, breakable(text));
 
 /**
  * @param {string} text
@@ -39,7 +41,7 @@ export function copyButton(text, label) {
  * @param {string} [label]
  */
 export function copyValue(text, label = `Copy ${text}`) {
-  return h("span", { class: "copy-value" }, h("span", { class: "mono" }, text), copyButton(text, label));
+  return h("span", { class: "copy-value" }, h("span", { class: "mono" }, breakable(text)), copyButton(text, label));
 }
 
 /**

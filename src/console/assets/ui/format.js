@@ -48,6 +48,14 @@ export function size(bytes) {
   return `${(bytes / 1000 ** exponent).toFixed(exponent && bytes / 1000 ** exponent < 10 ? 1 : 0)} ${units[exponent]}`;
 }
 
+/**
+ * Lets a DNS name, IPv6 address, URL or path wrap between its parts instead of inside a word.
+ * @param {string} text
+ */
+export function breakable(text) {
+  return text.split(/(?<=[.@])(?=[a-z])|(?<=\/|:\w{0,4}:)(?=\w)/i).map((part, n) => [n > 0 && h("wbr"), part]);
+}
+
 /** @param {number} value */
 export const number = (value) => value.toLocaleString("en");
 

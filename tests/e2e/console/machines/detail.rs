@@ -7,10 +7,35 @@ use serde_json::{Value, json};
 
 const MENU: &str = "Actions for gateway";
 
+/// Returns the words of the copyable values that are split across lines.
+const SPLIT_WORDS: &str = r"return [...document.querySelectorAll('.copy-value .mono')]
+    .flatMap((value) => [...value.childNodes])
+    .flatMap((text) => [...text.textContent.matchAll(/\w+/g)].filter((word) => {
+      const range = new Range();
+      range.setStart(text, word.index);
+      range.setEnd(text, word.index + word[0].length);
+      return new Set([...range.getClientRects()].map(({top}) => top)).size > 1;
+    })).map(String)";
+
+pub async fn shows_identifiers_on_a_phone(browser: &Chromium, tailnet: &Tailnet) {
+    browser.resize(390, 844).await;
+    open_page(browser, "#/machines/10").await;
+    let machine = tailnet.machine(10).await;
+    for (button, field) in [
+        ("Copy the ID", "id"),
+        ("Copy machine-10.tail.example.com", "dnsName"),
+        ("Copy the node key", "nodeKey"),
+        ("Copy the machine key", "machineKey"),
+    ] {
+        browser.press(button).await;
+        assert_eq!(machine[field], browser.clipboard().await);
+    }
+    assert_eq!(browser.run(SPLIT_WORDS).await, json!([]));
+    browser.resize(1280, 800).await;
+}
+
 pub async fn pages_and_explains_peers(browser: &Chromium, tailnet: &Tailnet) {
     open_page(browser, "#/machines/10").await;
-    browser.press("Copy the node key").await;
-    assert_eq!(tailnet.machine(10).await["nodeKey"], browser.clipboard().await);
     browser.press("Next").await;
     browser.shows("11–20 of 39", PAGE_TIMEOUT).await;
     browser.fill("#other", "alice@").await;

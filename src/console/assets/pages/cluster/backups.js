@@ -8,7 +8,7 @@ import { saveFile } from "../../ui/csv.js";
 import { confirm } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
-import { count, errorText, relativeTime, size } from "../../ui/format.js";
+import { breakable, count, errorText, relativeTime, size } from "../../ui/format.js";
 import { card, definitions } from "../../ui/layout.js";
 import { notify } from "../../ui/toast.js";
 import { largestUnit } from "../settings/duration.js";
@@ -125,7 +125,10 @@ function backupLocation({ path }) {
     settingLink("cluster.backup.s3.url", "add a bucket"),
     ".",
   ];
-  return [h("span", { class: "mono" }, path), !path.startsWith("s3://") && h("p", { class: "help" }, advice)];
+  return [
+    h("span", { class: "mono" }, breakable(path)),
+    !path.startsWith("s3://") && h("p", { class: "help" }, advice),
+  ];
 }
 
 function downloadBackup() {

@@ -2,7 +2,7 @@
 
 import { copyValue } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
-import { dateTime } from "../../ui/format.js";
+import { breakable, dateTime } from "../../ui/format.js";
 import { callout, card, definitions } from "../../ui/layout.js";
 import { signatureCallout } from "../lock/signing.js";
 import { lastSeen, ownerLinks, shortVersion, system } from "./labels.js";
@@ -43,7 +43,7 @@ function general(machine) {
   const entries = definitions([
     [machine.tags.length ? "Tags" : "Owner", ownerLinks(machine)],
     ["ID", copyValue(machine.id, "Copy the ID")],
-    ["Host name", machine.name],
+    ["Host name", breakable(machine.name)],
     isClient && ["OS", system(machine) || missing("unknown")],
     isClient && [
       "Client version",

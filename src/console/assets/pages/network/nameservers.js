@@ -5,6 +5,7 @@ import { badge, badges } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
+import { breakable } from "../../ui/format.js";
 import { emptyState, section } from "../../ui/layout.js";
 import { pagedTable } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
@@ -49,9 +50,9 @@ export function nameservers(dns, editor) {
     const effect = `Machines will no longer query it for ${domain || "any domain"}.`;
     const path = `/dns/nameservers?${new URLSearchParams({ domain, address })}`;
     return [
-      h("span", { class: "mono wrap" }, address),
+      h("span", { class: "mono wrap" }, breakable(address)),
       badges(
-        domain ? [domain, badge("Split DNS", "info")] : "All domains",
+        domain ? [h("span", {}, breakable(domain)), badge("Split DNS", "info")] : "All domains",
         useWithExitNode && badge("Use with exit node"),
       ),
       sourceCell(source, domain ? "dns.nameservers.split" : "dns.nameservers.global"),

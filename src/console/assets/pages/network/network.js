@@ -3,6 +3,7 @@
 import { get, onChange } from "../../core/api.js";
 import { linkButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
+import { breakable } from "../../ui/format.js";
 import { callout, emptyState, pageHeader, section } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
 import { peerWarnings } from "../add/wireguard.js";
@@ -74,7 +75,7 @@ function relays(network) {
     h(
       "div",
       { class: "mono" },
-      region.relays.map((relay) => h("div", {}, relay)),
+      region.relays.map((relay) => h("div", {}, breakable(relay))),
     ),
     region.replica === null
       ? settingLink("derp.urls", region.from === "file" ? file : "Settings")

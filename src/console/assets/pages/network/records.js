@@ -5,6 +5,7 @@ import { badge } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { h } from "../../ui/dom.js";
 import { form } from "../../ui/form.js";
+import { breakable } from "../../ui/format.js";
 import { emptyState, section } from "../../ui/layout.js";
 import { cell, pagedTable } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
@@ -19,9 +20,9 @@ export function records(dns, editor) {
   const rows = dns.records.map(({ name, type, value, source, warning, public: isPublic }) => {
     const path = `/dns/records?${new URLSearchParams({ name, type, value })}`;
     return [
-      cell([name, " ", isPublic && badge("Public", "warn")]),
+      cell([breakable(name), " ", isPublic && badge("Public", "warn")]),
       badge(type),
-      cell(h("span", { class: "mono wrap" }, value), warning && sentence(warning)),
+      cell(h("span", { class: "mono wrap" }, breakable(value)), warning && sentence(warning)),
       sourceCell(source, "dns.extra_records"),
       rowMenu(editor, name, source === "cluster" && { effect: `The ${type} record ${value} will be removed.`, path }),
     ];

@@ -4,6 +4,7 @@ import { badge } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { confirm } from "../../ui/dialog.js";
 import { h, show } from "../../ui/dom.js";
+import { breakable } from "../../ui/format.js";
 import { manualLink } from "../../ui/layout.js";
 import { controlFor } from "./controls.js";
 import { sectionTitle, wording } from "./labels.js";
@@ -87,7 +88,7 @@ export function settingRow(definition, { replicas, unset, generate }) {
 function provenance({ key, source, value, display, overridden, default: fallback }) {
   const showsDefault = fallback && fallback !== display && !["true", "false"].includes(fallback);
   return [
-    h("span", { class: "mono" }, key),
+    h("span", { class: "mono" }, breakable(key)),
     source !== "default" && badge(SOURCES[source], source === "cluster" ? "" : "warn"),
     // The value is in a separate file, which `display` names.
     source === "file" && value === null && h("span", {}, display),

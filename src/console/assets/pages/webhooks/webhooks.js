@@ -4,7 +4,7 @@ import { get } from "../../core/api.js";
 import { badge, badges, statusDot } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
-import { count, relativeTime } from "../../ui/format.js";
+import { breakable, count, relativeTime } from "../../ui/format.js";
 import { emptyState, pageHeader } from "../../ui/layout.js";
 import { menu } from "../../ui/menu.js";
 import { cell, table } from "../../ui/table.js";
@@ -67,7 +67,7 @@ async function load() {
 /** @param {Webhook} webhook */
 function endpoint({ endpointId, endpointUrl, providerType }) {
   const provider = PROVIDERS.find(({ value }) => value === providerType)?.label ?? providerType;
-  return cell(h("span", { class: "wrap" }, endpointUrl), `Webhook ${endpointId} · ${provider}`);
+  return cell(h("span", { class: "wrap" }, breakable(endpointUrl)), `Webhook ${endpointId} · ${provider}`);
 }
 
 /** @param {Webhook} webhook */
