@@ -10,6 +10,7 @@ pub async fn check(browser: &Chromium) {
     menu_follows_the_keyboard(browser).await;
     selection_drops_removed_rows(browser).await;
     copy_works_without_https(browser).await;
+    phone_shows_errors_and_latest_toast(browser).await;
 }
 
 /// Runs a script with the exports of a component as `ui`.
@@ -56,4 +57,14 @@ async fn copy_works_without_https(browser: &Chromium) {
     }
     assert_eq!(browser.clipboard().await, "example");
     browser.press("Done").await;
+}
+
+async fn phone_shows_errors_and_latest_toast(browser: &Chromium) {
+    let visible = "return [...document.querySelectorAll('.notice')]
+        .filter((toast) => toast.checkVisibility()).map((toast) => toast.textContent)";
+    browser.resize(390, 844).await;
+    with_component(browser, "toast", "ui.notify('Upload failed', true); ui.notify('First'); ui.notify('Second')").await;
+    assert_eq!(browser.run(visible).await, json!(["Upload failed", "Second"]));
+    browser.click(".notice.bad [aria-label=Dismiss]").await;
+    browser.hides("Upload failed", PAGE_TIMEOUT).await;
 }

@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { icon } from "./icons.js";
 
 const LIFETIME = 6000;
-/** More than this would cover the page on a phone. */
+/** More than this would cover the page. */
 const MAX_TOASTS = 4;
 
 const toasts = h("div", { id: "notices", popover: "manual" });
