@@ -17,6 +17,8 @@ const text = {
   "&.cm-focused": { outline: "none" },
   ".cm-scroller": { fontFamily: "var(--mono)", lineHeight: "1.6", fontVariantLigatures: "none" },
   ".cm-content": { padding: "var(--space-2) 0" },
+  // A hanging indent keeps the nesting readable when lines wrap. It must be a multiple of the tab size.
+  ".cm-line": { paddingLeft: "calc(6px + 4ch)", textIndent: "-4ch" },
   ".cm-cursor": { borderLeft: "2px solid var(--accent)" },
   ".cm-activeLine": { backgroundColor: "transparent" },
   "&.cm-focused .cm-activeLine": { backgroundColor: tint("--ink", 3) },
