@@ -153,7 +153,7 @@ function sortableHeaders({ columns, sort, onSort }) {
       header.ariaSort = descending ? "descending" : "ascending";
       return onSort({ key, descending });
     };
-    show(header, button([column.header, icon("arrow-up")], toggle));
+    show(header, button([column.header, icon("sort"), icon("arrow-up")], toggle));
     return header;
   });
 }

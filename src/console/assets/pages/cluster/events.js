@@ -1,7 +1,7 @@
 // The history of the cluster.
 
 import { get } from "../../core/api.js";
-import { badge, badges } from "../../ui/badges.js";
+import { badge, badges, statusDot } from "../../ui/badges.js";
 import { h } from "../../ui/dom.js";
 import { relativeTime } from "../../ui/format.js";
 import { table } from "../../ui/table.js";
@@ -10,6 +10,17 @@ import { table } from "../../ui/table.js";
 
 /** The number of events that the cluster keeps. */
 const ALL = 1000;
+
+/** @type {Record<string, import("../../ui/types").Kind>} */
+const SEVERITIES = {
+  "replica-down": "bad",
+  "quorum-lost": "bad",
+  "backup-failed": "bad",
+  "replica-back": "good",
+  "quorum-restored": "good",
+  "backup-recovered": "good",
+  "leader-elected": "info",
+};
 
 /**
  * @param {number} limit
@@ -21,7 +32,7 @@ export const loadEvents = (limit = ALL) => get(`/cluster/events?limit=${limit}`)
 export function eventTable({ events }) {
   const format = new Intl.DateTimeFormat("en", { dateStyle: "medium", timeStyle: "medium" });
   const rows = events.map((event) => [
-    eventText(event),
+    h("div", { class: "cluster-event" }, statusDot(SEVERITIES[event.kind] ?? ""), eventText(event)),
     h("time", { datetime: event.time }, format.format(new Date(event.time))),
     h("span", { class: "nowrap" }, `Replica ${event.observed_by}`),
   ]);
