@@ -64,7 +64,7 @@ function fields(policy) {
   return [
     { name: "kind", label: "Type", type: "segmented", options: kinds, value: "grant" },
     { name: "src", label: "Sources", required: true, hint: "Users, groups or tags, separated by commas." },
-    { name: "dst", label: "Destinations", required: true },
+    { name: "dst", label: "Destinations", hint: "The machines that the sources can connect to.", required: true },
     {
       name: "ip",
       label: "Ports",

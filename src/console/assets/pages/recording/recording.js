@@ -4,6 +4,7 @@ import { get } from "../../core/api.js";
 import { follow } from "../../core/follow.js";
 import { href } from "../../core/url.js";
 import { badge, badges, statusDot } from "../../ui/badges.js";
+import { linkButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
 import { count } from "../../ui/format.js";
 import { callout, emptyState, help, manualLink, pageHeader, section } from "../../ui/layout.js";
@@ -49,7 +50,7 @@ function content({ recorders, rules, failures }) {
     title: "No sessions are recorded",
     text: "Run a recorder on a tagged machine, then add its tag to an SSH rule.",
     manual: "guides/session-recording#start-a-recorder",
-    actions: h("a", { class: "button", href: "#/policy" }, "Open the access policy"),
+    actions: linkButton("Open the access policy", "#/policy"),
   });
   return [empty, failures.length > 0 && failureSection(failures)];
 }

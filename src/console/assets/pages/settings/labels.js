@@ -36,7 +36,7 @@ export const LABELS = {
     help: "IP addresses or DNS-over-HTTPS URLs.",
   },
   "dns.override_local_dns": {
-    label: "Override local DNS",
+    label: "Override DNS servers",
     manual: "guides/dns#name-servers-and-split-dns",
     help: "Makes machines use the global name servers.",
   },
