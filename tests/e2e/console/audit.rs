@@ -107,6 +107,8 @@ async fn filters_survive_a_reload(browser: &Chromium) {
     // The range includes its last day.
     browser.fill("#audit-until", today.as_str().expect("a date")).await;
     lists(browser, 50).await;
+    browser.fill("#audit-by", "nobody-else").await;
+    browser.shows("No matching entries", PAGE_TIMEOUT).await;
     browser.fill("#audit-by", "alice").await;
     browser.fill("select[aria-label=Category]", "console.").await;
     lists(browser, 1).await;

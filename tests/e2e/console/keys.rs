@@ -73,6 +73,8 @@ async fn creates_a_tagged_key(cluster: &Cluster, browser: &Chromium) {
     browser.fill("#field-description", "Web servers").await;
     for option in ["reusable", "ephemeral", "preapproved"] {
         browser.click(&format!("#field-{option}")).await;
+        let has_help = format!("document.querySelector('.field:has(#field-{option}) .manual-link')");
+        browser.until(&has_help, PAGE_TIMEOUT).await;
     }
     inspect(browser, "auth-key", "light").await;
     let secret = create(browser).await;

@@ -85,6 +85,8 @@ async fn pages_follow_the_cluster() {
     let mut cluster = Cluster::start(3).await;
     let browser = signed_in(&cluster, 1, "admin").await;
     has(&browser, ".checklist .done", "Three replicas").await;
+    has(&browser, ".topology-root", "Leader").await;
+    has(&browser, ".topology li", "No lag").await;
     use_replica_three(&cluster, &browser).await;
     read_the_charts(&browser).await;
     cluster.set_policy(1, r#"{"acls": []}"#);
