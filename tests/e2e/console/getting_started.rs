@@ -52,6 +52,7 @@ async fn new_user_follows_the_guide() {
     browser.fill("#policy-editor", policy).await;
     select(&browser, "Review and save").await;
     shows("Save this policy?").await;
+    shows("No changes in access").await;
     select(&browser, "Save").await;
     shows("The policy was saved").await;
     assert!(cluster.cli(1, "policy explain laptop desk:22").contains("ALLOWED"));
