@@ -5,6 +5,8 @@ use quorumscale_util::processor::IS_FAST;
 use snow::params::{CipherChoice, DHChoice, HashChoice};
 use snow::resolvers::{BoxedCryptoResolver, CryptoResolver, DefaultResolver};
 use snow::types::{Cipher, Dh, Hash, Random};
+use std::cell::RefCell;
+use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
 /// Returns the fastest handshake primitives that the CPU supports.
@@ -69,10 +71,16 @@ impl Hash for Blake2s {
 }
 
 /// An X25519 key pair.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct X25519 {
     private: Zeroizing<[u8; 32]>,
     public: [u8; 32],
+}
+
+impl X25519 {
+    fn derive_public(&mut self) {
+        self.public = StaticPrivateKey::from_array(&self.private).public_key().as_bytes();
+    }
 }
 
 impl Dh for X25519 {
@@ -90,13 +98,22 @@ impl Dh for X25519 {
 
     fn set(&mut self, private: &[u8]) {
         self.private.copy_from_slice(private);
-        self.public = StaticPrivateKey::from_array(&self.private).public_key().as_bytes();
+        // snow sets the server's key for every handshake, and deriving its public key is expensive.
+        thread_local! {
+            static LAST: RefCell<Option<X25519>> = const { RefCell::new(None) };
+        }
+        LAST.with_borrow_mut(|last| match last {
+            Some(last) if bool::from(last.private[..].ct_eq(private)) => self.public = last.public,
+            _ => {
+                self.derive_public();
+                *last = Some(self.clone());
+            }
+        });
     }
 
     fn generate(&mut self, random: &mut dyn Random) -> Result<(), snow::Error> {
-        let mut private = Zeroizing::new([0; 32]);
-        random.try_fill_bytes(&mut *private)?;
-        self.set(&*private);
+        random.try_fill_bytes(&mut *self.private)?;
+        self.derive_public();
         Ok(())
     }
 
