@@ -33,6 +33,7 @@ mod served_certificate;
 mod services;
 mod sockets;
 mod startup_files;
+mod startup_memory;
 mod stateful_set;
 mod tls_files;
 
@@ -210,6 +211,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     spawn_cancellable(&stop, quorumscale_log_stream::run(cluster.clone(), outbound.clone()));
     spawn_cancellable(&stop, quorumscale_webhooks::run(cluster.clone(), outbound.clone(), routers::server_url(&live)));
     spawn_cancellable(&stop, event_recorder::run(cluster.clone(), journal));
+    tokio::spawn(supervised(startup_memory::release()));
     let stop_access = stop.child_token();
     let access = quorumscale_client_access::run(cluster.clone(), config.clone(), live.clone(), stop_access.clone());
     let access = tokio::spawn(supervised_until(stop_access.clone(), access));

@@ -132,6 +132,9 @@ impl Disk {
         options.create_missing_column_families(true);
         options.set_max_total_wal_size(WAL_LIMIT);
         options.set_max_open_files(OPEN_FILES);
+        // Otherwise, an idle replica would write statistics to disk every ten minutes, and keep their history in memory.
+        options.set_stats_dump_period_sec(0);
+        options.set_stats_persist_period_sec(0);
         options.set_keep_log_file_num(2);
         options.set_max_log_file_size(ENGINE_LOG_LIMIT);
         let opening = |error: std::io::Error| StoreError::opening(path, &error);

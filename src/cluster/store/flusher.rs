@@ -7,12 +7,9 @@ use crate::raft::types::TypeConfig;
 use openraft::storage::IOFlushed;
 use std::io;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 use tokio::sync::oneshot;
-
-/// The maximum number of writes waiting for a sync. Raft never has this many; further writes would block.
-const WAITING: usize = 65_536;
 
 /// A job for the thread: a write that waits for a sync, or the request to stop.
 pub enum SyncJob {
@@ -30,7 +27,7 @@ pub struct Flusher {
 /// The queue of writes that wait for a sync.
 #[derive(Clone)]
 pub enum SyncQueue {
-    Thread(SyncSender<SyncJob>),
+    Thread(Sender<SyncJob>),
     /// A tokio task instead of a thread, because a simulation runs on a single thread.
     #[cfg(any(test, feature = "testing"))]
     Task(tokio::sync::mpsc::UnboundedSender<SyncJob>),
@@ -44,7 +41,8 @@ impl Flusher {
             tokio::spawn(run_simulated(simulated.clone(), jobs));
             return Ok(Self { queue: SyncQueue::Task(queue), thread: None });
         }
-        let (queue, jobs) = sync_channel(WAITING);
+        // The limit on writes in flight bounds the queue. A bounded channel would allocate its capacity up front.
+        let (queue, jobs) = channel();
         let work = move || quorumscale_util::supervisor::supervised_thread(|| run(&disk, &syncs, &jobs));
         let thread = std::thread::Builder::new().name("store-sync".into()).spawn(work)?;
         Ok(Self { queue: SyncQueue::Thread(queue), thread: Some(thread) })
