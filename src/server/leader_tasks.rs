@@ -89,10 +89,11 @@ struct LostReplica {
 struct DeadReplica {
     /// The time at which the leader detected that the process had exited.
     since: Instant,
-    /// The time at which the latest batch of [`RETURNING_CLIENTS`] clients finished reconnecting. `missing` is the
-    /// number of clients that had not yet reconnected at that time.
-    progress: Instant,
+    /// When the clients that have not reconnected yet were last counted, and their number.
+    counted: Instant,
     missing: usize,
+    /// Whether at least [`RETURNING_CLIENTS`] clients reconnected between the last two counts.
+    is_draining: bool,
 }
 
 /// The way in which a replica became unavailable.
@@ -138,10 +139,15 @@ impl ReplicaWatch {
             let lost = self.lost.entry(run).or_insert(LostReplica { since: now, dead: None });
             // Once its port has refused a connection, a replica stays dead even if later attempts time out.
             if kind == LossKind::Dead || lost.dead.is_some() {
-                let missing = view.online_only_at(run.0, run.1);
-                let dead = lost.dead.get_or_insert(DeadReplica { since: now, progress: now, missing });
-                if missing + RETURNING_CLIENTS <= dead.missing {
-                    (dead.progress, dead.missing) = (now, missing);
+                let count = || view.online_only_at(run.0, run.1);
+                let first = || DeadReplica { since: now, counted: now, missing: count(), is_draining: false };
+                let dead = lost.dead.get_or_insert_with(first);
+                // Counting scans all sessions, so it is done as rarely as possible.
+                let due = dead.counted + self.offline_grace / 2;
+                if now >= due {
+                    let missing = count();
+                    let is_draining = missing + RETURNING_CLIENTS <= dead.missing;
+                    *dead = DeadReplica { counted: due, missing, is_draining, ..*dead };
                 }
             }
         }
@@ -151,10 +157,7 @@ impl ReplicaWatch {
     /// when the process exits, because clients may not notice that a replica is merely unresponsive.
     fn is_over(&self, lost: &LostReplica, now: Instant) -> bool {
         let was_silent = now.duration_since(lost.since) >= SILENT_REPLICA_GRACE;
-        let had_time = |dead: DeadReplica| {
-            now.duration_since(dead.since) >= self.offline_grace
-                && now.duration_since(dead.progress) >= self.offline_grace / 2
-        };
+        let had_time = |dead: DeadReplica| dead.counted - dead.since >= self.offline_grace && !dead.is_draining;
         was_silent || lost.dead.is_some_and(had_time)
     }
 
