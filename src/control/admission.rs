@@ -6,6 +6,7 @@
 use super::noise::{self, Accepted, HandshakeError};
 use quorumscale_cluster::Cluster;
 use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, FairQueue, Limits, QueueSlot, SourceNetwork};
+use quorumscale_netmap::RoundGate;
 use quorumscale_tailcfg::{MachineKey, PrivateKey};
 use std::net::IpAddr;
 
@@ -20,6 +21,7 @@ pub(super) struct Admission {
     unregistered_handshakes: FairQueue<SourceNetwork>,
     node_handshakes: FairQueue<MachineKey>,
     unregistered: ConnectionLimiter,
+    updates: RoundGate,
 }
 
 /// Counts a handshake as in progress until dropped.
@@ -39,7 +41,7 @@ pub(super) struct EvictionPermit {
 }
 
 impl Admission {
-    pub fn new(limits: Limits) -> Self {
+    pub fn new(limits: Limits, updates: RoundGate) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let computations = processors.saturating_sub(1).max(1);
         Self {
@@ -47,12 +49,14 @@ impl Admission {
             unregistered_handshakes: FairQueue::new(limits.handshakes, limits.handshakes_per_address),
             node_handshakes: FairQueue::new(limits.handshakes, PER_MACHINE),
             unregistered: ConnectionLimiter::new(limits.strangers),
+            updates,
         }
     }
 
     /// Computes the handshake response, scheduling fairly across client addresses.
     pub async fn respond(&self, key: &PrivateKey, initiation: &[u8], ip: IpAddr) -> Result<Accepted, HandshakeError> {
         let _slot = self.computations.enter(SourceNetwork::of(ip)).await;
+        self.updates.pass().await;
         let result = noise::respond(key, initiation);
         // Let other tasks run before the next handshake. Otherwise, connected clients would wait behind thousands of
         // handshakes at each step of a request.

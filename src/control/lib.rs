@@ -71,7 +71,7 @@ pub fn router(options: Options) -> Router {
         cluster: options.cluster,
         stop: options.stop,
         connections: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
-        admission: Admission::new(options.limits),
+        admission: Admission::new(options.limits, options.hub.round_gate()),
     });
     routes(shared).merge(quorumscale_id_token::router(issuer))
 }

@@ -44,7 +44,7 @@ pub fn outer(cluster: Cluster) -> Router {
 fn app(cluster: Cluster, machine: Router, limits: Limits) -> (Router, watch::Sender<bool>, CancellationToken) {
     let (quorum, stop) = (watch::Sender::new(true), CancellationToken::new());
     let connections = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    let admission = Admission::new(limits);
+    let admission = Admission::new(limits, Default::default());
     let shared = Shared { cluster, quorum: quorum.subscribe(), machine, stop: stop.clone(), connections, admission };
     (routes(Arc::new(shared)), quorum, stop)
 }

@@ -102,6 +102,10 @@ impl Stream {
             }
             let length = chunk.len().min(window).min(MAX_PAYLOAD);
             let is_end = length == chunk.len() && (is_exhausted || body.is_end_stream());
+            if length >= SEND_BUFFER / 8 {
+                // A large chunk is usually followed by others, and growing the buffer for each would copy it repeatedly.
+                output.reserve(SEND_BUFFER + MAX_PAYLOAD - output.len());
+            }
             frame::write(output, frame::DATA, end_flag(is_end), self.id, &chunk[..length]);
             self.window -= length as i64;
             *shared_window -= length as i64;

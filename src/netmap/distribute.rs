@@ -4,6 +4,7 @@ use super::Inner;
 use super::funnel_audience::FunnelAudience;
 use super::mailbox::{Mailbox, PendingChanges, RECORD, StreamEnd, union};
 use super::meters::METERS;
+use super::priority::Priority;
 use super::propagation_timer::PropagationTimer;
 use super::registry::StreamId;
 use super::render::profile;
@@ -53,7 +54,9 @@ pub(super) async fn follow(inner: Arc<Inner>, mut batches: Subscription) {
 /// any were lost.
 async fn collect(inner: &Inner, first: Arc<Batch>, batches: &mut Subscription) -> Option<Vec<ChangeSet>> {
     let mut collected = vec![ChangeSet::new(first)];
-    while inner.updates.collect().await {
+    // Don't delay other changes. They may be urgent, and applying the policy to a state gets more expensive as the
+    // state gets older.
+    while collected.iter().all(|changes| can_be_merged(&changes.batch)) && inner.updates.collect().await {
         loop {
             match (batches.try_recv(), collected.last_mut()) {
                 (Some(FeedEvent::Batch(next)), Some(last)) if can_be_merged(&last.batch) && can_be_merged(&next) => {
@@ -65,8 +68,7 @@ async fn collect(inner: &Inner, first: Arc<Batch>, batches: &mut Subscription) -
                 (None, _) => break,
             }
         }
-        // Don't delay other changes: applying the policy to a state gets more expensive as the state gets older.
-        if !inner.updates.is_pausing() || !collected.iter().all(|changes| can_be_merged(&changes.batch)) {
+        if !inner.updates.is_pausing() {
             break;
         }
     }
@@ -88,7 +90,8 @@ fn can_be_merged(batch: &Arc<Batch>) -> bool {
 async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
     METERS.changes_lost.increment(1);
     let view = inner.cluster.view();
-    add_to_all(inner, &view, |_, mailbox| mailbox.add(0, |changes| changes.everything = true)).await;
+    let add = |_, mailbox: &Arc<Mailbox>| mailbox.add(0, |changes| changes.everything = true);
+    add_to_each(inner, existing_streams(inner, &view), Priority::Urgent, add).await;
     for session in inner.registry.missing_in(|| inner.cluster.view()) {
         inner.runtime.spawn(inner.clone().reopen(session));
     }
@@ -99,6 +102,7 @@ async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
 async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distributed) -> Distributed {
     let (batch, timer) = (changes.batch.clone(), PropagationTimer::start());
     let after = Distributed::of(&inner.policies, batch.view.clone());
+    let priority = Priority::of(&batch, &before.view);
     if let Some(fan_out) = FanOut::new(&mut changes, before, &after) {
         let (diff, nodes) = (&fan_out.diff, batch.view.node_count());
         let add = |viewer: NodeId, mailbox: &Arc<Mailbox>| {
@@ -111,11 +115,11 @@ async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distribu
                 // Every stream has to check for changes. Most will find none, so the urgent ones go first.
                 let streams = existing_streams(inner, &batch.view).into_iter();
                 let (urgent, rest) = streams.partition(|(stream, _)| diff.plan(stream.node).is_urgent);
-                add_to_each(inner, urgent, add).await;
-                add_to_each(inner, rest, add).await;
+                add_to_each(inner, urgent, priority, add).await;
+                add_to_each(inner, rest, priority, add).await;
             }
-            None => add_to_all(inner, &batch.view, add).await,
-            Some(viewers) => add_to_each(inner, inner.registry.streams_of(viewers), add).await,
+            None => add_to_each(inner, existing_streams(inner, &batch.view), priority, add).await,
+            Some(viewers) => add_to_each(inner, inner.registry.streams_of(viewers), priority, add).await,
         }
     }
     // Do this after the other streams have the change in their mailboxes.
@@ -133,11 +137,6 @@ async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distribu
     after
 }
 
-/// Calls `add` for every stream whose node exists.
-async fn add_to_all(inner: &Inner, view: &State, add: impl Fn(NodeId, &Arc<Mailbox>)) {
-    add_to_each(inner, existing_streams(inner, view), add).await;
-}
-
 /// Returns the streams whose nodes exist, sorted by node so that consecutive lookups mostly hit the CPU cache.
 fn existing_streams(inner: &Inner, view: &State) -> Vec<(StreamId, Arc<Mailbox>)> {
     let mut streams = inner.registry.all();
@@ -146,14 +145,19 @@ fn existing_streams(inner: &Inner, view: &State) -> Vec<(StreamId, Arc<Mailbox>)
     streams
 }
 
-async fn add_to_each(inner: &Inner, streams: Vec<(StreamId, Arc<Mailbox>)>, add: impl Fn(NodeId, &Arc<Mailbox>)) {
+async fn add_to_each(
+    inner: &Inner,
+    streams: Vec<(StreamId, Arc<Mailbox>)>,
+    priority: Priority,
+    add: impl Fn(NodeId, &Arc<Mailbox>),
+) {
     for (n, (stream, mailbox)) in streams.into_iter().enumerate() {
         if n % MAILBOXES_PER_YIELD == MAILBOXES_PER_YIELD - 1 {
             tokio::task::yield_now().await;
         }
         add(stream.node, &mailbox);
     }
-    inner.updates.request_round();
+    inner.updates.request_round(priority);
 }
 
 /// The changes in one or more batches, grouped by their effect on streams.
@@ -246,8 +250,8 @@ pub(super) struct FanOut<'a> {
 impl<'a> FanOut<'a> {
     /// Compares the states before and after the changes. Returns `None` if no client is affected.
     pub fn new(changes: &'a mut ChangeSet, before: Distributed, after: &Distributed) -> Option<Self> {
-        // A profile change wakes every stream, so skip it where possible. A new user's profile is sent with their first
-        // node, and profiles don't include roles or groups.
+        // A profile change visits every mailbox, so skip it where possible. A new user's profile is sent with their
+        // first node, and profiles don't include roles or groups.
         changes.users.retain(|user| {
             profile(&before.view, *user).zip(profile(&after.view, *user)).is_some_and(|(old, new)| old != new)
         });

@@ -2,6 +2,7 @@
 
 use super::client_activity::{ClientActivity, RequestedPing};
 use super::reconnect_storm::StormDetector;
+use super::round_gate::RoundGate;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -33,6 +34,7 @@ const MIN_PINGED_SIZE: u64 = 16 * 1024;
 #[derive(Debug)]
 pub(super) struct FullMapLimiter {
     storm: Arc<StormDetector>,
+    gate: RoundGate,
     /// Held by the client at the head of the queue.
     head: Semaphore,
     in_flight: Arc<Semaphore>,
@@ -58,8 +60,8 @@ struct StartedTransfer {
 }
 
 impl FullMapLimiter {
-    pub fn new(storm: Arc<StormDetector>) -> Self {
-        Self { storm, head: Semaphore::new(1), in_flight: Arc::new(Semaphore::new(IN_FLIGHT)) }
+    pub fn new(storm: Arc<StormDetector>, gate: RoundGate) -> Self {
+        Self { storm, gate, head: Semaphore::new(1), in_flight: Arc::new(Semaphore::new(IN_FLIGHT)) }
     }
 
     /// Returns a permit if one is available immediately.
@@ -81,7 +83,9 @@ impl FullMapLimiter {
         while let Some(end) = self.storm.connecting_until().filter(|_| Instant::now() < latest) {
             sleep_until(end.min(latest)).await;
         }
-        FullMapPermit::new(self.in_flight.clone().acquire_owned().await.expect(NEVER_CLOSED))
+        let permit = self.in_flight.clone().acquire_owned().await.expect(NEVER_CLOSED);
+        self.gate.pass().await;
+        FullMapPermit::new(permit)
     }
 }
 
@@ -142,7 +146,7 @@ mod tests {
     use std::sync::Mutex;
 
     fn limiter() -> FullMapLimiter {
-        FullMapLimiter::new(Arc::default())
+        FullMapLimiter::new(Arc::default(), RoundGate::default())
     }
 
     /// Acquires every permit.
@@ -182,6 +186,16 @@ mod tests {
         });
         futures::future::join_all(waits).await;
         assert!(order.into_inner().unwrap().into_iter().eq(0..2 * IN_FLIGHT));
+    }
+
+    #[tokio::test]
+    async fn queued_maps_wait_for_a_round() {
+        let limiter = limiter();
+        limiter.gate.set_closed(true);
+        let mut permit = std::pin::pin!(limiter.acquire(Instant::now(), 10));
+        assert!(futures::poll!(&mut permit).is_pending());
+        limiter.gate.set_closed(false);
+        assert!(futures::poll!(permit).is_ready());
     }
 
     #[tokio::test]

@@ -11,8 +11,8 @@
 //! | `ping`, `c2n` | Sends pings and requests to clients, and waits for their responses |
 //! | `tailnet_lock` | Announces the state of tailnet lock until each client has synced |
 //! | `report_batcher` | Batches client reports into commands |
-//! | `reconnect_storm` | Detects when many clients connect at once |
-//! | `full_map_limiter` | Limits and schedules the full maps in flight |
+//! | `reconnect_storm`, `priority` | Detects when many clients connect at once, and which changes may then wait |
+//! | `full_map_limiter`, `round_gate` | Limits the full maps in flight, and lets updates go first |
 //! | `propagation_timer`, `meters` | Records metrics |
 //! | `derpmap`, `dialplan` | Builds the relay map and the list of addresses that clients dial |
 
@@ -31,11 +31,13 @@ mod idset;
 mod mailbox;
 mod meters;
 mod ping;
+mod priority;
 mod propagation_timer;
 mod reconnect_storm;
 mod registry;
 mod render;
 mod report_batcher;
+mod round_gate;
 mod service_audience;
 mod session;
 mod splice;
@@ -52,6 +54,7 @@ pub use ping::PingOutcome;
 pub use quorumscale_cluster::C2nError;
 pub use quorumscale_util::timer_coalescing::coalesce;
 pub use render::{own_profile, profile};
+pub use round_gate::RoundGate;
 #[cfg(test)]
 mod tests;
 
@@ -61,6 +64,7 @@ use full_map_limiter::FullMapLimiter;
 use mailbox::{PendingChanges, StreamEnd};
 use meters::METERS;
 use ping::PendingPings;
+use priority::Priority;
 use quorumscale_client_messages::MessageSettings;
 use quorumscale_cluster::{Cluster, WriteError};
 use quorumscale_dns::{Certificates, DnsSettings};
@@ -194,7 +198,7 @@ impl Hub {
             registry: StreamRegistry::new(cluster.clone(), updates.clone()),
             renderer: Renderer::new(&environment),
             reports: ReportBatcher::new(cluster.clone()),
-            full_maps: FullMapLimiter::new(storm.clone()),
+            full_maps: FullMapLimiter::new(storm.clone(), updates.gate.clone()),
             storm,
             updates: updates.clone(),
             pings: PendingPings::default(),
@@ -250,6 +254,11 @@ impl Hub {
         Some(self.inner.renderer.frame(map, options.zstd).concat().into())
     }
 
+    /// Returns the gate that expensive work for connecting clients must pass.
+    pub fn round_gate(&self) -> RoundGate {
+        self.inner.updates.gate.clone()
+    }
+
     /// Returns the number of open streams.
     pub fn streams(&self) -> usize {
         self.inner.registry.count()
@@ -284,7 +293,7 @@ fn add_to_all(inner: &Inner, add: fn(&mut PendingChanges)) {
     for (_, mailbox) in inner.registry.all() {
         mailbox.add(nodes, add);
     }
-    inner.updates.request_round();
+    inner.updates.request_round(Priority::Routine);
 }
 
 /// Closes all streams when quorum is lost. This replica's state may then be stale, so clients must reconnect to

@@ -4,6 +4,7 @@
 //! how long a client stalls, and the client gets the latest state when it resumes reading.
 
 use super::c2n::QueuedRequest;
+use super::idset::IdSet;
 use super::lock;
 use super::meters::METERS;
 use super::propagation_timer::PropagationTimer;
@@ -103,6 +104,8 @@ struct Content {
     lock_head: Option<Box<AumHash>>,
     /// The log index of the last full map.
     full_map_index: u64,
+    /// The users whose profiles the client has. `None` while the stream is rendering, which may add any user.
+    known_users: Option<IdSet>,
     /// The timer of the oldest pending change.
     timer: Option<Arc<PropagationTimer>>,
 }
@@ -142,10 +145,13 @@ impl Mailbox {
         nodes: usize,
         add: impl FnOnce(&mut PendingChanges),
     ) {
-        let Content { changes, timer: oldest, .. } = &mut *content;
+        let Content { changes, timer: oldest, known_users, .. } = &mut *content;
         let was_empty = changes.is_empty();
         if !changes.everything {
             add(changes);
+        }
+        if let Some(known) = known_users.as_ref().filter(|_| !changes.users.is_empty()) {
+            changes.users.retain(|user| known.contains(user.0));
         }
         if changes.everything || changes.nodes.len() > nodes + ENTRIES_BEYOND_NODES {
             // The full map covers all other changes.
@@ -263,6 +269,16 @@ impl Mailbox {
         lock(&self.content).full_map_index = index;
     }
 
+    /// Stores the users whose profiles the client has, so that changes to other users don't wake the stream.
+    pub fn set_known_users(&self, users: IdSet) {
+        lock(&self.content).known_users = Some(users);
+    }
+
+    /// Takes the known users back. Call this before reading the view for a message, so that no later change is lost.
+    pub fn take_known_users(&self) -> IdSet {
+        lock(&self.content).known_users.take().unwrap_or_default()
+    }
+
     /// Takes all pending changes. Any view read afterward includes them.
     pub fn take(&self) -> PendingChanges {
         self.take_with_timer().0
@@ -298,6 +314,20 @@ mod tests {
         let changes = mailbox.take();
         assert_eq!(changes.nodes, BTreeMap::from([(NodeId(7), union(ONLINE, ENDPOINTS))]));
         assert!(mailbox.take().is_empty());
+    }
+
+    #[test]
+    fn ignores_unknown_users_except_while_rendering() {
+        let (mailbox, mut known) = (mailbox(), IdSet::default());
+        let is_kept = |user| {
+            mailbox.add(10, |changes| changes.users.extend([UserId(user)]));
+            !mailbox.take().is_empty()
+        };
+        known.insert(1);
+        mailbox.set_known_users(known);
+        assert_eq!([1, 2].map(is_kept), [true, false]);
+        assert!(mailbox.take_known_users().contains(1));
+        assert_eq!([1, 2].map(is_kept), [true, true]);
     }
 
     #[test]

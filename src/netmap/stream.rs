@@ -23,8 +23,9 @@ pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(50);
 /// The maximum jitter as a fraction of the interval. It spreads the keep-alives of clients that connected together over
 /// 9 s.
 const KEEP_ALIVE_JITTER: f64 = 0.18;
-/// Small chunks are coalesced up to this size, to avoid sending an HTTP/2 frame for each.
-const PART: usize = 64 * 1024;
+/// Small chunks are coalesced up to this size, to avoid sending an HTTP/2 frame for each. Larger ones aren't worth
+/// copying.
+const PART: usize = 8 * 1024;
 
 /// The state of a stream between messages. A message is rendered only when the connection polls for more, so a stalled
 /// client costs only its mailbox.
@@ -121,8 +122,11 @@ impl Stream {
         self.session.mailbox.take();
         let view = self.inner.cluster.view();
         let renderer = &self.inner.renderer;
-        let Some((map, sent)) = renderer.full_map(&view, self.session.stream.node, self.options) else { return false };
+        let Some((map, mut sent)) = renderer.full_map(&view, self.session.stream.node, self.options) else {
+            return false;
+        };
         self.session.mailbox.record_full_map(view.index());
+        self.session.mailbox.set_known_users(std::mem::take(&mut sent.users));
         self.tailnet_lock.record_full_map(&view);
         self.parts = renderer.frame(map, self.options.zstd).into();
         let bytes = self.parts.iter().map(|part| part.len() as u64).sum();
@@ -187,15 +191,17 @@ impl Stream {
             if let Some(request) = self.session.mailbox.take_request() {
                 return Some(request.into_message(self.options.zstd));
             }
+            let sent = self.sent.as_mut()?;
+            sent.users = self.session.mailbox.take_known_users();
             // Take the changes before reading the view, so that the view includes all of them.
             let (changes, timer) = self.session.mailbox.take_with_timer();
             let view = self.inner.cluster.view();
             if changes.everything {
                 self.session.mailbox.record_full_map(view.index());
             }
-            let sent = self.sent.as_mut()?;
             let had_access = sent.own.access.is_granted();
             let delta = self.inner.renderer.delta(&view, self.options, &changes, sent);
+            self.session.mailbox.set_known_users(std::mem::take(&mut sent.users));
             if changes.everything || had_access != sent.own.access.is_granted() {
                 self.tailnet_lock.record_full_map(&view);
             } else if changes.tailnet_lock {

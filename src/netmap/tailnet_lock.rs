@@ -4,6 +4,7 @@
 //! A client syncs its log only while it processes a map, and doesn't retry after a failure. Without a repeated
 //! announcement, it could keep trusting a revoked key indefinitely.
 
+use super::priority::Priority;
 use super::{Hub, frame};
 use bytes::Bytes;
 use quorumscale_state::tka::{AumHash, Log};
@@ -28,7 +29,7 @@ impl Hub {
         for (_, mailbox) in self.inner.registry.streams_of([node]) {
             if mailbox.set_lock_head(reported) && reported != head(&view) {
                 mailbox.add(view.node_count(), |changes| changes.tailnet_lock = true);
-                self.inner.updates.request_round();
+                self.inner.updates.request_round(Priority::Routine);
             }
         }
     }

@@ -2,11 +2,13 @@
 
 use super::lock;
 use super::mailbox::Mailbox;
+use super::priority::Priority;
 use super::reconnect_storm::StormDetector;
+use super::round_gate::RoundGate;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, timeout_at};
 
 /// During a reconnect storm, changes applied within this window are distributed together. Visiting thousands of
 /// mailboxes for every few clients would otherwise dominate the cost of a storm.
@@ -17,6 +19,9 @@ const COLLECT_TIME: Duration = Duration::from_millis(100);
 const PAUSE_FACTOR: u32 = 3;
 const MIN_PAUSE: Duration = Duration::from_millis(150);
 const MAX_PAUSE: Duration = Duration::from_secs(5);
+/// Urgent rounds skip that pause. To keep a flood of them from starving full maps, consecutive ones are separated by
+/// the duration of the first, up to this limit.
+const MAX_URGENT_PAUSE: Duration = Duration::from_millis(500);
 
 /// Once a round takes this long, even a few connecting clients are treated as a storm. In a large tailnet, their full
 /// maps take longer and more streams have to be notified.
@@ -39,6 +44,9 @@ pub(super) struct UpdateScheduler {
     /// Mailboxes that got their first change since their streams were last woken.
     pending: Mutex<Vec<Arc<Mailbox>>>,
     round_due: Notify,
+    /// The highest priority among the pending changes.
+    priority: Mutex<Priority>,
+    pub gate: RoundGate,
     started: Instant,
     last_round: Mutex<Round>,
 }
@@ -49,6 +57,7 @@ struct Round {
     started: Duration,
     /// When a stream most recently finished rendering.
     ended: Duration,
+    priority: Priority,
 }
 
 impl UpdateScheduler {
@@ -57,6 +66,8 @@ impl UpdateScheduler {
             storm,
             pending: Mutex::default(),
             round_due: Notify::new(),
+            priority: Mutex::default(),
+            gate: RoundGate::default(),
             started: Instant::now(),
             last_round: Mutex::default(),
         }
@@ -73,7 +84,7 @@ impl UpdateScheduler {
 
     /// Returns true if a storm is currently delaying the next round.
     pub fn is_pausing(&self) -> bool {
-        lock(&self.last_round).next_begin(self.storm.is_storm()) > self.started.elapsed()
+        lock(&self.last_round).next_begin(self.storm.is_storm(), Priority::Routine) > self.started.elapsed()
     }
 
     /// Schedules a mailbox that just became nonempty for the next round.
@@ -82,8 +93,18 @@ impl UpdateScheduler {
     }
 
     /// Requests a round, once a change has reached every affected mailbox.
-    pub fn request_round(&self) {
+    pub fn request_round(&self, priority: Priority) {
+        let mut highest = lock(&self.priority);
+        *highest = priority.max(*highest);
         self.round_due.notify_one();
+    }
+
+    /// Simulates a storm that delays routine changes for the given duration.
+    #[cfg(test)]
+    pub fn simulate_pause(&self, lasting: Duration) {
+        self.storm.simulate(lasting);
+        let ended = self.started.elapsed() + lasting;
+        *lock(&self.last_round) = Round { ended, ..Round::default() };
     }
 
     /// Records that a woken stream has finished rendering.
@@ -97,6 +118,7 @@ impl UpdateScheduler {
         loop {
             self.round_due.notified().await;
             self.begin_round().await;
+            self.gate.set_closed(self.storm.is_storm());
             let mut pending = std::mem::take(&mut *lock(&self.pending));
             // Group streams with the same changes, so that they hit the node and frame caches.
             pending.sort_by_cached_key(|mailbox| mailbox.first_changed_node());
@@ -104,37 +126,46 @@ impl UpdateScheduler {
                 mailboxes.iter().for_each(|mailbox| mailbox.wake());
                 tokio::task::yield_now().await;
             }
+            self.gate.set_closed(false);
         }
     }
 
     /// Waits until the next round may begin.
     async fn begin_round(&self) {
         while let Err(earliest) = self.try_begin() {
-            sleep_until(self.started + earliest).await;
+            // A new request may be urgent.
+            let _ = timeout_at(self.started + earliest, self.round_due.notified()).await;
         }
     }
 
     fn try_begin(&self) -> Result<(), Duration> {
         let mut round = lock(&self.last_round);
         let is_large = round.duration() >= LONG_ROUND && self.storm.recent_connects() >= FEW_CLIENTS;
-        round.begin_next(self.started.elapsed(), is_large || self.storm.is_storm())
+        let mut priority = lock(&self.priority);
+        round.begin_next(self.started.elapsed(), is_large || self.storm.is_storm(), *priority)?;
+        *priority = Priority::Routine;
+        Ok(())
     }
 }
 
 impl Round {
     /// Begins the next round, or returns the earliest time at which it may begin.
-    fn begin_next(&mut self, now: Duration, is_storm: bool) -> Result<(), Duration> {
-        let earliest = self.next_begin(is_storm);
+    fn begin_next(&mut self, now: Duration, is_storm: bool, priority: Priority) -> Result<(), Duration> {
+        let earliest = self.next_begin(is_storm, priority);
         if earliest > now {
             return Err(earliest);
         }
-        *self = Self { started: now, ended: now };
+        *self = Self { started: now, ended: now, priority };
         Ok(())
     }
 
-    fn next_begin(&self, is_storm: bool) -> Duration {
-        self.ended
-            + if is_storm { (PAUSE_FACTOR * self.duration()).clamp(MIN_PAUSE, MAX_PAUSE) } else { Duration::ZERO }
+    fn next_begin(&self, is_storm: bool, priority: Priority) -> Duration {
+        match (self.priority, priority) {
+            _ if !is_storm => Duration::ZERO,
+            (_, Priority::Routine) => self.ended + (PAUSE_FACTOR * self.duration()).clamp(MIN_PAUSE, MAX_PAUSE),
+            (Priority::Routine, Priority::Urgent) => Duration::ZERO,
+            (Priority::Urgent, Priority::Urgent) => self.ended + self.duration().min(MAX_URGENT_PAUSE),
+        }
     }
 
     fn duration(&self) -> Duration {
@@ -146,6 +177,7 @@ impl Round {
 mod tests {
     use super::*;
     use crate::mailbox::PendingChanges;
+    use Priority::{Routine, Urgent};
 
     const MS: Duration = Duration::from_millis(1);
 
@@ -164,7 +196,7 @@ mod tests {
                 }
                 tokio::task::yield_now().await;
                 assert!(!mailboxes.iter().any(|mailbox| mailbox.is_woken()), "streams must not wake before the round");
-                updates.request_round();
+                updates.request_round(Routine);
                 mailboxes[0].wait().await;
                 assert!(mailboxes[1].is_woken());
                 mailboxes.iter().for_each(|mailbox| drop(mailbox.take()));
@@ -182,7 +214,7 @@ mod tests {
         tokio::time::sleep(LONG_ROUND).await;
         let end_round = |took| {
             let ended = updates.started.elapsed();
-            *lock(&updates.last_round) = Round { started: ended - took, ended };
+            *lock(&updates.last_round) = Round { started: ended - took, ended, priority: Routine };
         };
         (0..FEW_CLIENTS).for_each(|_| updates.storm.connected());
         assert!(!updates.collect().await);
@@ -197,27 +229,37 @@ mod tests {
 
     /// Returns a 100 ms round that began at 1 s.
     fn round() -> Round {
-        Round { started: 1000 * MS, ended: 1100 * MS }
+        Round { started: 1000 * MS, ended: 1100 * MS, priority: Routine }
     }
 
     #[test]
     fn changes_are_immediate_without_storm() {
         let mut round = round();
-        (0..3).for_each(|_| assert_eq!(round.begin_next(1100 * MS, false), Ok(())));
+        (0..3).for_each(|_| assert_eq!(round.begin_next(1100 * MS, false, Routine), Ok(())));
     }
 
     #[test]
     fn storm_reserves_time_for_full_maps() {
         let mut round = round();
-        assert_eq!(round.begin_next(1101 * MS, true), Err(1400 * MS));
+        assert_eq!(round.begin_next(1101 * MS, true, Routine), Err(1400 * MS));
         // The previous round lasts until a late stream has rendered its message.
         round.ended = 1110 * MS;
-        assert_eq!(round.begin_next(1400 * MS, true), Err(1440 * MS));
-        assert_eq!(round.begin_next(1440 * MS, true), Ok(()));
+        assert_eq!(round.begin_next(1400 * MS, true, Routine), Err(1440 * MS));
+        assert_eq!(round.begin_next(1440 * MS, true, Routine), Ok(()));
         // Even a short round is followed by a pause.
         round.ended = 1441 * MS;
-        assert_eq!(round.begin_next(1442 * MS, true), Err(1441 * MS + MIN_PAUSE));
+        assert_eq!(round.begin_next(1442 * MS, true, Routine), Err(1441 * MS + MIN_PAUSE));
         round.ended = round.started + 2 * MAX_PAUSE;
-        assert_eq!(round.begin_next(round.ended, true), Err(round.ended + MAX_PAUSE));
+        assert_eq!(round.begin_next(round.ended, true, Routine), Err(round.ended + MAX_PAUSE));
+    }
+
+    #[test]
+    fn urgent_rounds_skip_the_pause_but_cannot_starve_full_maps() {
+        let mut round = round();
+        assert_eq!(round.begin_next(1100 * MS, true, Urgent), Ok(()));
+        round.ended = 1200 * MS;
+        assert_eq!(round.begin_next(1200 * MS, true, Urgent), Err(1300 * MS));
+        round.ended = 9000 * MS;
+        assert_eq!(round.begin_next(9000 * MS, true, Urgent), Err(9000 * MS + MAX_URGENT_PAUSE));
     }
 }

@@ -23,7 +23,7 @@ pub struct SentState {
     pub exits: IdSet,
     /// The peers that are Funnel ingresses.
     pub ingresses: Box<[NodeId]>,
-    /// The users whose profiles were sent.
+    /// The users whose profiles were sent. Between messages, the stream's mailbox holds this set.
     pub users: IdSet,
     /// The client's own node.
     pub own: NodeFields,

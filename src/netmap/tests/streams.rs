@@ -34,6 +34,27 @@ async fn storm_sends_keep_alives_then_full_map() {
 }
 
 #[tokio::test]
+async fn revocations_do_not_wait_for_a_storm() {
+    let tailnet = Tailnet::new(LONG).await;
+    let (a, b, c) = (tailnet.node("a").await, tailnet.node("b").await, tailnet.node("c").await);
+    let (mut client, _) = tailnet.join(a).await;
+    let (tags, policy_version) = (["tag:b".parse().unwrap()].into(), tailnet.cluster.view().policy_version());
+    let revocations = [
+        (Command::SetTags { id: c, tags, policy_version }, "/PeersChanged/1/ID"),
+        (Command::DeleteNode { id: c }, "/PeersRemoved/0"),
+    ];
+    for (n, (revocation, field)) in revocations.into_iter().enumerate() {
+        tailnet.hub.inner.updates.simulate_pause(LONG);
+        tailnet.rename(b, &format!("name-{n}")).await;
+        let routine = tokio::time::timeout(Duration::from_millis(200), client.next()).await;
+        assert!(routine.is_err(), "a rename should wait: {routine:?}");
+        tailnet.write(revocation).await;
+        let message = client.next().await;
+        assert_eq!(message.pointer(field), Some(&json!(c.0)), "{message}");
+    }
+}
+
+#[tokio::test]
 async fn stalled_client_does_not_delay_others() {
     let tailnet = Tailnet::new(LONG).await;
     let (a, b) = (tailnet.node("a").await, tailnet.node("b").await);
