@@ -4,16 +4,17 @@
 //! A fast sender is therefore read only when a batch is full or at the next tick, much like interrupt moderation in a
 //! network card. Other connections are read immediately, and idle ones hold no buffer.
 
+use super::precise_timer::PreciseTimer;
 use bytes::{Buf, Bytes};
 use std::io;
+use std::mem::MaybeUninit;
 use std::os::fd::AsRawFd;
 use std::pin::Pin;
-use std::sync::LazyLock;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, Sleep, sleep_until};
+use tokio::time::Instant;
 
 /// The maximum size of one read.
 const MAX_BATCH: usize = 64 * 1024;
@@ -25,16 +26,21 @@ const BULK_BYTES: usize = 128 * 1024;
 const WINDOW: Duration = Duration::from_millis(100);
 /// The maximum delay for a packet in a bulk transfer. Ticks are aligned across connections so that they share a
 /// wake-up.
-const TICK: Duration = Duration::from_millis(4);
+const TICK: Duration = Duration::from_micros(500);
 
 /// Wraps a socket below TLS. Writes pass through.
 pub struct BatchReader {
     inner: TcpStream,
     unread: Bytes,
-    /// Set during a bulk transfer.
-    tick: Option<Pin<Box<Sleep>>>,
+    bulk: Option<BulkTransfer>,
     window_start: Instant,
     window_bytes: usize,
+}
+
+struct BulkTransfer {
+    timer: PreciseTimer,
+    /// False between bursts, when the next packet is read immediately and the timer only detects the transfer's end.
+    is_batching: bool,
 }
 
 impl BatchReader {
@@ -44,7 +50,7 @@ impl BatchReader {
 
     /// Creates a reader that first returns bytes that were already read from the socket.
     pub fn with_unread(inner: TcpStream, unread: Bytes) -> Self {
-        Self { inner, unread, tick: None, window_start: Instant::now(), window_bytes: 0 }
+        Self { inner, unread, bulk: None, window_start: Instant::now(), window_bytes: 0 }
     }
 
     /// Counts received bytes, and begins or ends a bulk transfer.
@@ -55,41 +61,53 @@ impl BatchReader {
             return Ok(());
         }
         (self.window_start, self.window_bytes) = (Instant::now(), 0);
-        if is_in_window != self.tick.is_some() {
-            self.tick = is_in_window.then(|| Box::pin(sleep_until(next_tick())));
-            set_low_watermark(&self.inner, if is_in_window { FULL_BATCH } else { 1 })?;
+        if !is_in_window {
+            return self.bulk.take().map_or(Ok(()), |_| set_low_watermark(&self.inner, 1));
+        }
+        if self.bulk.is_none()
+            && let Some(timer) = PreciseTimer::new()
+        {
+            timer.start(WINDOW)?;
+            self.bulk = Some(BulkTransfer { timer, is_batching: false });
         }
         Ok(())
     }
 
-    /// Returns the next batch, which is empty at the end of the stream, or `None` if there is no bulk transfer.
-    fn poll_batch(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Option<Bytes>>> {
-        while let Some(tick) = &mut self.tick {
-            let mut batch = Vec::with_capacity(MAX_BATCH);
-            if tokio_util::io::poll_read_buf(Pin::new(&mut self.inner), cx, &mut batch)?.is_pending() {
-                ready!(tick.as_mut().poll(cx));
-                tick.as_mut().reset(next_tick());
-                // The runtime isn't notified of bytes below the watermark, so read directly.
-                match rustix::io::read(&self.inner, rustix::buffer::spare_capacity(&mut batch)) {
-                    Ok(_) => {}
-                    Err(rustix::io::Errno::AGAIN | rustix::io::Errno::INTR) => {
-                        self.count(0)?;
-                        continue;
-                    }
-                    Err(error) => return Poll::Ready(Err(error.into())),
+    /// Returns the next batch, which is empty at the end of the stream.
+    fn poll_batch(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Bytes>> {
+        let mut space = [MaybeUninit::uninit(); MAX_BATCH];
+        let batch = loop {
+            let mut batch = ReadBuf::uninit(&mut space);
+            if Pin::new(&mut self.inner).poll_read(cx, &mut batch)?.is_ready() {
+                if let Some(bulk) = self.bulk.as_mut().filter(|bulk| !bulk.is_batching) {
+                    bulk.restart(&self.inner, true)?;
                 }
+                break Bytes::copy_from_slice(batch.filled());
             }
-            self.count(batch.len())?;
-            return Poll::Ready(Ok(Some(batch.into())));
-        }
-        Poll::Ready(Ok(None))
+            let Some(bulk) = &mut self.bulk else { return Poll::Pending };
+            ready!(bulk.timer.poll(cx))?;
+            // The runtime isn't notified of bytes below the watermark, so read directly.
+            let read = rustix::io::read(&self.inner, &mut space);
+            bulk.restart(&self.inner, read.is_ok())?;
+            match read {
+                Ok((batch, _)) => break Bytes::copy_from_slice(batch),
+                Err(rustix::io::Errno::AGAIN | rustix::io::Errno::INTR) => self.count(0)?,
+                Err(error) => return Poll::Ready(Err(error.into())),
+            }
+        };
+        self.count(batch.len())?;
+        Poll::Ready(Ok(batch))
     }
 }
 
-fn next_tick() -> Instant {
-    static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
-    let ticks = FIRST.elapsed().as_millis() / TICK.as_millis() + 1;
-    *FIRST + Duration::from_millis((ticks * TICK.as_millis()) as u64)
+impl BulkTransfer {
+    /// Starts waiting for the next tick, or for the next burst.
+    fn restart(&mut self, socket: &TcpStream, is_batching: bool) -> io::Result<()> {
+        if std::mem::replace(&mut self.is_batching, is_batching) != is_batching {
+            set_low_watermark(socket, if is_batching { FULL_BATCH } else { 1 })?;
+        }
+        self.timer.start(if is_batching { TICK } else { WINDOW })
+    }
 }
 
 /// Makes the kernel report the socket as readable only when it has this many bytes. Neither rustix nor socket2 has this option.
@@ -109,12 +127,7 @@ impl AsyncRead for BatchReader {
         if this.unread.is_empty() {
             // Free the previous batch.
             this.unread = Bytes::new();
-            let Some(batch) = ready!(this.poll_batch(cx))? else {
-                let before = buf.filled().len();
-                ready!(Pin::new(&mut this.inner).poll_read(cx, buf))?;
-                return Poll::Ready(this.count(buf.filled().len() - before));
-            };
-            this.unread = batch;
+            this.unread = ready!(this.poll_batch(cx))?;
         }
         let length = this.unread.len().min(buf.remaining());
         buf.put_slice(&this.unread[..length]);
@@ -170,7 +183,7 @@ mod tests {
             sender.write_u8(7).await.unwrap();
             assert_eq!(tokio::time::timeout(100 * WINDOW, reader.read_u8()).await.unwrap().unwrap(), 7);
         }
-        assert!(reader.tick.is_none());
+        assert!(reader.bulk.is_none());
         drop(sender);
         assert_eq!(reader.read(&mut received).await.unwrap(), 0);
     }

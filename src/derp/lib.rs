@@ -22,6 +22,7 @@ mod listen;
 mod map;
 mod meters;
 mod port_sharing;
+mod precise_timer;
 mod registry;
 mod relay;
 mod revocation;

@@ -7,11 +7,12 @@ use super::relay::{HandshakePermit, Relay};
 use bytes::Bytes;
 use std::io;
 use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The timeout for identifying the client and deciding whether it is admitted. (docs/contributing/protocol.md,
 /// "Relay frames".)
@@ -183,6 +184,9 @@ async fn write<W: AsyncWrite + Unpin>(relay: &Relay, client: &RelayClient, write
     let mut frames: Vec<_> =
         [handshake::server_info(&relay.inner.key, &client.key)].into_iter().chain(problem).collect();
     let mut last = false;
+    // Create these once, because registering them for every packet is expensive.
+    let keep_alive = KEEP_ALIVE + KEEP_ALIVE_JITTER.mul_f64(rand::random());
+    let (mut idle, mut closed) = (pin!(sleep(keep_alive)), pin!(client.close.cancelled()));
     loop {
         match write_frames(relay, writer, frames).await {
             Ok(()) if last => return "closed by the relay".into(),
@@ -193,12 +197,12 @@ async fn write<W: AsyncWrite + Unpin>(relay: &Relay, client: &RelayClient, write
             }
             Err(e) => return format!("write failed: {e}"),
         }
-        let keep_alive = Instant::now() + KEEP_ALIVE + KEEP_ALIVE_JITTER.mul_f64(rand::random());
+        idle.as_mut().reset(Instant::now() + keep_alive);
         (frames, last) = tokio::select! {
             biased;
-            () = client.close.cancelled() => (client.outbox.take_now(), true),
+            () = &mut closed => (client.outbox.take_now(), true),
             frames = client.outbox.take() => (frames, false),
-            () = sleep_until(keep_alive) => (vec![frame::frame(kind::KEEP_ALIVE, &[])], false),
+            () = &mut idle => (vec![frame::frame(kind::KEEP_ALIVE, &[])], false),
         };
     }
 }
