@@ -79,6 +79,16 @@ impl Server {
         matches!(request.await, Ok(Ok((status, _))) if status.is_success())
     }
 
+    /// Starts a handshake with this server.
+    pub(super) fn initiate(&self, machine: &PrivateKey) -> Box<Initiator> {
+        Box::new(Initiator::new(machine, &self.key.0, VERSION))
+    }
+
+    /// Returns true if both servers accept the same handshakes, as the replicas of a cluster do.
+    pub(super) fn has_same_key(&self, other: &Self) -> bool {
+        self.key == other.key
+    }
+
     /// Returns the address on which the server listens.
     pub fn address(&self) -> SocketAddr {
         self.address
@@ -166,20 +176,23 @@ impl Drop for Connection {
 }
 
 impl Connection {
-    /// Connects to a server as the node with this number and machine key.
+    /// Connects to a server as the node with this number.
     pub async fn open(
         dialer: &Dialer,
         node: usize,
         server: &Server,
-        machine: &PrivateKey,
+        initiator: Box<Initiator>,
     ) -> Result<Self, ConnectionError> {
-        let open = async { Self::upgrade(dialer.dial(node, server.address).await?, server, machine).await };
+        let open = async { Self::upgrade(dialer.dial(node, server.address).await?, server, initiator).await };
         // Box this large future so that it doesn't take up space in the node's long-lived task.
         Box::pin(tokio::time::timeout(CONNECT_TIMEOUT, open)).await.unwrap_or(Err(ConnectionError::Timeout))
     }
 
-    async fn upgrade(tcp: Box<dyn Transport>, server: &Server, machine: &PrivateKey) -> Result<Self, ConnectionError> {
-        let initiator = Initiator::new(machine, &server.key.0, VERSION);
+    async fn upgrade(
+        tcp: Box<dyn Transport>,
+        server: &Server,
+        initiator: Box<Initiator>,
+    ) -> Result<Self, ConnectionError> {
         // Larger reads bypass the buffer.
         let mut tcp = BufReader::with_capacity(1024, tcp);
         let handshake = STANDARD.encode(&initiator.initiation);

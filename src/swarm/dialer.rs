@@ -2,6 +2,7 @@
 //! processes proxy the rest. The servers can't tell the difference.
 
 use super::multiplexer::{Channel, Multiplexer};
+use super::read_ahead::ReadAhead;
 use bytes::Bytes;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::io;
@@ -87,7 +88,10 @@ impl Dialer {
     pub(super) async fn dial(&self, node: usize, server: SocketAddr) -> io::Result<Box<dyn Transport>> {
         match (node / self.per_process).checked_sub(1).filter(|_| node < self.connected) {
             Some(worker) => Ok(Box::new(self.workers[worker].1.open(format!("{node} {server}").as_bytes()))),
-            None => Ok(Box::new(connect(node, server).await?)),
+            None => {
+                let (reader, writer) = connect(node, server).await?.into_split();
+                Ok(Box::new(tokio::io::join(ReadAhead::new(reader), writer)))
+            }
         }
     }
 }

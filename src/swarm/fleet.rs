@@ -94,7 +94,7 @@ pub(super) async fn change_policy(
         swarm.watch.store(None);
         bar.advance();
         tokio::time::sleep(swarm.plan.settle).await;
-        watch.latencies().into_iter().max().filter(|_| watch.missing() == 0).map(|last| last.as_secs_f64())
+        watch.slowest_s()
     };
     PolicyChange { one_site_s: change(1, 8443).await, all_sites_s: change(usize::MAX, 9443).await }
 }

@@ -5,13 +5,14 @@
 //!
 //! [`run`] runs the phases in order: `join` and `connect`, the cost of changes (`fanout`, `flap`), a `storm`, and a
 //! `restart`. At the end the nodes log out. The module `connection` is a Noise connection with HTTP/2 inside, `dialer`
-//! opens its socket, `frames` reads the messages of a map stream, `node` is a client that keeps a stream open and
-//! reconnects, and `token_watch` finds values in messages without decoding their JSON.
+//! opens its socket, `frames` and `decoder` read the messages of a map stream, `node` is a client that keeps a stream
+//! open and reconnects, and `token_watch` finds values in messages without decoding their JSON.
 
 #![forbid(unsafe_code)]
 
 mod baseline;
 mod connection;
+mod decoder;
 mod dialer;
 mod fanout;
 pub mod fleet;
@@ -22,7 +23,9 @@ mod phases;
 mod processes;
 mod progress;
 mod quantiles;
+mod read_ahead;
 mod report;
+mod signed_key;
 mod storm;
 mod token_watch;
 mod write_probe;
@@ -169,11 +172,12 @@ async fn run_phases(
 ) {
     let until = swarm.plan.until;
     report.join = Some(swarm.phase(phases::join(swarm, progress)).await);
-    let mut unconnected = report.join.as_ref().and_then(|join| join.server_rss_mib);
+    let (mut unconnected, mut connected) = (swarm.used().heap_mib(), None);
     if until >= LastPhase::Connect {
         report.connect = Some(swarm.phase(phases::connect(swarm, progress)).await);
         if !swarm.plan.idle.is_zero() {
             report.connected_idle = Some(swarm.phase(phases::idle(swarm, progress)).await);
+            connected = swarm.used().heap_mib();
         }
     }
     if until >= LastPhase::Fanout {
@@ -192,10 +196,10 @@ async fn run_phases(
     if let Some(command) = &swarm.plan.restart {
         report.restart = Some(swarm.phase(storm::restart(swarm, command, progress)).await);
         // The restart phase ends with a delay, so the servers' memory usage has settled by now.
-        unconnected = swarm.used().usage().map(|usage| usage.rss_mib);
+        unconnected = swarm.used().heap_mib();
     }
     if let Some(idle) = &mut report.connected_idle {
-        idle.result.kib_per_node = phases::kib_per_node(idle.server_rss_mib, unconnected, swarm.plan.connected);
+        idle.result.kib_per_node = phases::kib_per_node(connected, unconnected, swarm.plan.connected);
     }
 }
 
@@ -207,6 +211,8 @@ struct Swarm {
     offline_nodes: Vec<Arc<Node>>,
     /// The tokens that nodes currently search for in their messages.
     watch: ArcSwapOption<TokenWatch>,
+    /// The tokens that the nodes that stay connected during a storm also search for.
+    survivor_watch: ArcSwapOption<TokenWatch>,
     /// Whether offline peer reports are being counted, and the count so far.
     counting: AtomicBool,
     offline: AtomicU64,
@@ -226,6 +232,7 @@ impl Swarm {
             nodes: RwLock::new(nodes),
             offline_nodes,
             watch: ArcSwapOption::empty(),
+            survivor_watch: ArcSwapOption::empty(),
             counting: AtomicBool::new(false),
             offline: AtomicU64::new(0),
             stopped: AtomicBool::new(false),

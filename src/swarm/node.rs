@@ -1,14 +1,18 @@
 //! A simulated node: it registers, keeps its map stream open, reconnects, and reports changes.
 
 use super::connection::{Connection, ConnectionError, Sender, Server, post};
+use super::decoder::Part;
 use super::frames::Frames;
+use super::signed_key::Credentials;
 use super::token_watch::observe;
 use super::{Plan, Swarm, VERSION};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
+use quorumscale_control::Initiator;
 use quorumscale_tailcfg::{DiscoKey, NodeKey, PrivateKey};
 use serde_json::{Value, json};
 use std::net::{Ipv4Addr, SocketAddr};
+use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -28,11 +32,16 @@ pub(super) struct Node {
     machine: PrivateKey,
     node_key: NodeKey,
     disco_key: DiscoKey,
+    lock_key: [u8; 32],
+    /// `None` if there are too few single-use keys.
+    credentials: Option<Credentials>,
     /// The index of the node's current server in the plan.
     server: AtomicUsize,
     endpoint: Mutex<SocketAddr>,
     relay: AtomicU32,
     connection: tokio::sync::Mutex<Option<Connection>>,
+    /// The first handshake message for the next connection, if it was computed in advance.
+    prepared: Mutex<Option<Box<Initiator>>>,
     /// The task that keeps the map stream open.
     running: Mutex<Option<AbortHandle>>,
     /// The ID assigned by the server, or 0 if it isn't known yet.
@@ -49,16 +58,21 @@ pub(super) struct Node {
 impl Node {
     /// Returns a node with new keys.
     pub fn new(number: usize, plan: &Plan) -> Arc<Self> {
+        // The driver never uses the private keys for these, so random bytes will do.
+        let (node_key, disco_key, lock_key) = (NodeKey(rand::random()), DiscoKey(rand::random()), rand::random());
         Arc::new(Self {
             number,
             name: format!("{}-{number:06}", plan.prefix),
             machine: PrivateKey::generate(),
-            node_key: NodeKey(PrivateKey::generate().public()),
-            disco_key: DiscoKey(PrivateKey::generate().public()),
+            node_key,
+            disco_key,
+            lock_key,
+            credentials: plan.keys.of(number).map(|key| Credentials::new(key, &node_key)),
             server: AtomicUsize::new(number % plan.servers.len()),
             endpoint: Mutex::new(random_endpoint()),
             relay: AtomicU32::new(1),
             connection: tokio::sync::Mutex::new(None),
+            prepared: Mutex::new(None),
             running: Mutex::new(None),
             id: AtomicU64::new(0),
             peers: AtomicUsize::new(0),
@@ -70,12 +84,24 @@ impl Node {
 
     /// Registers the node with its auth key.
     pub async fn register(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
+        self.register_with(swarm, self.registration()).await
+    }
+
+    /// Registers the node as ephemeral, so that logging it out deletes it.
+    pub async fn register_ephemeral(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
         let mut request = self.registration();
+        request["Ephemeral"] = true.into();
+        self.register_with(swarm, request).await
+    }
+
+    async fn register_with(&self, swarm: &Swarm, mut request: Value) -> Result<(), ConnectionError> {
         let missing = || ConnectionError::InvalidResponse {
             path: "/machine/register",
             reason: "no single-use keys are left".into(),
         };
-        request["Auth"] = json!({ "AuthKey": swarm.plan.keys.of(self.number).ok_or_else(missing)? });
+        let credentials = self.credentials.as_ref().ok_or_else(missing)?;
+        request["Auth"] = json!({ "AuthKey": credentials.auth_key });
+        request["NodeKeySignature"] = json!(credentials.signature);
         let response = self.call(swarm, "/machine/register", &request).await?;
         if response["MachineAuthorized"] == true && response["Error"].as_str().unwrap_or_default().is_empty() {
             return Ok(());
@@ -110,9 +136,17 @@ impl Node {
         self.report_on(self.sender(swarm).await?).await
     }
 
+    /// Computes the first handshake message for the next connection. Real clients do this on their own CPUs, so doing it
+    /// during a storm would delay the nodes that stay connected.
+    pub fn prepare_reconnect(&self, servers: &[Server]) {
+        let server = servers.first().filter(|first| servers.iter().all(|other| other.has_same_key(first)));
+        *self.prepared.lock().unwrap_or_else(PoisonError::into_inner) =
+            server.map(|server| server.initiate(&self.machine));
+    }
+
     /// Opens a second connection for this node, always in this process rather than a worker.
     pub async fn open_another(&self, swarm: &Swarm, server: &Server) -> Result<Connection, ConnectionError> {
-        Connection::open(&swarm.plan.dialer, swarm.plan.connected, server, &self.machine).await
+        Connection::open(&swarm.plan.dialer, swarm.plan.connected, server, server.initiate(&self.machine)).await
     }
 
     /// Like [`Self::report`], but uses the given connection.
@@ -128,7 +162,7 @@ impl Node {
     /// Fetches the node's ID from the server without opening a stream.
     pub async fn fetch_id(&self, swarm: &Swarm) -> Result<(), ConnectionError> {
         let body = post(self.sender(swarm).await?, "/machine/map", &self.map_request(false, false)).await?;
-        Frames::new(body).next(|json, _| observe(swarm, self, json)).await.map(drop)
+        Frames::new(body).next(|parts, _| observe(swarm, self, parts)).await.map(drop)
     }
 
     /// Starts a task that keeps a map stream open and reconnects when it breaks. The returned
@@ -164,6 +198,7 @@ impl Node {
         while !swarm.stopped.load(Ordering::Relaxed) {
             let ended = self.stream(&swarm, &mut first).await;
             self.live.store(false, Ordering::Relaxed);
+            swarm.survivor_watch.load().iter().for_each(|watch| watch.exclude(self.number));
             *self.connection.lock().await = None;
             if swarm.stopped.load(Ordering::Relaxed) {
                 return;
@@ -184,9 +219,9 @@ impl Node {
         let body = post(self.sender(swarm).await?, "/machine/map", &self.map_request(true, false)).await?;
         let mut frames = Frames::new(body);
         let mut is_first = true;
-        let read = |json: &[u8], bytes: usize| {
+        let read = |parts: &[Rc<Part>], bytes: usize| {
             self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-            observe(swarm, self, json);
+            observe(swarm, self, parts);
         };
         while frames.next(read).await? {
             if std::mem::take(&mut is_first) {
@@ -213,7 +248,9 @@ impl Node {
             return Ok(sender);
         }
         let server = &swarm.plan.servers[self.server.load(Ordering::Relaxed)];
-        let opened = connection.insert(Connection::open(&swarm.plan.dialer, self.number, server, &self.machine).await?);
+        let prepared = self.prepared.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let initiator = prepared.unwrap_or_else(|| server.initiate(&self.machine));
+        let opened = connection.insert(Connection::open(&swarm.plan.dialer, self.number, server, initiator).await?);
         opened.sender().ok_or(ConnectionError::Timeout)
     }
 
@@ -225,7 +262,8 @@ impl Node {
     }
 
     fn registration(&self) -> Value {
-        json!({ "Version": VERSION, "NodeKey": self.node_key, "Hostinfo": self.hostinfo() })
+        let lock_key = format!("nlpub:{}", hex::encode(self.lock_key));
+        json!({ "Version": VERSION, "NodeKey": self.node_key, "NLKey": lock_key, "Hostinfo": self.hostinfo() })
     }
 
     fn map_request(&self, stream: bool, omit_peers: bool) -> Value {

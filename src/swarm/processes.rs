@@ -16,6 +16,7 @@ pub(super) struct ProcessUsage(BTreeMap<u32, Sample>);
 struct Sample {
     cpu_s: f64,
     rss_mib: f64,
+    heap_mib: f64,
 }
 
 impl ProcessUsage {
@@ -28,6 +29,11 @@ impl ProcessUsage {
     pub fn usage(&self) -> Option<Usage> {
         let sum = |part: fn(&Sample) -> f64| self.0.values().map(part).sum();
         (!self.0.is_empty()).then(|| Usage { cpu_s: sum(|sample| sample.cpu_s), rss_mib: sum(|sample| sample.rss_mib) })
+    }
+
+    /// Returns the processes' resident memory without their code, of which a varying amount is mapped.
+    pub fn heap_mib(&self) -> Option<f64> {
+        self.0.values().map(|sample| sample.heap_mib).reduce(|a, b| a + b)
     }
 
     /// Returns the seconds of CPU time that the processes in `self` have used since `before`.
@@ -46,9 +52,12 @@ fn sample(pid: u32) -> Option<Sample> {
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     let ticks = |at: usize| fields.get(at)?.parse::<f64>().ok();
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let rss = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kib: f64 = rss.split_whitespace().next()?.parse().ok()?;
-    Some(Sample { cpu_s: (ticks(11)? + ticks(12)?) / TICKS, rss_mib: kib / 1024.0 })
+    let mib = |name: &str| {
+        let kib = status.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?;
+        Some(kib.parse::<f64>().ok()? / 1024.0)
+    };
+    let rss_mib = mib("VmRSS:")?;
+    Some(Sample { cpu_s: (ticks(11)? + ticks(12)?) / TICKS, rss_mib, heap_mib: mib("RssAnon:").unwrap_or(rss_mib) })
 }
 
 impl super::Server {
@@ -119,7 +128,9 @@ mod tests {
     #[test]
     fn cpu_time_counts_only_live_processes() {
         let used = |list: &[(u32, f64)]| {
-            ProcessUsage(list.iter().map(|(pid, cpu_s)| (*pid, Sample { cpu_s: *cpu_s, rss_mib: 1.0 })).collect())
+            ProcessUsage(
+                list.iter().map(|(pid, cpu_s)| (*pid, Sample { cpu_s: *cpu_s, rss_mib: 1.0, heap_mib: 1.0 })).collect(),
+            )
         };
         let before = used(&[(1, 5.0), (2, 7.0)]);
         assert_eq!(used(&[(2, 8.0), (3, 0.5)]).cpu_since(&before), Some(1.5));

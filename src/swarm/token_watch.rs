@@ -2,8 +2,10 @@
 //! uses little CPU time compared with the server that it measures.
 
 use super::Swarm;
+use super::decoder::Part;
 use super::node::Node;
-use memchr::memmem::{Finder, find, find_iter};
+use memchr::memmem::{Finder, find_iter};
+use std::rc::Rc;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -12,23 +14,52 @@ use tokio::sync::Notify;
 static PEERS: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"Peers\":["));
 static CHANGED: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"PeersChanged\":["));
 static PEER: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"StableID\":"));
+static OFFLINE: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"Online\":false"));
+static ONLINE_CHANGE: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"OnlineChange\":{"));
 static SELF_NODE: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"Node\":{\"ID\":"));
 
+/// What one part of a message says about peers.
+pub(super) struct Summary {
+    /// The peer list that starts in this part, if any.
+    list: Option<PeerList>,
+    /// The number of nodes after the start of that list, or in the whole part if there is none.
+    nodes: usize,
+    offline_marks: u64,
+}
+
+#[derive(Clone, Copy)]
+enum PeerList {
+    Complete,
+    Changed,
+}
+
+impl Summary {
+    pub fn of(json: &[u8]) -> Self {
+        let changed = || Some((PeerList::Changed, CHANGED.find(json)?));
+        let (list, start) = PEERS.find(json).map(|at| (PeerList::Complete, at)).or_else(changed).unzip();
+        Self { list, nodes: PEER.find_iter(&json[start.unwrap_or(0)..]).count(), offline_marks: offline_marks(json) }
+    }
+}
+
 /// Processes one message that a node received.
-pub(super) fn observe(swarm: &Swarm, node: &Node, json: &[u8]) {
-    if let Some(at) = PEERS.find(json) {
-        node.peers.store(PEER.find_iter(&json[at..]).count(), Ordering::Relaxed);
-    } else if let Some(at) = CHANGED.find(json) {
-        node.peers.fetch_add(PEER.find_iter(&json[at..]).count(), Ordering::Relaxed);
+pub(super) fn observe(swarm: &Swarm, node: &Node, parts: &[Rc<Part>]) {
+    let summaries = || parts.iter().map(|part| &part.summary);
+    let peers = summaries().skip_while(|summary| summary.list.is_none()).map(|summary| summary.nodes).sum();
+    match summaries().find_map(|summary| summary.list) {
+        Some(PeerList::Complete) => node.peers.store(peers, Ordering::Relaxed),
+        Some(PeerList::Changed) => _ = node.peers.fetch_add(peers, Ordering::Relaxed),
+        None => {}
     }
     if node.id.load(Ordering::Relaxed) == 0 {
-        node.id.store(own_id(json).unwrap_or(0), Ordering::Relaxed);
+        node.id.store(parts.iter().find_map(|part| own_id(&part.json)).unwrap_or(0), Ordering::Relaxed);
     }
     if swarm.counting.load(Ordering::Relaxed) {
-        swarm.offline.fetch_add(offline_marks(json), Ordering::Relaxed);
+        swarm.offline.fetch_add(summaries().map(|summary| summary.offline_marks).sum(), Ordering::Relaxed);
     }
-    if let Some(watch) = &*swarm.watch.load() {
-        watch.scan(node.number, json);
+    for watch in [&swarm.watch, &swarm.survivor_watch] {
+        if let Some(watch) = &*watch.load() {
+            watch.scan(node.number, parts);
+        }
     }
 }
 
@@ -41,8 +72,8 @@ fn own_id(json: &[u8]) -> Option<u64> {
 
 /// Returns how many peers a message reports as offline.
 fn offline_marks(json: &[u8]) -> u64 {
-    let mut marks = find_iter(json, b"\"Online\":false").count();
-    if let Some(at) = find(json, b"\"OnlineChange\":{") {
+    let mut marks = OFFLINE.find_iter(json).count();
+    if let Some(at) = ONLINE_CHANGE.find(json) {
         let rest = &json[at..];
         let end = rest.iter().position(|byte| *byte == b'}').unwrap_or(rest.len());
         marks += find_iter(&rest[..end], b":false").count();
@@ -57,6 +88,8 @@ pub(super) struct TokenWatch {
     /// The microseconds until each node saw a token, indexed by node number, or 0 if it hasn't yet.
     seen: Vec<AtomicU64>,
     left: AtomicUsize,
+    /// The part in which a token was last found. Other full maps usually have it in the same position.
+    last_match: AtomicUsize,
     done: Notify,
 }
 
@@ -79,6 +112,7 @@ impl TokenWatch {
             started: Instant::now(),
             seen: nodes.iter().map(|node| AtomicU64::new(if is_watched(node) { 0 } else { EXCLUDED })).collect(),
             left: AtomicUsize::new(left),
+            last_match: AtomicUsize::new(0),
             done: Notify::new(),
         };
         if left == 0 {
@@ -87,13 +121,25 @@ impl TokenWatch {
         watch
     }
 
-    fn scan(&self, number: usize, json: &[u8]) {
+    fn scan(&self, number: usize, parts: &[Rc<Part>]) {
         let Some(seen) = self.seen.get(number).filter(|seen| seen.load(Ordering::Relaxed) == 0) else { return };
-        if !self.tokens.iter().any(|token| token.find(json).is_some()) {
+        let has_token = |at: &usize| self.tokens.iter().any(|token| token.find(&parts[*at].json).is_some());
+        let likely = self.last_match.load(Ordering::Relaxed).min(parts.len());
+        let Some(at) = (likely..parts.len()).chain(0..likely).find(has_token) else {
             return;
-        }
+        };
+        self.last_match.store(at, Ordering::Relaxed);
         let now = u64::try_from(self.started.elapsed().as_micros()).unwrap_or(EXCLUDED - 1).max(1);
-        let is_first = seen.compare_exchange(0, now, Ordering::Relaxed, Ordering::Relaxed).is_ok();
+        self.finish(seen, now);
+    }
+
+    /// Stops waiting for a node.
+    pub fn exclude(&self, number: usize) {
+        self.seen.get(number).into_iter().for_each(|seen| self.finish(seen, EXCLUDED));
+    }
+
+    fn finish(&self, seen: &AtomicU64, result: u64) {
+        let is_first = seen.compare_exchange(0, result, Ordering::Relaxed, Ordering::Relaxed).is_ok();
         if is_first && self.left.fetch_sub(1, Ordering::Relaxed) == 1 {
             self.done.notify_one();
         }
@@ -108,6 +154,11 @@ impl TokenWatch {
     /// Returns how many nodes have not seen a token yet.
     pub fn missing(&self) -> usize {
         self.left.load(Ordering::Relaxed)
+    }
+
+    /// Returns the seconds until the last node saw a token, or `None` if a node hasn't yet.
+    pub fn slowest_s(&self) -> Option<f64> {
+        self.latencies().into_iter().max().filter(|_| self.missing() == 0).map(|last| last.as_secs_f64())
     }
 
     /// Returns the latency of each node that has seen a token.

@@ -22,12 +22,12 @@ pub(super) struct WriteProbe {
 }
 
 impl WriteProbe {
-    /// Connects to all reachable servers.
-    pub async fn connect(swarm: Arc<Swarm>) -> Self {
+    /// Connects to all reachable servers as `node`, which must have an endpoint that it hasn't reported yet.
+    pub async fn connect(swarm: Arc<Swarm>, node: Arc<Node>) -> Self {
         let (start, started) = oneshot::channel();
         let (connecting, connected) = oneshot::channel();
         std::thread::spawn(move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-            Ok(runtime) => runtime.block_on(run(&swarm, connecting, started)),
+            Ok(runtime) => runtime.block_on(run(&swarm, &node, connecting, started)),
             Err(error) => swarm.record_error(format!("cannot start the write probe: {error}")),
         });
         // An error means that the thread has exited, in which case `first_write` returns `None`.
@@ -43,16 +43,18 @@ impl WriteProbe {
     }
 }
 
-async fn run(swarm: &Swarm, connecting: oneshot::Sender<()>, started: oneshot::Receiver<oneshot::Sender<Instant>>) {
-    let clients = join_all(swarm.plan.servers.iter().map(async |server| {
-        let node = swarm.random_node();
-        (server, node.open_another(swarm, server).await.ok(), node)
-    }));
-    let clients = clients.await;
+async fn run(
+    swarm: &Swarm,
+    node: &Node,
+    connecting: oneshot::Sender<()>,
+    started: oneshot::Receiver<oneshot::Sender<Instant>>,
+) {
+    let connect = async |server| (server, node.open_another(swarm, server).await.ok());
+    let clients = join_all(swarm.plan.servers.iter().map(connect)).await;
     // A channel error means that the probe was dropped.
     let _ = connecting.send(());
     let Ok(mut result) = started.await else { return };
-    let attempts = clients.into_iter().map(|(server, open, node)| Box::pin(write(swarm, server, open, node)));
+    let attempts = clients.into_iter().map(|(server, open)| Box::pin(write(swarm, server, open, node)));
     tokio::select! {
         _ = select_all(attempts) => result.send(Instant::now()).unwrap_or_default(),
         () = result.closed() => {}
@@ -60,10 +62,9 @@ async fn run(swarm: &Swarm, connecting: oneshot::Sender<()>, started: oneshot::R
 }
 
 /// Retries an endpoint change on one server until it is accepted.
-async fn write(swarm: &Swarm, server: &Server, mut connection: Option<Connection>, node: Arc<Node>) {
+async fn write(swarm: &Swarm, server: &Server, mut connection: Option<Connection>, node: &Node) {
     loop {
         if let Some(sender) = connection.as_ref().and_then(Connection::sender) {
-            node.choose_endpoint();
             if let Ok(Ok(())) = tokio::time::timeout(ATTEMPT_TIMEOUT, node.report_on(sender)).await {
                 return;
             }
