@@ -144,7 +144,8 @@ pub(super) fn members(status: &ClusterStatus) -> FittedTable {
             Cell::good(health(member), is_healthy(member)),
             number(member.term).into(),
             number(member.applied).into(),
-            number(member.lag).into(),
+            // Without a quorum, an unreachable replica may have newer entries.
+            number(member.lag.filter(|_| status.has_quorum)).into(),
             number(member.clients).into(),
             text(&member.version).into(),
             text(&member.secret).into(),

@@ -179,6 +179,16 @@ fn status_fails_without_quorum() {
 }
 
 #[test]
+fn lag_is_unknown_without_a_quorum() {
+    let lag = |has_quorum| {
+        let output = call("cluster status").at(&serving(&ClusterStatus { has_quorum, ..three(true) })).out;
+        let cells = output.split([' ', '|']).filter(|cell| !cell.is_empty());
+        cells.skip_while(|cell| *cell != "1198").nth(1).unwrap_or_else(|| panic!("{output}")).to_owned()
+    };
+    assert_eq!([true, false].map(lag), ["1", "-"]);
+}
+
+#[test]
 fn status_json_matches_api() {
     let json: serde_json::Value =
         serde_json::from_str(&call("cluster status -o json").at(&serving(&three(true))).out).unwrap();
