@@ -39,6 +39,18 @@ die() {
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
+# Succeeds in a command that tools/isolated started.
+is_isolated() { [ "${ISOLATED_NAMESPACE:-}" = "$(readlink /proc/self/ns/net)" ]; }
+
+# wait_until WHAT COMMAND...: repeats a command until it succeeds, for up to 30 seconds.
+wait_until() {
+  local deadline=$((SECONDS + 30))
+  until "${@:2}" >/dev/null 2>&1; do
+    [ "$SECONDS" -lt "$deadline" ] || die "timed out waiting for $1"
+    sleep 0.2
+  done
+}
+
 # Exports the commit that "quorumscale version" reports. A change recompiles src/main.rs and relinks the server.
 export_commit() {
   [ -e "$root/.git" ] && have git || return 0

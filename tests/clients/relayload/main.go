@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tailscale.com/derp"
@@ -33,7 +34,8 @@ var (
 	address  = flag.String("address", "", "the relay's IP:PORT, on loopback")
 	pid      = flag.Int("pid", 0, "the relay's process ID")
 	pairs    = flag.Int("pairs", 4, "number of sender and receiver pairs")
-	rate     = flag.Float64("rate", 5, "send rate per sender, in MiB/s")
+	rate     = flag.Float64("rate", 5, "send rate per sender, in MiB/s, or 0 for as fast as possible")
+	burst    = flag.Int("burst", 1, "number of packets that are sent back to back")
 	duration = flag.Duration("duration", 10*time.Second, "how long to send packets")
 	idle     = flag.Int("idle", 10000, "number of idle connections to open afterward")
 )
@@ -43,32 +45,47 @@ func main() {
 	if at, err := netip.ParseAddrPort(*address); err != nil || !at.Addr().IsLoopback() {
 		log.Fatalf("-address %q must be IP:PORT on loopback", *address)
 	}
-	packets := int(*rate * (1 << 20) * duration.Seconds() / packetSize)
+	if *burst < 1 {
+		log.Fatalf("-burst %d must be at least 1", *burst)
+	}
+	results := map[string]float64{}
+	if *pairs > 0 {
+		results = measureTransfers()
+	}
+	if *idle > 0 {
+		before := readUsage()
+		for range *idle {
+			defer connect().Close()
+		}
+		time.Sleep(2 * time.Second)
+		results["idle_mib"] = readUsage().memory - before.memory
+	}
+	must.Do(json.NewEncoder(os.Stdout).Encode(results))
+}
+
+func measureTransfers() map[string]float64 {
 	received := make([][]time.Duration, *pairs)
-	cpuBefore, _ := usage()
+	var sent atomic.Int64
 	var running sync.WaitGroup
+	before := readUsage()
 	for pair := range *pairs {
-		running.Go(func() { received[pair] = transfer(packets) })
+		running.Go(func() { received[pair] = transfer(&sent) })
 	}
 	running.Wait()
-	cpuAfter, memoryBefore := usage()
+	after := readUsage()
 	delays := slices.Sorted(slices.Values(slices.Concat(received...)))
 	if len(delays) == 0 {
 		log.Fatal("no packets were received")
 	}
-
-	for range *idle {
-		defer connect().Close()
+	bytes := float64(len(delays)) * packetSize
+	return map[string]float64{
+		"mbit_per_s":       bytes * 8 / 1e6 / duration.Seconds(),
+		"cpu_s_per_gib":    (after.cpu - before.cpu) / bytes * (1 << 30),
+		"kernel_s_per_gib": (after.kernel - before.kernel) / bytes * (1 << 30),
+		"lost_percent":     100 - 100*float64(len(delays))/float64(sent.Load()),
+		"p50_ms":           delays[len(delays)/2].Seconds() * 1000,
+		"p99_ms":           delays[len(delays)*99/100].Seconds() * 1000,
 	}
-	time.Sleep(2 * time.Second)
-	_, memoryAfter := usage()
-	must.Do(json.NewEncoder(os.Stdout).Encode(map[string]float64{
-		"cpu_s_per_gib": (cpuAfter - cpuBefore) / (float64(len(delays)) * packetSize / (1 << 30)),
-		"lost_percent":  100 - 100*float64(len(delays))/float64(packets**pairs),
-		"p50_ms":        delays[len(delays)/2].Seconds() * 1000,
-		"p99_ms":        delays[len(delays)*99/100].Seconds() * 1000,
-		"idle_mib":      memoryAfter - memoryBefore,
-	}))
 }
 
 // connect returns a client that the relay has admitted.
@@ -85,16 +102,22 @@ func connect() *derphttp.Client {
 
 var monitor = netmon.NewStatic()
 
-// transfer sends packets at an even rate, and returns the delay of each one that arrives.
-func transfer(packets int) (delays []time.Duration) {
+// transfer sends packets between two new clients, and returns the delay of each one that arrives.
+func transfer(sent *atomic.Int64) (delays []time.Duration) {
 	sender, receiver := connect(), connect()
+	// Deriving the key costs more than sending a packet.
+	destination := receiver.SelfPublicKey()
 	start := time.Now()
 	go func() {
 		packet := make([]byte, packetSize)
-		for n := range packets {
-			time.Sleep(*duration*time.Duration(n)/time.Duration(packets) - time.Since(start))
+		for n := 0; time.Since(start) < *duration; n++ {
+			if *rate > 0 && n%*burst == 0 {
+				due := float64(n) * packetSize / (*rate * (1 << 20))
+				time.Sleep(time.Duration(due*float64(time.Second)) - time.Since(start))
+			}
+			sent.Add(1)
 			binary.BigEndian.PutUint64(packet, uint64(time.Since(start)))
-			must.Do(sender.Send(receiver.SelfPublicKey(), packet))
+			must.Do(sender.Send(destination, packet))
 		}
 		time.Sleep(500 * time.Millisecond)
 		sender.Close()
@@ -111,10 +134,12 @@ func transfer(packets int) (delays []time.Duration) {
 	}
 }
 
-// usage returns the relay's processor time in seconds, and its resident memory in MiB.
-func usage() (cpu, memory float64) {
+// usage holds the relay's total and kernel CPU time in seconds, and its resident memory in MiB.
+type usage struct{ cpu, kernel, memory float64 }
+
+func readUsage() usage {
 	_, stat, _ := strings.Cut(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/stat", *pid)))), ") ")
 	// Fields are numbered as in proc(5).
 	field := func(number int) float64 { return must.Get(strconv.ParseFloat(strings.Fields(stat)[number-3], 64)) }
-	return (field(14) + field(15)) / 100, field(24) * float64(os.Getpagesize()) / (1 << 20)
+	return usage{(field(14) + field(15)) / 100, field(15) / 100, field(24) * float64(os.Getpagesize()) / (1 << 20)}
 }
