@@ -44,7 +44,7 @@
 //! | `pages` | Login, client setup and health pages | `oidc` |
 //!
 //! This crate adds [`server`], which starts and stops the parts, and [`cli`]. Two more crates are only for tests:
-//! `testing` has shared helpers, and `simulation` runs whole clusters deterministically. The two crates in `crates/`
+//! `testing` has shared helpers, and `simulation` runs whole clusters deterministically. The crates in `crates/`
 //! only support the build.
 //!
 //! # Where to look

@@ -1,6 +1,7 @@
 //! Decides which changes may wait during a reconnect storm.
 
-use quorumscale_state::{Batch, Change, NodeId, State};
+use super::distribute::Distributed;
+use quorumscale_state::{Change, NodeId};
 
 /// How soon streams must send a change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,14 +14,12 @@ pub(super) enum Priority {
 }
 
 impl Priority {
-    /// Returns the priority of a batch that was applied to the state `before`.
-    pub fn of(batch: &Batch, before: &State) -> Self {
+    /// Returns the priority of the changes that lead from one state to the next.
+    pub fn of(changes: &[Change], before: &Distributed, after: &Distributed) -> Self {
         let may_revoke = |change: &Change| match change {
-            Change::NodeChanged { node, what } => {
-                (what.record || what.key) && access_differs(*node, before, &batch.view)
-            }
+            Change::NodeChanged { node, what } => (what.record || what.key) && access_differs(*node, before, after),
             Change::ServiceChanged { what, .. } => what.record || what.hosts,
-            Change::UserChanged(user) => before.user(*user).is_some(),
+            Change::UserChanged(user) => before.view.user(*user).is_some(),
             Change::NodeRemoved(_)
             | Change::PolicyChanged
             | Change::PostureChanged(_)
@@ -35,14 +34,16 @@ impl Priority {
             | Change::SettingsChanged
             | Change::StoredSettingsChanged => false,
         };
-        if batch.changes.iter().any(may_revoke) { Self::Urgent } else { Self::Routine }
+        if changes.iter().any(may_revoke) { Self::Urgent } else { Self::Routine }
     }
 }
 
 /// Compares the parts of a node that grant access. Connecting clients often change the other parts.
-fn access_differs(id: NodeId, before: &State, after: &State) -> bool {
-    let Some((old, new)) = before.node(id).zip(after.node(id)) else { return false };
-    before.applied_node_access(old) != after.applied_node_access(new)
+fn access_differs(id: NodeId, before: &Distributed, after: &Distributed) -> bool {
+    let Some((old, new)) = before.view.node(id).zip(after.view.node(id)) else { return false };
+    before.view.applied_node_access(old) != after.view.applied_node_access(new)
         || (old.node_key, &old.owner, &old.approved_routes) != (new.node_key, &new.owner, &new.approved_routes)
         || (old.ipv4, old.ipv6) != (new.ipv4, new.ipv6)
+        // This covers the posture that the client reports.
+        || before.policy.viewer_class(id) != after.policy.viewer_class(id)
 }

@@ -57,6 +57,8 @@ struct Round {
     started: Duration,
     /// When a stream most recently finished rendering.
     ended: Duration,
+    /// When the last stream was woken. Unlike `ended`, slow clients cannot postpone this.
+    woken: Duration,
     priority: Priority,
 }
 
@@ -127,6 +129,7 @@ impl UpdateScheduler {
                 tokio::task::yield_now().await;
             }
             self.gate.set_closed(false);
+            lock(&self.last_round).woken = self.started.elapsed();
         }
     }
 
@@ -155,7 +158,7 @@ impl Round {
         if earliest > now {
             return Err(earliest);
         }
-        *self = Self { started: now, ended: now, priority };
+        *self = Self { started: now, ended: now, woken: now, priority };
         Ok(())
     }
 
@@ -164,7 +167,7 @@ impl Round {
             _ if !is_storm => Duration::ZERO,
             (_, Priority::Routine) => self.ended + (PAUSE_FACTOR * self.duration()).clamp(MIN_PAUSE, MAX_PAUSE),
             (Priority::Routine, Priority::Urgent) => Duration::ZERO,
-            (Priority::Urgent, Priority::Urgent) => self.ended + self.duration().min(MAX_URGENT_PAUSE),
+            (Priority::Urgent, Priority::Urgent) => self.woken + (self.woken - self.started).min(MAX_URGENT_PAUSE),
         }
     }
 
@@ -214,7 +217,7 @@ mod tests {
         tokio::time::sleep(LONG_ROUND).await;
         let end_round = |took| {
             let ended = updates.started.elapsed();
-            *lock(&updates.last_round) = Round { started: ended - took, ended, priority: Routine };
+            *lock(&updates.last_round) = Round { started: ended - took, ended, ..Round::default() };
         };
         (0..FEW_CLIENTS).for_each(|_| updates.storm.connected());
         assert!(!updates.collect().await);
@@ -229,7 +232,7 @@ mod tests {
 
     /// Returns a 100 ms round that began at 1 s.
     fn round() -> Round {
-        Round { started: 1000 * MS, ended: 1100 * MS, priority: Routine }
+        Round { started: 1000 * MS, ended: 1100 * MS, ..Round::default() }
     }
 
     #[test]
@@ -257,9 +260,9 @@ mod tests {
     fn urgent_rounds_skip_the_pause_but_cannot_starve_full_maps() {
         let mut round = round();
         assert_eq!(round.begin_next(1100 * MS, true, Urgent), Ok(()));
-        round.ended = 1200 * MS;
-        assert_eq!(round.begin_next(1200 * MS, true, Urgent), Err(1300 * MS));
-        round.ended = 9000 * MS;
+        (round.woken, round.ended) = (1200 * MS, 1250 * MS);
+        assert_eq!(round.begin_next(1250 * MS, true, Urgent), Err(1300 * MS));
+        round.woken = 9000 * MS;
         assert_eq!(round.begin_next(9000 * MS, true, Urgent), Err(9000 * MS + MAX_URGENT_PAUSE));
     }
 }

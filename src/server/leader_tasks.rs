@@ -147,7 +147,9 @@ impl ReplicaWatch {
                 if now >= due {
                     let missing = count();
                     let is_draining = missing + RETURNING_CLIENTS <= dead.missing;
-                    *dead = DeadReplica { counted: due, missing, is_draining, ..*dead };
+                    // Keep to the schedule, unless catching up after a stall would leave clients too little time.
+                    let counted = if now - due < self.offline_grace / 8 { due } else { now };
+                    *dead = DeadReplica { counted, missing, is_draining, ..*dead };
                 }
             }
         }

@@ -170,9 +170,9 @@ pub struct Storm {
     pub all_know_s: Option<f64>,
     /// The time until the first write reached the nodes whose streams stayed open. Also `None` if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub survivors_know_s: Option<f64>,
-    /// How long a deletion took to reach those nodes while the others were receiving their full maps, measured from
-    /// its request. Only measured with a reusable auth key.
+    pub survivor_delivery_s: Option<f64>,
+    /// How long a deletion took to reach those nodes. It is requested a second after `all_streams_s`, so it competes
+    /// with full maps only if `all_know_s` is later. Only measured with a reusable auth key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revocation_s: Option<f64>,
     pub streams_dropped: usize,

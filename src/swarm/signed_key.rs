@@ -8,7 +8,7 @@ use ring::signature::Ed25519KeyPair;
 /// Separates the auth key from the credential and private key that follow it.
 const SEPARATOR: &str = "--TL";
 
-/// What a node sends to register.
+/// A node's registration credentials.
 pub(super) struct Credentials {
     pub auth_key: String,
     /// The node key's signature in base64.

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 /// The timeout for a change to reach all nodes, once all streams are open again.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long after all streams have reopened a node is deleted. By then, the servers are sending full maps.
+/// How long after all streams have reopened a node is deleted. A large tailnet is then sending full maps.
 const REVOCATION_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(swarm: &Arc<Swarm>, command: &str, progress: &Progress) -> Storm {
@@ -45,8 +45,12 @@ pub(super) async fn run(swarm: &Arc<Swarm>, command: &str, progress: &Progress) 
         revoke(swarm, extra.as_deref()?, is_survivor).await
     });
     let (all_know_s, revocation_s) = tokio::join!(all_know, revocation);
-    storm =
-        Storm { all_know_s, revocation_s: revocation_s.flatten(), survivors_know_s: first_change.slowest_s(), ..storm };
+    storm = Storm {
+        all_know_s,
+        revocation_s: revocation_s.flatten(),
+        survivor_delivery_s: first_change.slowest_s(),
+        ..storm
+    };
     swarm.survivor_watch.store(None);
     bar.advance();
     tokio::time::sleep(swarm.plan.watch_offline).await;

@@ -18,7 +18,7 @@ static OFFLINE: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"Online\":fal
 static ONLINE_CHANGE: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"OnlineChange\":{"));
 static SELF_NODE: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"Node\":{\"ID\":"));
 
-/// What one part of a message says about peers.
+/// The peer counts for one part of a message.
 pub(super) struct Summary {
     /// The peer list that starts in this part, if any.
     list: Option<PeerList>,

@@ -211,7 +211,7 @@ async fn swarm_measures_quorum_recovery() {
     let line = format!("debug swarm --user {user} -n 9 --rounds 1 --flaps 1 --settle 0s --wait 1m --servers {servers}");
     let report = cluster.json(3, &line.split(' ').chain(["--keep", "--storm", &storm]).collect::<Vec<_>>());
     assert!(report["storm"]["first_write_s"].as_f64().is_some_and(|seconds| seconds >= 2.0), "{report}");
-    assert!(report["storm"]["survivors_know_s"].as_f64().is_some_and(|seconds| seconds >= 2.0), "{report}");
+    assert!(report["storm"]["survivor_delivery_s"].as_f64().is_some_and(|seconds| seconds >= 2.0), "{report}");
     assert!(report["storm"]["revocation_s"].is_number(), "{report}");
     assert!(report["storm"]["all_know_s"].is_number() && cluster.reap_if_exited(1), "{report}");
 }

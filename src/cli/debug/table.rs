@@ -105,7 +105,7 @@ fn rows(report: &Report) -> Vec<Row> {
         rows.row("first successful write", time(storm.first_write_s));
         rows.row("all streams reopened", time(storm.all_streams_s));
         rows.row("change delivered to all nodes", time(storm.all_know_s));
-        if let Some(time) = storm.survivors_know_s {
+        if let Some(time) = storm.survivor_delivery_s {
             rows.row("change delivered to open streams", seconds(time));
         }
         if let Some(time) = storm.revocation_s {

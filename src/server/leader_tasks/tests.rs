@@ -231,7 +231,10 @@ async fn sessions_are_kept_while_clients_reconnect() {
         }
     }
     assert_eq!(leader.standing(2), Standing::Away, "route failover should not wait for clients");
+    // The leader stalls for several counting intervals.
+    leader.now += 2 * GRACE;
     leader.pass(4, &[3]).await;
+    assert!(gone.iter().all(|node| leader.is_online(*node)));
     // One returning client doesn't extend the wait.
     leader.open(gone[0], 3, 30).await;
     leader.pass(5, &[3]).await;

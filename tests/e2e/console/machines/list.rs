@@ -20,6 +20,9 @@ pub async fn shows_badges_and_copies(browser: &Chromium) {
         let row = rows[id - 1].to_string();
         assert!(texts.iter().all(|text| row.contains(text)), "{row} should contain {texts:?}");
     }
+    let icons = "const icons = [...document.querySelectorAll('td.machines-version .icon')];
+         return icons.length === 50 && !icons[0].isEqualNode(icons[9])";
+    assert_eq!(browser.run(icons).await, true, "every row has an icon, and macOS and Linux differ");
     browser.click("[aria-label='Copy 100.64.0.2']").await;
     assert_eq!(browser.clipboard().await, "100.64.0.2");
     browser.choose("Actions for machine-1", "Copy MagicDNS name").await;

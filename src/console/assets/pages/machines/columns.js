@@ -2,6 +2,7 @@
 
 import { copy, copyValue } from "../../ui/copy.js";
 import { h } from "../../ui/dom.js";
+import { icon } from "../../ui/icons.js";
 import { menu } from "../../ui/menu.js";
 import { cell } from "../../ui/table.js";
 import { menuItems } from "./actions.js";
@@ -9,6 +10,21 @@ import { lastSeen, machineBadges, ownerLinks, shortVersion, system } from "./lab
 
 /** @typedef {import("./types").Machine} Machine */
 /** @typedef {import("./types").Context} Context */
+
+/**
+ * The type of hardware that each operating system typically runs on.
+ * @type {Map<string, import("../../ui/types").IconName>}
+ */
+const OS_ICONS = new Map([
+  ["android", "phone"],
+  ["freebsd", "server"],
+  ["ios", "phone"],
+  ["linux", "server"],
+  ["macos", "machine"],
+  ["openbsd", "server"],
+  ["tvos", "tv"],
+  ["windows", "monitor"],
+]);
 
 /**
  * @param {Context} context
@@ -46,7 +62,8 @@ function nameCell(machine) {
 function versionCell(machine) {
   const version =
     shortVersion(machine.clientVersion) || h("span", { class: "soft" }, machine.wireguard ? "no client" : "unknown");
-  return cell(version, h("span", { title: system(machine) }, system(machine)));
+  const osIcon = machine.os !== "" && icon(OS_ICONS.get(machine.os.toLowerCase()) ?? "machine");
+  return cell(version, h("span", { title: system(machine) }, osIcon, system(machine)));
 }
 
 /**
