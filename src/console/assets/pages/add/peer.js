@@ -13,6 +13,7 @@ import { definedTags } from "../machines/requests.js";
 export const MASQUERADE = {
   name: "masquerade",
   label: "Masquerade addresses",
+  placeholder: "Optional",
   hint: "The source address that the peer expects: 10.64.0.2 for all machines, or laptop=10.64.0.2 for one.",
 };
 export const DNS = {
@@ -37,9 +38,14 @@ export async function addPeer() {
   const fields = [
     { name: "name", label: "Name", required: true },
     ...(await ownerFields()),
-    { name: "publicKey", label: "Public key", required: true },
+    { name: "publicKey", label: "Public key", hint: "In base64, as printed by wg show on the peer.", required: true },
     { name: "endpoints", label: "Endpoint", hint: "An IP address and port, such as 192.0.2.1:51820.", required: true },
-    { name: "routes", label: "Subnet routes", hint: "The networks behind the peer, such as 192.168.1.0/24." },
+    {
+      name: "routes",
+      label: "Subnet routes",
+      placeholder: "Optional",
+      hint: "The networks behind the peer, such as 192.168.1.0/24.",
+    },
     MASQUERADE,
     {
       name: "exitNode",

@@ -4,7 +4,7 @@ import { ApiError, get, onResync } from "../../core/api.js";
 import { badge } from "../../ui/badges.js";
 import { writeButton } from "../../ui/buttons.js";
 import { h, show } from "../../ui/dom.js";
-import { count, number, relativeTime, size } from "../../ui/format.js";
+import { breakable, count, number, relativeTime, size } from "../../ui/format.js";
 import { callout, card, definitions, emptyState } from "../../ui/layout.js";
 import { STREAM, editStream, stopStream } from "./destination.js";
 
@@ -79,7 +79,7 @@ function describe(config, status) {
   const entries = (/** @type {number} */ n) => count(n, "entry", "entries");
   const evicted = `${entries(status.numEntriesEvicted)} evicted from the log before delivery`;
   return definitions([
-    ["Destination", config.destinationType === "s3" ? `${bucket} ${place}` : config.url],
+    ["Destination", breakable(config.destinationType === "s3" ? `${bucket} ${place}` : (config.url ?? ""))],
     ["Status", [health(status), " ", status.lastError]],
     ["Last request", relativeTime(status.lastActivity)],
     ["Sent", `${entries(status.numEntriesSent)} (${size(status.numBytesSent)})`],

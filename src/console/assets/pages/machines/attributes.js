@@ -86,7 +86,13 @@ function edit(node, old, refresh) {
         options: [...(old?.expiry ? [UNCHANGED] : []), NEVER, ...LIFETIMES.keys()],
         hint: "When the attribute expires, the machine loses any access that depends on it.",
       },
-      { name: "comment", label: "Comment", value: old?.comment ?? "", hint: "Also added to the audit log." },
+      {
+        name: "comment",
+        label: "Comment",
+        placeholder: "Optional",
+        value: old?.comment ?? "",
+        hint: "Also added to the audit log.",
+      },
     ],
     "Save",
     async ({ name = "", type = "", value = "", expires = NEVER, comment }) => {

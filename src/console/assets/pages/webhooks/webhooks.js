@@ -29,7 +29,7 @@ const RELOAD_INTERVAL = 3000;
 
 /** @type {import("../../types").Page} */
 export default async function webhooksPage(app) {
-  const container = h("div");
+  const container = h("div", { class: "webhooks-list" });
   const empty = emptyState({
     icon: "webhook",
     title: "No webhooks yet",
