@@ -42,7 +42,7 @@ have() { command -v "$1" >/dev/null 2>&1; }
 # Succeeds in a command that tools/isolated started.
 is_isolated() { [ "${ISOLATED_NAMESPACE:-}" = "$(readlink /proc/self/ns/net)" ]; }
 
-# wait_until WHAT COMMAND...: repeats a command until it succeeds, for up to 30 seconds.
+# wait_until DESCRIPTION COMMAND...: retries a command, with a 30-second timeout.
 wait_until() {
   local deadline=$((SECONDS + 30))
   until "${@:2}" >/dev/null 2>&1; do

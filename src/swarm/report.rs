@@ -168,10 +168,10 @@ pub struct Storm {
     pub all_streams_s: Option<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub all_know_s: Option<f64>,
-    /// The time until the first write reached the nodes whose streams stayed open. Also `None` if there are none.
+    /// The delivery time of the first write to the surviving streams. `None` if no stream survived.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub survivor_delivery_s: Option<f64>,
-    /// How long a deletion took to reach those nodes. It is requested a second after `all_streams_s`, so it competes
+    /// How long a deletion took to reach those streams. It is requested a second after `all_streams_s`, so it competes
     /// with full maps only if `all_know_s` is later. Only measured with a reusable auth key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revocation_s: Option<f64>,

@@ -22,7 +22,7 @@ static SELF_NODE: LazyLock<Finder> = LazyLock::new(|| Finder::new(b"\"Node\":{\"
 pub(super) struct Summary {
     /// The peer list that starts in this part, if any.
     list: Option<PeerList>,
-    /// The number of nodes after the start of that list, or in the whole part if there is none.
+    /// The node count, excluding any nodes that precede `list`.
     nodes: usize,
     offline_marks: u64,
 }
