@@ -3,8 +3,6 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/failing_disk.c");
-
 /// The kind of operation that fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failing {
@@ -22,11 +20,7 @@ pub struct FailingDisk {
 impl FailingDisk {
     /// Creates an injector for the files under `data`. It keeps its own files in `dir`, which must be outside `data`.
     pub fn new(dir: &Path, data: &Path) -> FailingDisk {
-        let library = dir.join("failing-disk.so");
-        let mut compiler = Command::new("cc");
-        compiler.args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library).args([SOURCE, "-ldl"]);
-        let output = compiler.output().expect("cc is installed");
-        assert!(output.status.success(), "cc failed: {}", String::from_utf8_lossy(&output.stderr));
+        let library = super::preload::compile("failing_disk", dir);
         FailingDisk { library, data: data.into(), switch: dir.join("failing-disk") }
     }
 

@@ -17,6 +17,8 @@ use tempfile::TempDir;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(90);
 /// Exceeds `tsclient`'s own command timeout of 30 s.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(40);
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
+const PING_RETRIES: usize = 5;
 
 /// A process with any number of nodes.
 pub struct Fleet {
@@ -240,7 +242,15 @@ impl Tsnet<'_> {
 
     /// Sends a `disco`, `TSMP` or `ICMP` ping, and returns the result.
     pub async fn ping(&self, address: IpAddr, kind: &str) -> Result<Value, String> {
-        self.call("ping", json!({ "ip": address.to_string(), "type": kind })).await
+        let send = || self.call("ping", json!({ "ip": address.to_string(), "type": kind }));
+        // Like `tailscale ping`, this tolerates packet loss. Nodes may choose a path over another test's network
+        // interface, and need a few seconds to notice when it is removed.
+        for _ in 0..PING_RETRIES {
+            if let Ok(result) = tokio::time::timeout(PING_TIMEOUT, send()).await {
+                return result;
+            }
+        }
+        send().await
     }
 
     /// Selects the relay at this address as the node's home, and returns the region code.

@@ -28,6 +28,7 @@ pub mod minio;
 mod network;
 mod pebble;
 pub mod postgres;
+mod preload;
 mod process;
 mod programs;
 mod provider;

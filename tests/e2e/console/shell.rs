@@ -1,7 +1,7 @@
 //! Tests signing in, navigation, themes, search and the manual.
 
 use super::{PAGE_TIMEOUT, open_page, signed_in};
-use crate::support::{Chromium, Cluster, Fleet, Up, request};
+use crate::support::{Chromium, Cluster, Fleet, Network, Up, request};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn link_is_single_use_and_read_only() {
@@ -149,4 +149,19 @@ async fn failed_start_is_retried(browser: &Chromium) {
     browser.until("sessionStorage.reloads > 0", PAGE_TIMEOUT).await;
     browser.block("*/nothing.js").await;
     browser.until("document.querySelector('main h1')?.innerText === 'Webhooks'", PAGE_TIMEOUT).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
+async fn browser_ignores_other_tests_networks() {
+    let cluster = Cluster::start(1).await;
+    let browser = signed_in(&cluster, 1, "admin").await;
+    // Chromium only aborts requests that are waiting for a connection, so keep its queue full.
+    let start =
+        "const poll = async (_, n) => { while (!window.isDone) await (await fetch(`/api/v1/user?name=u${n}`)).text() };
+        window.polling = Promise.all(Array.from({length: 30}, poll)).then(() => 'no errors', String)";
+    browser.run(start).await;
+    let network = Network::require();
+    (1..=3).for_each(|id| network.attach(id).expect("a namespace"));
+    assert_eq!(browser.run("window.isDone = true; return window.polling").await, "no errors");
 }
