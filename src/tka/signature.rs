@@ -4,7 +4,7 @@ use crate::LockKey;
 use crate::cbor::{self, Structure, Value};
 use crate::error::{Invalid, check_range};
 use quorumscale_tailcfg::NodeKey;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The maximum size of a signature. Clients trim a chain of rotations to 16 layers, which take less than half of this.
 pub const MAX_SIGNATURE_BYTES: usize = 4096;
@@ -142,11 +142,26 @@ impl Layer {
 
     fn verify(&self) -> Result<(), Invalid> {
         let key = match &self.claim {
-            Claim::Direct { signer, .. } | Claim::Credential { signer } => *signer,
+            Claim::Direct { signer, .. } => *signer,
+            Claim::Credential { signer } => return verify_credential(*signer, self.digest(), self.signature),
             Claim::Rotation { nested, .. } => nested.effective_wrapping_key().ok_or(Invalid::NoRotationKey)?,
         };
         key.verify(&self.digest(), &self.signature)
     }
+}
+
+/// Remembers the last valid credential, because all nodes that join with the same signed auth key present it.
+fn verify_credential(signer: LockKey, digest: [u8; 32], signature: [u8; 64]) -> Result<(), Invalid> {
+    type Credential = (LockKey, [u8; 32], [u8; 64]);
+    static LAST_VALID: Mutex<Option<Credential>> = Mutex::new(None);
+
+    let last_valid = || LAST_VALID.lock().unwrap_or_else(PoisonError::into_inner);
+    let credential = Some((signer, digest, signature));
+    if *last_valid() != credential {
+        signer.verify(&digest, &signature)?;
+        *last_valid() = credential;
+    }
+    Ok(())
 }
 
 impl Structure for Layer {

@@ -42,3 +42,25 @@ fn credential_is_valid_only_in_rotation() {
     let credential = admin.layer(Claim::Credential { signer: admin.key() }, Some(holder.key()));
     assert_eq!(NodeKeySignature::verify(&credential.to_value().encode()), Err(Invalid::Field("node key")));
 }
+
+#[test]
+fn cached_credential_does_not_validate_altered_ones() {
+    let [admin, holder, other] = [1, 2, 3].map(Signer::new);
+    let present = |holder: &Signer, credential: &Layer| {
+        let rotation = holder.layer(Claim::Rotation { node_key: node(1), nested: credential.clone().into() }, None);
+        NodeKeySignature::verify(&rotation.to_value().encode())
+    };
+    let valid = admin.layer(Claim::Credential { signer: admin.key() }, Some(holder.key()));
+    let invalid = [
+        (&other, valid.clone()),
+        (&other, Layer { wrapping_key: Some(other.key()), ..valid.clone() }),
+        (&holder, Layer { signature: [1; 64], ..valid.clone() }),
+        (&holder, Layer { claim: Claim::Credential { signer: other.key() }, ..valid.clone() }),
+    ];
+    for (presenter, credential) in invalid {
+        present(&holder, &valid).unwrap();
+        for _ in 0..2 {
+            assert!(matches!(present(presenter, &credential), Err(Invalid::Signature(_))));
+        }
+    }
+}
