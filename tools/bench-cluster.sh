@@ -25,7 +25,7 @@ fresh_cluster() {
 }
 
 # Derives each replica's configuration from cluster/node1.yaml, changing the addresses and directories.
-make_cluster() {
+make_cluster() (
   local replica secret peers=
   umask 077
   secret=$("$binary" generate secret)
@@ -37,13 +37,15 @@ make_cluster() {
       "$root/cluster/node1.yaml" >"$(config "$1" "$replica")"
     printf '%s\n' "$secret" >"$1/node$replica/secret"
   done
-}
+)
 
 start() {
   local replica
   for replica in $(seq "$replicas"); do
     TOKIO_WORKER_THREADS=$threads_each setsid "$binary" serve -c "$(config "$1" "$replica")" >>"$1/node$replica/log" 2>&1 </dev/null &
     printf '%s\n' "$!" >"$1/node$replica/pid"
+    # Otherwise, the shell reports a killed leader as if it were an error.
+    disown
   done
 }
 
