@@ -3,7 +3,9 @@
 # shellcheck shell=bash disable=SC2034
 
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+source "$root/tools/bench-options.sh"
 
+check_binaries "${BINARY:-}"
 binary=${BINARY:-$binary}
 healthy_within=60
 stopped_within=20
@@ -14,9 +16,18 @@ bench_servers=$(seq -s , -f 'http://127.0.77.%g:8080' "$replicas")
 config() { printf '%s/node%s.yaml' "$1" "$2"; }
 server() { "$binary" -c "$(config "$1" "$2")" "${@:3}"; }
 
+check_ports_are_free() {
+  local replica
+  for replica in $(seq "$replicas"); do
+    (: <>"/dev/tcp/127.0.77.$replica/8080") 2>/dev/null || continue
+    die "127.0.77.$replica:8080 is in use, perhaps by another benchmark. Find the process with: ss -ltnp sport = 8080"
+  done
+}
+
 # fresh_cluster DIR: starts an empty cluster, waits until it is healthy, and creates user 1.
 fresh_cluster() {
   stop "$1"
+  check_ports_are_free
   rm -rf "$1"
   make_cluster "$1"
   start "$1"
