@@ -14,7 +14,8 @@
 # make audit      checks the dependencies' licenses, sources and advisories; OFFLINE=1 skips the advisories
 # make bench      runs the benchmarks, with NODES="100 300 1000" clients (docs/concepts/performance.md)
 # make deb        builds the Debian package in target/deb
-# make release    builds a release's packages, archives, images and checksums (tools/release)
+# make release    builds a release's packages, archives, images and checksums (tools/release);
+#                 PGO=1 adds profile-guided optimization
 
 # The captures are not part of the repository.
 POLICY_CORPUS ?= $(wildcard ../shared/policy-corpus.tar.zst ../shared/policy-corpus-more ../shared/policy-corpus-open)

@@ -33,9 +33,15 @@ jobs:
   build:
     runs-on: ubuntu-latest
     # Build on the oldest supported Debian release, so that the binary runs with its glibc and all newer ones.
-    container: rust:1.95-bookworm
+    container:
+      image: rust:1.95-bookworm
+      # The training workload for profile-guided optimization creates network namespaces.
+      options: --privileged
     steps:
       - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: tests/clients/go.mod
       - name: Check that the tag matches the version
         run: grep -qx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - name: make release
@@ -43,7 +49,7 @@ jobs:
           RELEASE_URL: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}
         run: |
           git config --global --add safe.directory "$PWD"
-          make release
+          make release PGO=1
       - uses: actions/upload-artifact@v4
         with:
           name: release
