@@ -2,6 +2,8 @@
 
 use crate::cbor::{Structure, Value};
 use crate::error::{Invalid, check_range};
+use graviola::signing::eddsa::Ed25519VerifyingKey;
+use quorumscale_util::processor::IS_FAST;
 use ring::signature::{ED25519, UnparsedPublicKey};
 use std::collections::BTreeMap;
 
@@ -31,7 +33,11 @@ impl LockKey {
 
     /// Verifies a signature. The all-zero key is a point of small order, so anyone could forge its signatures.
     pub(crate) fn verify(self, digest: &[u8; 32], signature: &[u8; 64]) -> Result<(), Invalid> {
-        let is_valid = !self.is_zero() && UnparsedPublicKey::new(&ED25519, self.0).verify(digest, signature).is_ok();
+        let fast = || Ed25519VerifyingKey::from_bytes(&self.0).and_then(|key| key.verify(signature, digest)).is_ok();
+        let portable = || UnparsedPublicKey::new(&ED25519, self.0).verify(digest, signature).is_ok();
+        // Replicas with different CPUs must agree. Both implementations check the same equation, but only the portable
+        // one accepts noncanonical keys, so it has the last word on a rejection.
+        let is_valid = !self.is_zero() && (*IS_FAST && fast() || portable());
         if is_valid { Ok(()) } else { Err(Invalid::Signature(self)) }
     }
 }
@@ -92,4 +98,37 @@ pub(crate) fn meta_value(meta: &BTreeMap<String, String>) -> Option<Value> {
     pairs.sort_by_key(|&(name, _)| (name.len(), name));
     let pairs = pairs.into_iter().map(|(name, text)| (Value::Text(name.clone()), Value::Text(text.clone())));
     (!meta.is_empty()).then(|| Value::Map(pairs.collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ring::signature::{Ed25519KeyPair, KeyPair};
+
+    #[test]
+    fn verification_does_not_depend_on_the_cpu() {
+        let digest = [7; 32];
+        let verify = |input: &[u8]| {
+            let (key, signature) = input.split_first_chunk::<32>().unwrap();
+            let is_valid = LockKey(*key).verify(&digest, signature.try_into().unwrap()).is_ok();
+            let portable = UnparsedPublicKey::new(&ED25519, key).verify(&digest, signature).is_ok();
+            assert_eq!(is_valid, portable, "{}", hex::encode(input));
+            is_valid
+        };
+        let pair = Ed25519KeyPair::from_seed_unchecked(&[1; 32]).unwrap();
+        let ordinary = [pair.public_key().as_ref(), pair.sign(&digest).as_ref()].concat();
+        // With the identity point as the key, R = identity and S = 0 is a signature for any message.
+        let identity = [&[1][..], &[0; 31]].concat();
+        let noncanonical_identity = [&[0xee][..], &[0xff; 30], &[0x7f]].concat();
+        let trivial = |key: &[u8]| [key, &identity, &[0; 32]].concat();
+        for input in [ordinary, trivial(&identity), trivial(&noncanonical_identity)] {
+            assert!(verify(&input));
+            // Flipping bit 0 of the identity would give the zero key, which is always rejected.
+            for bit in 1..input.len() * 8 {
+                let mut changed = input.clone();
+                changed[bit / 8] ^= 1 << (bit % 8);
+                verify(&changed);
+            }
+        }
+    }
 }
