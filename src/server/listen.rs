@@ -17,6 +17,7 @@ use quorumscale_web::{ConnectionEnds, LocalIp};
 use socket2::TcpKeepalive;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -74,10 +75,10 @@ pub async fn tcp(
 ) {
     let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     while let Some((slot, (stream, peer))) = next_connection(&slots, &stop, || accept_client(&listener)).await {
-        let connection = tcp_connection(stream, peer, tls.clone(), router.clone(), limiter.clone(), stop.clone());
+        let (tls, router, limiter, stop) = (tls.clone(), router.clone(), limiter.clone(), stop.clone());
         let permit = limiter.admit(peer);
         tokio::spawn(async move {
-            while_admitted(permit, peer, connection).await;
+            while_admitted(permit, peer, pin!(tcp_connection(stream, peer, tls, router, limiter, stop))).await;
             drop(slot);
         });
     }
@@ -126,10 +127,12 @@ async fn next_connection<C, A: Future<Output = io::Result<C>>>(
 
 /// Serves a connection until it closes or is evicted because its address has too many connections. Proxy connections
 /// have no permit and are never evicted.
+///
+/// The connection is borrowed, because this future would otherwise reserve space for two copies of it.
 async fn while_admitted(
     permit: Option<ConnectionPermit>,
     client: SocketAddr,
-    connection: impl Future<Output = ()> + Send,
+    connection: Pin<&mut (impl Future<Output = ()> + Send)>,
 ) {
     let Some(permit) = permit else { return connection.await };
     tokio::select! {
@@ -155,7 +158,7 @@ async fn tcp_connection(
     let Some(ends) = limiter.ends(&mut stream, peer, HEAD_TIMEOUT).await else { return };
     // Count a load balancer's connection against the client's address rather than the load balancer's.
     let permit = if ends.client == peer { None } else { limiter.admit(ends.client) };
-    while_admitted(permit, ends.client, tls_connection(stream, ends, tls, router, limiter, stop)).await;
+    while_admitted(permit, ends.client, pin!(tls_connection(stream, ends, tls, router, limiter, stop))).await;
 }
 
 async fn tls_connection(
@@ -171,16 +174,20 @@ async fn tls_connection(
         local.and_then(|local| extensions.insert(LocalIp(local)));
     };
     let Some(Tls { acceptor, sharing }) = tls else { return serve(stream, ends, router, stop).await };
-    // This returns the relay's batching reader, because a TLS listener may also serve the relay.
-    let Some(stream) = sharing.offer(stream, client).await else { return };
-    let slot = limiter.handshake_slot(client).await;
-    let accepted = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(stream)).await;
-    drop(slot);
-    match accepted {
-        Ok(Ok(stream)) => serve(stream, ends, router, stop).await,
-        Ok(Err(error)) => tracing::debug!(%client, %error, "TLS handshake failed"),
-        Err(_) => tracing::debug!(%client, "TLS handshake timed out"),
-    }
+    // The TLS state takes several KiB, which plain connections shouldn't have to allocate.
+    Box::pin(async move {
+        // This returns the relay's batching reader, because a TLS listener may also serve the relay.
+        let Some(stream) = sharing.offer(stream, client).await else { return };
+        let slot = limiter.handshake_slot(client).await;
+        let accepted = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(stream)).await;
+        drop(slot);
+        match accepted {
+            Ok(Ok(stream)) => serve(stream, ends, router, stop).await,
+            Ok(Err(error)) => tracing::debug!(%client, %error, "TLS handshake failed"),
+            Err(_) => tracing::debug!(%client, "TLS handshake timed out"),
+        }
+    })
+    .await;
 }
 
 /// Serves HTTP requests on a connection. `ends` adds the connection's client and local addresses to the extensions of
@@ -232,6 +239,18 @@ mod tests {
         let length = stream.read(&mut response).await.ok().filter(|length| *length > 0)?;
         let response = String::from_utf8_lossy(&response[..length]).into_owned();
         Some(response.rsplit_once("\r\n\r\n").expect("a head").1.to_owned())
+    }
+
+    /// After a failover, thousands of these futures wait for a handshake at once.
+    #[tokio::test]
+    async fn connection_future_is_small() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let stream = TcpStream::connect(address).await.unwrap();
+        let limiter = ListenerLimiter::new(Limits::default(), Arc::new(TrustedProxies::new(Vec::new())));
+        let size =
+            size_of_val(&tcp_connection(stream, address, None, Router::new(), limiter, CancellationToken::new()));
+        assert!(size <= 4096, "{size} bytes");
     }
 
     #[tokio::test]
