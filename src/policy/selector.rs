@@ -74,6 +74,13 @@ impl Selectors {
         })
     }
 
+    /// Returns true if a user's nodes that match the same selectors in `other` are certain to do so in `self` too.
+    pub fn groups_nodes_like(&self, other: &Self) -> bool {
+        // A posture is only evaluated for the users that it applies to, so with other members it can split a class.
+        let same_postures = || self.posture_lists == other.posture_lists && self.by_name == other.by_name;
+        self.numbers == other.numbers && (self.posture_lists.is_empty() || same_postures())
+    }
+
     /// Returns the number of steps that [`Selectors::of_device`] takes for a node without routes, apart from postures.
     pub fn steps_per_device(&self) -> usize {
         let tags = |selector: &Selector| if let Selector::Router(tags, _) = selector { tags.len() } else { 0 };

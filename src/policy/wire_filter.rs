@@ -186,8 +186,10 @@ impl ClassFilter {
     }
 
     fn render(&self, device: &Device, hosted: Vec<RenderedRule>, ingresses: &[IpAddr]) -> PacketFilter {
-        let (mut text, mut lists) = (String::from("["), Vec::new());
-        let rules = self.rules.iter().filter_map(|rule| Some((rule.sources.clone(), rule.rest.render(device)?)));
+        let (mut text, mut lists) = (String::with_capacity(LONG_LIST), Vec::new());
+        text.push('[');
+        let ips: Vec<String> = device.ips.iter().map(IpAddr::to_string).collect();
+        let rules = self.rules.iter().filter_map(|rule| Some((rule.sources.clone(), rule.rest.render(device, &ips)?)));
         // A connector resolves names for every source that may send packets to it or through it.
         let mut seen = HashSet::new();
         let is_dns_source = |rule: &&WireRule| {
@@ -195,7 +197,7 @@ impl ClassFilter {
         };
         let dns = self.rules.iter().filter(is_dns_source).map(|rule| (rule.sources.clone(), CONNECTOR_DNS.to_owned()));
         let rules = rules.chain(dns).chain(hosted).map(|(sources, rest)| (sources.without(ingresses), rest));
-        for (sources, rest) in rules.chain(ingress_rule(device, ingresses)) {
+        for (sources, rest) in rules.chain(ingress_rule(device, &ips, ingresses)) {
             text.push_str(if text.len() > 1 { ",{\"SrcIPs\":[" } else { "{\"SrcIPs\":[" });
             if sources.text_len() < LONG_LIST {
                 sources.write_to(&mut text);
@@ -212,14 +214,15 @@ impl ClassFilter {
 }
 
 impl RuleTail {
-    /// Renders the rule's destinations, or returns `None` if none of them apply to the node.
-    fn render(&self, device: &Device) -> Option<String> {
+    /// Renders the rule's destinations, or returns `None` if none of them apply to the node. `ips` holds the node's
+    /// addresses as text, because formatting them for each rule is slow.
+    fn render(&self, device: &Device, ips: &[String]) -> Option<String> {
         match self {
             Self::Packets { protocol, to } => {
-                let mut list = String::new();
+                let mut list = String::with_capacity(256);
                 for to in to {
                     match to {
-                        RuleDestinations::Own(ports) => device.ips.iter().for_each(|ip| add_name(&mut list, ip, ports)),
+                        RuleDestinations::Own(ports) => ips.iter().for_each(|ip| add_name(&mut list, ip, ports)),
                         RuleDestinations::Named(json) => {
                             list.push_str(if list.is_empty() { "" } else { "," });
                             list.push_str(json);
@@ -237,12 +240,12 @@ impl RuleTail {
 }
 
 /// Returns the rule that grants the ingress capability, or `None` if there are no ingresses.
-fn ingress_rule(device: &Device, ingresses: &[IpAddr]) -> Option<RenderedRule> {
+fn ingress_rule(device: &Device, ips: &[String], ingresses: &[IpAddr]) -> Option<RenderedRule> {
     if ingresses.is_empty() {
         return None;
     }
     let to = vec![vec![GrantedCapabilities { to: DestinationMatch::Devices, subnets: false }]];
-    let rest = RuleTail::Capabilities { map: INGRESS_CAPABILITY.into(), to }.render(device)?;
+    let rest = RuleTail::Capabilities { map: INGRESS_CAPABILITY.into(), to }.render(device, ips)?;
     Some((Arc::new(SourceList::new(false, ingresses.iter().copied().map(Range::from).collect())), rest))
 }
 
@@ -281,8 +284,7 @@ pub(super) fn prefix(range: Range) -> String {
 fn own_list(classes: &Classes, class: ClassId, postures: &[Arc<Posture>]) -> Arc<SourceList> {
     let own = classes.class(class).traits.own.into_iter().flat_map(|user| classes.devices_of(user));
     let own = own.filter(|device| postures.is_empty() || device.has_posture(postures));
-    let ips: Vec<IpAddr> = own.flat_map(|device| device.ips.clone()).collect();
-    Arc::new(SourceList::new(false, ips.into_iter().map(Range::from).collect()))
+    Arc::new(SourceList::new(false, own.flat_map(|device| &device.ips).copied().map(Range::from).collect()))
 }
 
 fn add_destination(to: &mut Vec<RuleDestinations>, target: &Destination) {

@@ -66,3 +66,23 @@ async fn attribute_updates_rules_for_own_nodes() {
         }
     }
 }
+
+#[tokio::test]
+async fn posture_applies_to_each_node_of_a_new_group_member() {
+    let tailnet = Tailnet::new(LONG).await;
+    let (laptop, _desktop) = (tailnet.node("laptop").await, tailnet.node("desktop").await);
+    let server = tailnet.node_of(Owner::User(tailnet.user("bob").await), "server").await;
+    let policy = |member: &str| {
+        let grant = json!({"src": ["group:ops"], "dst": ["bob@"], "ip": ["22"], "srcPosture": ["posture:p"]});
+        let postures = json!({"posture:p": ["custom:level >= 2"]});
+        set_policy(&json!({"groups": {"group:ops": [member]}, "postures": postures, "grants": [grant]}).to_string())
+    };
+    tailnet.write(policy("bob@")).await;
+    tailnet.write(set_level(laptop, Some(2))).await;
+    let (mut client, _) = tailnet.join(server).await;
+
+    tailnet.write(policy("alice@")).await;
+    let message = client.next().await;
+    let peers: Vec<_> = message["PeersChanged"].as_array().unwrap().iter().map(|peer| &peer["ID"]).collect();
+    assert_eq!(peers, [laptop.0], "{message}");
+}

@@ -52,10 +52,14 @@ impl Classes {
     /// Classifies the nodes of `old` and returns the members of each class in ascending order.
     fn classify_all(&mut self, old: &Self) -> HashMap<ClassId, Vec<NodeId>> {
         let (mut members, mut known) = (HashMap::<_, Vec<_>>::default(), HashMap::default());
+        let keeps_groups = self.program.selectors.groups_nodes_like(&old.program.selectors);
+        let mut successors = HashMap::default();
         for (id, classified) in old.nodes.iter() {
             let device = &classified.device;
             let class = if self.services.is_host(id) {
                 self.class_for(device, None)
+            } else if keeps_groups {
+                *successors.entry((classified.class, device.user())).or_insert_with(|| self.class_for(device, None))
             } else {
                 *known.entry((self.bits_of(device), device.user())).or_insert_with(|| self.class_for(device, None))
             };

@@ -91,9 +91,9 @@ const CAPABILITIES: [&str; 3] = ["example.com/cap/a", "tailscale.com/cap/drive",
 const LOGINS: [&str; 4] = ["root", "autogroup:nonroot", "ubuntu", "localpart:*@x.org"];
 
 /// Generates a policy, skipping any rule that fails to parse.
-fn policy(choices: &mut Choices) -> Policy {
+fn policy(choices: &mut Choices, group_members: &[&str]) -> Policy {
     let mut document = json!({
-        "groups": {"group:g": ["a@", "b@x.org"], "group:h": ["c@", "e@", "a@"]},
+        "groups": {"group:g": group_members, "group:h": ["c@", "e@", "a@"]},
         "tagOwners": {"tag:x": ["a@"], "tag:y": [], "tag:z": []},
         "hosts": {"one": "100.64.0.1", "net": "10.1.0.0/16"},
         "nodeAttrs": [],
@@ -406,11 +406,12 @@ proptest! {
     #[test]
     fn classes_match_the_reference(
         rules in proptest::collection::vec(any::<u8>(), 0..120),
-        other_rules in proptest::collection::vec(any::<u8>(), 0..120),
+        other_rules in proptest::option::weighted(0.7, proptest::collection::vec(any::<u8>(), 0..120)),
         changes in proptest::collection::vec(any::<u8>(), 0..220),
     ) {
-        let other = Arc::new(policy(&mut Choices(other_rules.iter())));
-        let policy = Arc::new(policy(&mut Choices(rules.iter())));
+        // Without other rules, the two policies differ only in the members of a group.
+        let other = Arc::new(policy(&mut Choices(other_rules.as_ref().unwrap_or(&rules).iter()), &["a@", "d@y.org"]));
+        let policy = Arc::new(policy(&mut Choices(rules.iter()), &["a@", "b@x.org"]));
         let (mut world, mut known) = (World::default(), Known::new());
         let mut choices = Choices(changes.iter());
         let mut view = Arc::new(PolicyView::new(policy.clone(), world.tailnet()));
