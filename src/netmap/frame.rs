@@ -15,6 +15,9 @@ const LEVEL: i32 = 1;
 /// Messages up to this length are not compressed. They fit in one packet anyway, and reading the compression tables
 /// would cost each client more time than the smaller size saves.
 const SMALL: usize = 1024;
+/// The same limit for the parts of a spliced message. After a policy change, each stream has a part of its own, and
+/// building its compression tables would take longer than encrypting and sending the extra bytes.
+const SMALL_PART: usize = 2048;
 
 /// Clients compare a message with these bytes before they decode it.
 const KEEP_ALIVE: &[u8] = b"{\"KeepAlive\":true}";
@@ -64,7 +67,7 @@ fn compressor() -> Compressor<'static> {
 
 /// Compresses part of a message so that it can be spliced into a zstd frame.
 pub(super) fn compress_part(json: &[u8]) -> CompressedPart {
-    if json.len() <= SMALL { CompressedPart::raw(json) } else { CompressedPart::new(compress(json), json.len()) }
+    if json.len() <= SMALL_PART { CompressedPart::raw(json) } else { CompressedPart::new(compress(json), json.len()) }
 }
 
 /// Compresses `json` into a single zstd frame.

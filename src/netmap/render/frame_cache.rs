@@ -73,7 +73,7 @@ impl MessageDraft {
         }
         if let Some(filter) = message.large_filter() {
             let rules = filter_json(&filter.json);
-            let start = draft.add_field(r#""PacketFilters":{"base":"#, &format!("{rules}}}"));
+            let start = draft.add_field(r#""PacketFilters":{"base":"#, &[rules.get(), "}"].concat());
             // An invalid filter was replaced by a fallback, to which the lists' offsets don't apply.
             let lists = filter.lists.iter().filter(|_| rules.get().len() == filter.json.len());
             draft.shared.extend(lists.map(|(at, list)| (start + at, SharedPart::Addresses(list.clone()))));
@@ -84,9 +84,12 @@ impl MessageDraft {
     /// Appends a field and returns the offset of `rest`.
     fn add_field(&mut self, start: &str, rest: &str) -> usize {
         assert_eq!(self.json.pop(), Some(b'}'), "a message is an object");
-        self.json.extend(b",".iter().chain(start.as_bytes()));
+        self.json.reserve(start.len() + rest.len() + 2);
+        self.json.push(b',');
+        self.json.extend_from_slice(start.as_bytes());
         let offset = self.json.len();
-        self.json.extend(rest.as_bytes().iter().chain(b"}"));
+        self.json.extend_from_slice(rest.as_bytes());
+        self.json.push(b'}');
         offset
     }
 }
@@ -125,7 +128,7 @@ impl FrameCache {
 
     /// Returns the header and the blocks of one zstd frame.
     fn compressed(&self, json: &[u8], shared: &[(usize, SharedPart)]) -> (Vec<u8>, Vec<Bytes>) {
-        let (mut parts, mut from) = (Vec::new(), 0);
+        let (mut parts, mut from) = (Vec::with_capacity(2 * shared.len() + 1), 0);
         for (at, part) in shared {
             parts.extend((from < *at).then(|| frame::compress_part(&json[from..*at])));
             parts.push(match part {

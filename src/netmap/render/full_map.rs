@@ -37,13 +37,10 @@ impl Renderer {
         let mut cache = lock(&self.sparse_blocks);
         cache.update(context.state, &context.policy);
         let block = |ids: &[NodeId]| {
-            let is_own = ids.contains(&context.viewer.id);
-            if let Some(common) = cache.common(ids).filter(|_| !is_own) {
-                common.ids.iter().for_each(|id| _ = sent.peers.insert(id.0));
-                common.expired.iter().for_each(|id| _ = sent.expired.insert(id.0));
-                common.users.iter().for_each(|user| _ = sent.users.insert(*user));
-                return Some(common.block.clone());
+            if let Some(common) = cache.common(ids) {
+                return common.for_viewer(context.viewer.id, sent);
             }
+            let is_own = ids.contains(&context.viewer.id);
             let others = ids.iter().filter(|id| **id != context.viewer.id).filter_map(|id| context.state.node(*id));
             let peers = self.render_peers(others, context, sent);
             (!peers.is_empty()).then(|| if is_own { Arc::new(PeerBlock::new(peers)) } else { cache.insert(ids, peers) })

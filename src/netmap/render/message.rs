@@ -89,7 +89,7 @@ impl Message {
             dns_config: self.dns.as_ref().and_then(Object::whole),
             domain: self.constants.as_ref().map_or("", |c| &c.domain),
             collect_services: self.constants.as_ref().map(|_| false),
-            packet_filters: filter.as_deref().map(|rules| BTreeMap::from([("base", rules)])).unwrap_or_default(),
+            packet_filters: filter.map(|rules| BTreeMap::from([("base", rules)])).unwrap_or_default(),
             user_profiles: &self.profiles,
             ssh_policy: self.ssh.as_deref(),
             debug: self.constants.as_ref().filter(|c| !c.logtail).map(|_| Debug { disable_log_tail: true }),

@@ -249,20 +249,21 @@ pub(super) fn to_json(value: &impl Serialize) -> Json {
 }
 
 /// Validates JSON that is stored as text, and returns `fallback` if it is invalid.
+fn validated<'a>(text: &'a str, fallback: &'static str) -> &'a RawValue {
+    serde_json::from_str(text).unwrap_or_else(|error| {
+        tracing::error!(%error, fallback, "invalid JSON in a network map; sending a fallback instead");
+        serde_json::from_str(fallback).expect("the fallback is JSON")
+    })
+}
+
+/// Like [`validated`], but returns a copy that can be shared.
 fn checked_json(text: &str, fallback: &'static str) -> Json {
-    let parse = |text: &str| RawValue::from_string(text.to_owned());
-    parse(text)
-        .or_else(|error| {
-            tracing::error!(%error, fallback, "invalid JSON in a network map; sending a fallback instead");
-            parse(fallback)
-        })
-        .expect("the fallback is JSON")
-        .into()
+    validated(text, fallback).to_owned().into()
 }
 
 /// Validates a packet filter. An invalid one is replaced by a filter that denies everything.
-fn filter_json(filter: &str) -> Json {
-    checked_json(filter, "[]")
+fn filter_json(filter: &str) -> &RawValue {
+    validated(filter, "[]")
 }
 
 /// Validates an SSH policy. An invalid one is replaced by a policy that denies everything.

@@ -67,6 +67,11 @@ impl PeerBlock {
         Some(slices.entry(range.clone()).or_insert_with(|| Arc::new(Self::new(self.peers[range].into()))).clone())
     }
 
+    /// Returns a copy without the peer at `position`, or `None` if that is the only peer.
+    pub fn without(&self, position: usize) -> Option<Self> {
+        (self.len() > 1).then(|| Self::new([&self.peers[..position], &self.peers[position + 1..]].concat()))
+    }
+
     /// Returns the block's JSON.
     pub fn plain(&self, is_first: bool) -> Bytes {
         self.encodings(is_first).plain.get_or_init(|| self.json(is_first).into()).clone()

@@ -8,8 +8,8 @@ use quorumscale_policy::{NetworkOptions, PeerVisibility, RulesId};
 use quorumscale_state::{NodeId, Time};
 use quorumscale_tailcfg::ControlDialPlan;
 use std::collections::HashMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Arc;
+use std::hash::{BuildHasher, Hash};
+use std::sync::{Arc, LazyLock};
 
 /// The client's current view, against which changes are computed. Large parts are shared with other streams or stored
 /// as fingerprints.
@@ -94,16 +94,13 @@ pub fn visibility_fingerprint(visibility: &PeerVisibility) -> u64 {
     if *visibility == PeerVisibility::default() {
         return 0;
     }
-    let mut hasher = DefaultHasher::new();
-    visibility.hash(&mut hasher);
-    hasher.finish().max(1)
+    fingerprint(visibility).max(1)
 }
 
 /// Hashes a value. The result is meaningful only within this process.
 pub fn fingerprint(value: impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
+    static HASHER: LazyLock<foldhash::quality::RandomState> = LazyLock::new(Default::default);
+    HASHER.hash_one(value)
 }
 
 /// Compares two strings, with a fast path if they share an allocation.

@@ -3,12 +3,12 @@
 //! The peers' IDs are scattered, so each lookup causes a cache miss at every level of the state's trees. A block is
 //! therefore reused without any lookups until one of its peers changes.
 
-use super::Json;
 use super::peer_blocks::PeerBlock;
 use super::profile::owner;
+use super::{Json, SentState};
 use foldhash::HashMap;
 use quorumscale_policy::PolicyView;
-use quorumscale_state::{NodeId, State};
+use quorumscale_state::{NodeId, State, UserId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -20,10 +20,28 @@ const SPARE: usize = 1024;
 /// A block that is the same for all viewers.
 #[derive(Debug)]
 pub struct CommonBlock {
-    pub ids: Vec<NodeId>,
-    pub expired: Vec<NodeId>,
-    pub users: Vec<u64>,
-    pub block: Arc<PeerBlock>,
+    ids: Vec<NodeId>,
+    /// The owner of each node in `ids`.
+    owners: Vec<UserId>,
+    expired: Vec<NodeId>,
+    block: Arc<PeerBlock>,
+}
+
+impl CommonBlock {
+    /// Returns the block without the viewer, or `None` if that leaves it empty. Records its peers in `sent`.
+    pub fn for_viewer(&self, viewer: NodeId, sent: &mut SentState) -> Option<Arc<PeerBlock>> {
+        for (id, owner) in self.ids.iter().zip(&self.owners).filter(|(id, _)| **id != viewer) {
+            sent.peers.insert(id.0);
+            sent.users.insert(owner.0);
+        }
+        for id in self.expired.iter().filter(|id| **id != viewer) {
+            sent.expired.insert(id.0);
+        }
+        match self.ids.binary_search(&viewer) {
+            Ok(position) => self.block.without(position).map(Arc::new),
+            Err(_) => Some(self.block.clone()),
+        }
+    }
 }
 
 /// A cache of blocks, keyed by their first peer.
@@ -74,9 +92,9 @@ impl SparseBlockCache {
             let nodes: Vec<_> = ids.iter().filter_map(|id| state.node(*id)).collect();
             if nodes.iter().all(|node| policy.is_same_for_all(node)) {
                 let expired = nodes.iter().filter(|node| node.expired).map(|node| node.id).collect();
-                let users = Vec::from_iter(nodes.iter().map(|node| owner(node).0).collect::<BTreeSet<_>>());
+                let owners = nodes.iter().map(|node| owner(node)).collect();
                 self.members.extend(ids.iter().map(|id| (*id, first)));
-                self.common.insert(first, CommonBlock { ids: ids.into(), expired, users, block: block.clone() });
+                self.common.insert(first, CommonBlock { ids: ids.into(), owners, expired, block: block.clone() });
             }
         }
         block

@@ -228,6 +228,33 @@ async fn shared_sparse_block_tracks_peer_changes() {
 }
 
 #[tokio::test]
+async fn cached_sparse_block_omits_the_viewer() {
+    let tailnet = Tailnet::new(LONG).await;
+    let bob = tailnet.user("bob").await;
+    tailnet.write(Command::SetPolicy { text: policy(4), author: String::new(), expected_version: None }).await;
+    // The last of Alice's 17 nodes is alone in its block.
+    let mut own = Vec::new();
+    for n in 0..85 {
+        match n % 5 {
+            0 => own.push(tailnet.node("own").await),
+            _ => drop(tailnet.node_of(Owner::User(bob), "other").await),
+        }
+    }
+    let (renderer, state) = (&tailnet.hub.inner.renderer, tailnet.cluster.view());
+    let options = StreamOptions { zstd: false, cap_ver: CapVer(142), keep_alive: true, omit_peers: false };
+    // The first pass fills the cache.
+    for &viewer in own.iter().chain(&own) {
+        assert!(renderer.is_sparse(&state, viewer));
+        let (draft, sent) = renderer.full_map(&state, viewer, options).unwrap();
+        let map: Value = serde_json::from_slice(&renderer.frame(draft, false).concat()[4..]).unwrap();
+        let peers: Vec<u64> =
+            map["Peers"].as_array().unwrap().iter().map(|peer| peer["ID"].as_u64().unwrap()).collect();
+        assert_eq!(peers, own.iter().filter(|id| **id != viewer).map(|id| id.0).collect::<Vec<_>>());
+        assert!(sent.peers.iter().eq(peers));
+    }
+}
+
+#[tokio::test]
 async fn long_source_lists_are_spliced_correctly() {
     let tailnet = Tailnet::new(LONG).await;
     let bob = tailnet.user("bob").await;
