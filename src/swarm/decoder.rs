@@ -2,10 +2,11 @@
 //!
 //! Real clients decode their maps on their own CPUs, but the driver often shares a machine with the servers, and
 //! decoding thousands of full maps costs more than sending them. Quorumscale builds those maps from independently
-//! compressed parts, so the driver decodes each distinct part once. Other messages are decoded as a whole.
+//! compressed parts, so the driver caches the decoded parts. Other messages are decoded as a whole.
 
 use super::token_watch::Summary;
 use std::cell::RefCell;
+use std::hash::BuildHasher;
 use std::io;
 use std::rc::Rc;
 use zstd::bulk::Decompressor;
@@ -25,6 +26,11 @@ const END_OF_PART: [u8; 11] = [0x44, 0, 0, 0x11, b' ', 2, 0x54, 1, 2, 0, 0x1c];
 const PART_HEAD: [u8; 6] = [0x28, 0xb5, 0x2f, 0xfd, 0, 0x48];
 const LAST_BLOCK: [u8; 3] = [1, 0, 0];
 
+/// The size of a block header, and two of the block types (RFC 8878, 3.1.1.2).
+const BLOCK_HEADER: usize = 3;
+const RAW_BLOCK: u32 = 0;
+const RLE_BLOCK: u32 = 1;
+
 /// A piece of a message that ends between two JSON values.
 pub(super) struct Part {
     pub json: Vec<u8>,
@@ -40,7 +46,8 @@ impl Part {
 #[derive(Default)]
 struct Decoder {
     zstd: Decompressor<'static>,
-    cache: foldhash::HashMap<Box<[u8]>, Rc<Part>>,
+    /// Parts by the hash of their blocks. Most parts are sent to one node, so a part is only kept once it is repeated.
+    cache: foldhash::HashMap<u64, Option<Rc<Part>>>,
     cached_bytes: usize,
 }
 
@@ -58,26 +65,38 @@ pub(super) fn decode(message: &[u8]) -> io::Result<Vec<Rc<Part>>> {
 
 impl Decoder {
     fn spliced(&mut self, blocks: &[u8]) -> io::Result<Vec<Rc<Part>>> {
-        let (mut parts, mut start) = (Vec::new(), 0);
-        for end in memchr::memmem::find_iter(blocks, &END_OF_PART).map(|at| at + END_OF_PART.len()) {
-            parts.push(self.cached(&blocks[start..end])?);
+        let (mut parts, mut start, mut end) = (Vec::new(), 0, 0);
+        while let Some((kind, block)) = first_block(&blocks[end..]) {
+            let starts_part = start == end;
+            end += block.len();
+            if starts_part && kind == RAW_BLOCK {
+                parts.push(Part::new(block[BLOCK_HEADER..].into()));
+            } else if block == END_OF_PART {
+                parts.push(self.cached(&blocks[start..end])?);
+            } else {
+                continue;
+            }
             start = end;
         }
-        parts.push(self.decompress(&[&PART_HEAD, &blocks[start..]].concat())?);
+        if start < blocks.len() {
+            parts.push(self.decompress(&[&PART_HEAD, &blocks[start..]].concat())?);
+        }
         Ok(parts)
     }
 
     fn cached(&mut self, blocks: &[u8]) -> io::Result<Rc<Part>> {
-        if let Some(part) = self.cache.get(blocks) {
-            return Ok(part.clone());
-        }
+        let hash = self.cache.hasher().hash_one(blocks);
+        let is_repeated = match self.cache.get(&hash) {
+            Some(Some(part)) => return Ok(part.clone()),
+            known => known.is_some(),
+        };
         if self.cached_bytes > MAX_CACHE {
             self.cache.clear();
             self.cached_bytes = 0;
         }
         let part = self.decompress(&[&PART_HEAD, blocks, &LAST_BLOCK].concat())?;
-        self.cached_bytes += part.json.capacity();
-        self.cache.insert(blocks.into(), part.clone());
+        self.cached_bytes += if is_repeated { part.json.capacity() } else { size_of::<(u64, Rc<Part>)>() };
+        self.cache.insert(hash, is_repeated.then(|| part.clone()));
         Ok(part)
     }
 
@@ -93,6 +112,15 @@ impl Decoder {
             }
         }
     }
+}
+
+/// Returns the type and the bytes of the first block, or `None` if it is incomplete.
+fn first_block(blocks: &[u8]) -> Option<(u32, &[u8])> {
+    let &[low, middle, high] = blocks.first_chunk()?;
+    let header = u32::from_le_bytes([low, middle, high, 0]);
+    let kind = header >> 1 & 3;
+    let size = if kind == RLE_BLOCK { 1 } else { header as usize >> 3 };
+    Some((kind, blocks.get(..BLOCK_HEADER + size)?))
 }
 
 fn is_buffer_too_small(error: &io::Error) -> bool {
@@ -113,13 +141,16 @@ mod tests {
     }
 
     #[test]
-    fn decodes_repeated_parts_once() {
-        const SIZE: u32 = 40_000;
-        let part = |byte| [&(SIZE << 3).to_le_bytes()[..3], &[byte; SIZE as usize], &END_OF_PART].concat();
-        let length = (3 * (SIZE + 8)).to_le_bytes();
-        let message = [&SPLICED_HEAD[..], &length, &part(b'a'), &part(b'b'), &part(b'a'), &LAST_BLOCK].concat();
+    fn caches_repeated_parts_between_raw_blocks() {
+        const SIZE: u32 = 1000;
+        let raw = |byte| [&(SIZE << 3).to_le_bytes()[..3], &[byte; SIZE as usize]].concat();
+        let part = |byte| [&(SIZE << 3 | RLE_BLOCK << 1).to_le_bytes()[..3], &[byte], &END_OF_PART].concat();
+        let blocks = [part(b'a'), raw(b'x'), part(b'a'), part(b'b'), raw(b'y'), part(b'a')].concat();
+        let length = (6 * SIZE + 4 * 8).to_le_bytes();
+        let message = [&SPLICED_HEAD[..], &length, &blocks, &LAST_BLOCK].concat();
         let parts = decode(&message).unwrap();
         assert!(parts.iter().flat_map(|part| &part.json).eq(&zstd::decode_all(&message[..]).unwrap()));
-        assert!(Rc::ptr_eq(&parts[0], &parts[2]));
+        assert!(Rc::ptr_eq(&parts[2], &parts[5]));
+        assert!(decode(&message[..message.len() - 100]).is_err());
     }
 }

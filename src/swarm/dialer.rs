@@ -4,6 +4,7 @@
 use super::multiplexer::{Channel, Multiplexer};
 use super::read_ahead::ReadAhead;
 use bytes::Bytes;
+use futures::FutureExt;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -126,11 +127,12 @@ async fn proxy(mut channel: Channel, greeting: Bytes) -> io::Result<()> {
             },
             readable = tcp.readable() => {
                 readable?;
+                channel.writable().await;
                 // Allocate lazily, because most connections are idle.
-                let mut response = Vec::with_capacity(32 << 10);
-                match tcp.try_read_buf(&mut response) {
-                    Ok(0) => return Ok(()),
-                    Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+                let mut response = Vec::with_capacity(60 << 10);
+                // Unlike `try_read_buf`, this clears the socket's readiness after a short read, which saves a system call.
+                match tcp.read_buf(&mut response).now_or_never().transpose()? {
+                    Some(0) => return Ok(()),
                     _ => channel.write_all(&response).await?,
                 }
             }

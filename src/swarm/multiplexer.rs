@@ -7,6 +7,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::collections::HashMap;
 use std::io;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
@@ -14,14 +15,21 @@ use tokio::net::UnixStream;
 use tokio::sync::{Notify, mpsc};
 
 const HEADER: usize = 8;
-/// The buffer space reserved for each socket read.
-const READ: usize = 256 << 10;
+/// The buffer size for socket reads and writes.
+const CHUNK: usize = 64 << 10;
+/// The backlog at which [`Channel::writable`] waits.
+const MAX_BACKLOG: usize = 4 * CHUNK;
 
 /// One end of the socket. Only one of the two ends opens streams.
 #[derive(Default)]
 pub(super) struct Multiplexer {
     state: Mutex<State>,
     has_output: Notify,
+    /// The number of bytes that have not been written to the socket yet.
+    backlog: AtomicUsize,
+    has_written: Notify,
+    /// Queues the streams that wait for the backlog to shrink, so that a write wakes only the first of them.
+    waiting: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -29,7 +37,8 @@ struct State {
     inboxes: HashMap<u32, mpsc::UnboundedSender<Bytes>>,
     /// The highest stream number so far.
     last: u32,
-    output: Vec<u8>,
+    /// Frames in chunks, because growing a single buffer would copy the whole backlog.
+    output: Vec<Vec<u8>>,
 }
 
 /// One stream. Dropping it closes both directions.
@@ -55,10 +64,10 @@ impl Multiplexer {
     pub async fn run(self: Arc<Self>, mut socket: UnixStream, accept: impl Fn(Channel, Bytes)) -> io::Result<()> {
         let (mut reader, mut writer) = socket.split();
         let read = async {
-            let mut input = BytesMut::with_capacity(READ);
+            let mut input = BytesMut::with_capacity(CHUNK);
             while reader.read_buf(&mut input).await? > 0 {
                 self.receive(&mut input, &accept);
-                input.reserve(READ);
+                input.reserve(CHUNK);
             }
             Ok(())
         };
@@ -68,7 +77,11 @@ impl Multiplexer {
                 // Yield so that other ready streams can add their data to the same write.
                 tokio::task::yield_now().await;
                 let output = std::mem::take(&mut self.state().output);
-                writer.write_all(&output).await?;
+                for chunk in output {
+                    writer.write_all(&chunk).await?;
+                    self.backlog.fetch_sub(chunk.len(), Ordering::Relaxed);
+                    self.has_written.notify_one();
+                }
             }
         };
         let ended = tokio::select! {
@@ -109,13 +122,29 @@ impl Multiplexer {
         if state.output.is_empty() {
             self.has_output.notify_one();
         }
-        state.output.put_u32(number);
-        state.output.put_u32(payload.len() as u32);
-        state.output.put_slice(payload);
+        let length = HEADER + payload.len();
+        let unfilled = state.output.pop_if(|chunk| chunk.len() + length <= CHUNK);
+        let mut chunk = unfilled.unwrap_or_else(|| Vec::with_capacity(CHUNK));
+        chunk.put_u32(number);
+        chunk.put_u32(payload.len() as u32);
+        chunk.put_slice(payload);
+        state.output.push(chunk);
+        self.backlog.fetch_add(length, Ordering::Relaxed);
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Channel {
+    /// Waits until the socket has caught up. Writes never block, but a large backlog is slow to allocate.
+    pub async fn writable(&self) {
+        let Multiplexer { backlog, has_written, waiting, .. } = &*self.multiplexer;
+        let _turn = waiting.lock().await;
+        while backlog.load(Ordering::Relaxed) >= MAX_BACKLOG {
+            has_written.notified().await;
+        }
     }
 }
 
