@@ -62,6 +62,7 @@
 mod allocator;
 #[doc(hidden)]
 pub mod bench_support;
+#[allow(clippy::disallowed_methods, reason = "the CLI is not a replica, so it only has the local clock")]
 pub mod cli;
 pub mod metrics;
 pub mod server;

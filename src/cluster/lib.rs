@@ -74,7 +74,7 @@ pub use write::request_context::RequestContext;
 
 use futures::future::BoxFuture;
 use membership::MembershipChange;
-use quorumscale_state::{Batch, Command, Done, ReplicaId, State};
+use quorumscale_state::{Batch, Command, Done, FeatureCommand, ReplicaId, State};
 use quorumscale_util::sensitive::Sensitive;
 use replica::Replica;
 use std::sync::{Arc, OnceLock};
@@ -185,6 +185,12 @@ impl Cluster {
         })
     }
 
+    /// Applies a command of format 11 or later, like [`Cluster::write`].
+    #[doc(hidden)]
+    pub fn write_feature(&self, command: FeatureCommand) -> BoxFuture<'_, Result<Done, WriteError>> {
+        Box::pin(self.replica.writer.write_any(RequestContext::default(), command.into()))
+    }
+
     /// Returns true if every member can apply commands of this [format](Command::format). During a rolling upgrade,
     /// callers leave newer fields out until it does.
     pub fn supports(&self, format: u32) -> bool {
@@ -230,10 +236,17 @@ impl Cluster {
         self.replica.node.leadership()
     }
 
-    /// Returns the local time, clamped to stay near the other replicas' clocks. A command proposed now gets this
-    /// timestamp or a later one.
+    /// Returns cluster time: the local time, clamped to stay near the other replicas' clocks, or the time of the last
+    /// command if that is later.
     pub fn now(&self) -> quorumscale_state::Time {
-        self.replica.clocks.now()
+        self.replica.writer.now()
+    }
+
+    /// Makes this replica the source of `Time::cluster_now` for the whole process.
+    #[doc(hidden)]
+    pub fn install_clock(&self) {
+        let clocks = self.replica.clocks.clone();
+        quorumscale_util::clock::install(move || clocks.now().0);
     }
 
     /// Returns the time at which each other member last responded, or an empty list if this replica is not the leader.

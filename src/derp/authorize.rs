@@ -153,7 +153,7 @@ async fn verify(admit: Authorizer, request: Request) -> Response {
 
 /// Returns true if the key belongs to a Tailscale client with access. Plain WireGuard peers don't use the relay.
 pub(super) fn is_client(state: &State, key: &NodeKey) -> bool {
-    let has_access = |node: &Node| state.node_access(node, Time::now()).is_granted();
+    let has_access = |node: &Node| state.node_access(node, Time::cluster_now()).is_granted();
     state.node_by_key(key).is_some_and(|node| node.wireguard.is_none() && has_access(node))
 }
 

@@ -61,7 +61,7 @@ impl UpdateServer {
             request.add_update(Record::from_rdata(name.clone(), TTL, RData::TXT(text)));
         }
         let signer = TSigner::new(self.secret.to_vec(), self.algorithm.clone(), absolute(&self.key_name)?, FUDGE)?;
-        let verifier = request.finalize(&signer, Time::now().since(Time(0)).as_secs())?;
+        let verifier = request.finalize(&signer, Time::cluster_now().since(Time(0)).as_secs())?;
         let request = request.to_vec()?;
 
         let mut stream = TcpStream::connect(&self.server).await?;

@@ -521,7 +521,7 @@ impl Oidc {
     }
 
     pub(super) fn now(&self) -> Time {
-        Time::now().max(self.environment.cluster.view().clock())
+        Time::cluster_now().max(self.environment.cluster.view().clock())
     }
 
     /// Returns a cookie that binds an attempt to a browser.

@@ -153,7 +153,7 @@ async fn find(cluster: &Cluster, auth_id: &AuthId) -> Result<LoginState, Unavail
 }
 
 pub fn now(view: &View) -> Time {
-    Time::now().max(view.clock())
+    Time::cluster_now().max(view.clock())
 }
 
 fn waiting_registration(options: &Options, login: &PendingLogin, now: Time) -> Page {

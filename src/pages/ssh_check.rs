@@ -60,7 +60,7 @@ fn find<'v>(view: &'v View, id: &AuthId) -> Option<&'v Arc<SshCheck>> {
 }
 
 fn now(view: &View) -> Time {
-    Time::now().max(view.clock())
+    Time::cluster_now().max(view.clock())
 }
 
 fn name(check: &SshCheck) -> &'static str {

@@ -43,6 +43,7 @@ pub struct RecordingName {
 
 impl RecordingId {
     /// Creates an ID for a session that starts now on the node with this DNS name.
+    #[allow(clippy::disallowed_methods, reason = "the recorder is not a replica")]
     pub(crate) fn generate(node: &str) -> Self {
         let node = node.chars().take_while(|c| is_label_char(*c)).take(MAX_NODE).collect();
         Self { started: TimeZone::UTC.to_datetime(Timestamp::now()), node, random: rand::random() }

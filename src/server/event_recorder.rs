@@ -11,7 +11,7 @@ mod tests;
 use observer::Observer;
 use quorumscale_cluster::journal::{DeferredAudit, Journal};
 use quorumscale_cluster::{Cluster, RequestContext, Unavailable, WriteError};
-use quorumscale_state::{Command, Time};
+use quorumscale_state::Command;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
@@ -30,7 +30,7 @@ pub(super) async fn run(cluster: Cluster, journal: Journal) {
 }
 
 async fn observe(cluster: &Cluster, journal: &Journal) {
-    let now = || -> Time { cluster.now().max(cluster.view().clock()) };
+    let now = || cluster.now();
     let mut observer = Observer::new(cluster.id(), journal.clone(), now());
     let (quorum, mut leadership) = (cluster.quorum(), cluster.leadership());
     loop {

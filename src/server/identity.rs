@@ -19,7 +19,7 @@ pub fn of(config: &Config, cluster: &Cluster, relay: Option<&relay::RelayParts>)
     Replica {
         id: cluster.id(),
         incarnation: cluster.incarnation(),
-        since: Time::now(),
+        since: Time::cluster_now(),
         version: env!("CARGO_PKG_VERSION").into(),
         command_format: COMMAND_FORMAT,
         client_addresses: config.cluster.client_addresses.clone(),

@@ -108,6 +108,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     } else {
         Cluster::start(cluster_options::of(&config)).await.map_err(|e| StartError::new("starting the cluster", e))?
     };
+    cluster.install_clock();
     if config.device_approval {
         // Device approval only takes effect once this replica's record is written, so block registration until then.
         cluster.require_record();

@@ -1,5 +1,6 @@
 //! Commands, which are the only way to change the state.
 
+pub(crate) mod feature;
 mod format;
 
 use super::record::*;
@@ -19,14 +20,14 @@ use std::time::Duration;
 
 /// The newest command format that this release can apply. Increase it when adding a command or field that older
 /// releases do not support. See [`Command::format`].
-pub const COMMAND_FORMAT: u32 = 10;
+pub const COMMAND_FORMAT: u32 = 11;
 
 /// The first format with the access rules of 0.3.0. See [`State::has_strict_access`](super::State::has_strict_access).
 pub const STRICT_ACCESS_FORMAT: u32 = 10;
 
 /// A command and its metadata, as stored in the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Proposal {
+pub struct Proposal<C = Command> {
     /// The format that a replica must support to apply the command.
     pub format: u32,
     /// Identifies the request, so that retries are deduplicated.
@@ -43,7 +44,7 @@ pub struct Proposal {
     /// [`Proposal::format_of`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
-    pub command: Command,
+    pub command: C,
 }
 
 /// Identifies a request across retries.

@@ -32,6 +32,7 @@ mod certificate;
 mod change;
 mod client_access;
 mod client_update;
+mod clock_history;
 mod cluster_event;
 mod command;
 mod console;
@@ -91,7 +92,9 @@ pub use certificate::{
 };
 pub use change::{Batch, Change, NodeChange, ServiceChange};
 pub use client_access::*;
+pub use clock_history::{CLOCK_PULSE, CLOCK_TOLERANCE, ClockCorrection};
 pub use cluster_event::*;
+pub use command::feature::{AnyCommand, AnyProposal, FEATURE_FORMAT, FeatureCommand};
 pub use command::{
     COMMAND_FORMAT, ClientReport, Command, Expiry, NodeUpdate, Probe, Proposal, Registration, RequestId,
     STRICT_ACCESS_FORMAT, login_source,

@@ -176,6 +176,7 @@ tables! {
     79 FunnelTable funnel: ByKey<(), FunnelActivation>, index::none, write_set::funnel;
     80 IngressNodes ingress_nodes: ByKey<ReplicaId, NodeId>, index::none, write_set::funnel;
     81 IngressReports ingress_reports: ByKey<ReplicaId, IngressReport>, index::none, write_set::funnel;
+    82 ClockHistoryTable clock_history: ByKey<(), clock_history::ClockHistory>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -9,9 +9,17 @@ use std::{fmt, time::Duration};
 pub struct Time(pub i64);
 
 impl Time {
-    /// Returns the system time. For request handlers and the proposer only; never call it while applying a command.
+    /// Returns this host's system time, which may be wrong. The server's decisions use cluster time instead.
+    #[allow(clippy::disallowed_methods)]
     pub fn now() -> Self {
         Self(jiff::Timestamp::now().as_millisecond())
+    }
+
+    /// Returns the time that the replicas' clocks agree on. Never call it while applying a command.
+    #[doc(hidden)]
+    #[allow(clippy::disallowed_methods, reason = "outside a server, there is no other clock")]
+    pub fn cluster_now() -> Self {
+        quorumscale_util::clock::read().map_or_else(Self::now, Self)
     }
 
     /// Converts to a `jiff` timestamp, clamped to its supported range.

@@ -3,6 +3,7 @@
 pub mod batcher;
 mod built;
 pub mod certificate_verifier;
+pub mod clock;
 pub mod http_client;
 pub mod id_map;
 pub mod live;

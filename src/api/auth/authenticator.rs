@@ -70,7 +70,7 @@ impl Authenticator {
         if !matches {
             return Err(unauthorized());
         }
-        self.usage.record_use(&known, Time::now());
+        self.usage.record_use(&known, Time::cluster_now());
         Ok((known, authority))
     }
 
@@ -119,7 +119,7 @@ impl Authenticator {
     /// Validates an OAuth token, and returns it with its current permissions and the state that they come from.
     pub async fn token(&self, text: &str) -> Result<(Token, Grant, Arc<State>), ApiError> {
         let now = now(&self.cluster, &self.cluster.view());
-        let token = Token::read(&self.cluster, text).filter(|token| now < token.until).ok_or_else(unauthorized)?;
+        let token = Token::read(&self.cluster, text).filter(|token| token.is_valid_at(now)).ok_or_else(unauthorized)?;
         let (view, grant) = self.find(|view| token.grant(view)).await?;
         Ok((token, grant, view))
     }

@@ -63,7 +63,7 @@ impl Caller {
                 (Self::with_session(&authenticator.cluster().view(), &session, &authority), session)
             }
             Err(error) => {
-                let session = outage.of_request(&request.headers, Time::now()).ok_or(error)?;
+                let session = outage.of_request(&request.headers, Time::cluster_now()).ok_or(error)?;
                 (Self::with_outage_session(outage, &session), session)
             }
         };

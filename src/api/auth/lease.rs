@@ -52,9 +52,9 @@ impl Lease {
         let now = now(&self.cluster, &view);
         let (authority, role) = match &self.credential {
             Credential::Token(token, grant) => {
-                return now < token.until && token.grant(&view).as_ref() == Some(&**grant);
+                return token.is_valid_at(now) && token.grant(&view).as_ref() == Some(&**grant);
             }
-            Credential::Outage(sessions, id) => return sessions.contains(id, Time::now()),
+            Credential::Outage(sessions, id) => return sessions.contains(id, Time::cluster_now()),
             Credential::ApiKey(id, role) => (view.api_key(*id).and_then(|key| view.key_authority(key, now)), role),
             Credential::Session(id, role) => {
                 (view.console_session(id).and_then(|session| view.session_authority(session, now)), role)

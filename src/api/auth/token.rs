@@ -59,6 +59,11 @@ pub struct Grant {
 }
 
 impl Token {
+    /// Returns true until the token expires. A token that was issued while the clock was ahead is not valid either.
+    pub fn is_valid_at(&self, now: Time) -> bool {
+        now < self.until && self.until <= now + LIFETIME + quorumscale_state::CLOCK_TOLERANCE
+    }
+
     /// Encodes the token as its claims and MAC, separated by a period.
     pub fn write(&self, cluster: &Cluster) -> Sensitive<String> {
         let claims = BASE64.encode(serde_json::to_vec(self).expect("token claims should serialize to JSON"));

@@ -10,7 +10,7 @@ use axum::Json;
 use axum::extract::State;
 use quorumscale_config::duration::display_prometheus;
 use quorumscale_state::ClusterEventKind::*;
-use quorumscale_state::{ClusterEvent, ClusterHistory, MAX_CLUSTER_EVENTS};
+use quorumscale_state::{ClockCorrection, ClusterEvent, ClusterHistory, MAX_CLUSTER_EVENTS};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -45,14 +45,14 @@ pub(super) async fn list(
         has_quorum && matches!(tokio::time::timeout(CONFIRMATION_TIMEOUT, cluster.linearizable()).await, Ok(Ok(_)));
     // Reading in this order ensures that an event that is being replicated appears in at least one of the two.
     let (local, view) = (journal.backlog().all_events(), cluster.view());
-    let mut events = newest_first(&view.cluster_history(), &local);
+    let mut events = newest_first(&view.cluster_history(), &local, view.clock_corrections());
     let faults = events.iter().filter(|event| event.ongoing).cloned().collect();
     events.truncate(limit);
     let stale_since = (!is_current).then(|| journal.current_as_of(&view).to_string());
     Ok(Json(ClusterEventList { answered_by: cluster.id().0, stale_since, faults, events }))
 }
 
-fn newest_first(replicated: &ClusterHistory, local: &[ClusterEvent]) -> Vec<Listed> {
+fn newest_first(replicated: &ClusterHistory, local: &[ClusterEvent], corrections: &[ClockCorrection]) -> Vec<Listed> {
     let history = replicated.with(local);
     let faults: Vec<_> = history.current().filter(|event| event.kind.is_fault()).collect();
     let mut latest = BTreeMap::new();
@@ -69,8 +69,30 @@ fn newest_first(replicated: &ClusterHistory, local: &[ClusterEvent]) -> Vec<List
         }
     });
     let mut events: Vec<_> = listed.collect();
+    for correction in corrections.iter().rev() {
+        let position = history.iter().take_while(|event| event.time <= correction.time).count();
+        events.insert(position, describe_correction(correction));
+    }
     events.reverse();
     events
+}
+
+fn describe_correction(correction: &ClockCorrection) -> Listed {
+    let amount = display_prometheus(Duration::from_secs(correction.amount.as_secs()));
+    let restored = match correction.restored_nodes {
+        0 => String::new(),
+        1 => ", and 1 node is no longer expired".into(),
+        count => format!(", and {count} nodes are no longer expired"),
+    };
+    Listed {
+        time: correction.time.to_string(),
+        kind: "clock-corrected".into(),
+        replica: None,
+        text: format!("Cluster time was moved back by {amount} to match the replicas' clocks{restored}"),
+        observed_by: correction.observer.0,
+        ongoing: false,
+        replicated: true,
+    }
 }
 
 /// Returns the name and the text of an event. `previous` is the preceding event with the same subject.

@@ -147,7 +147,7 @@ async fn status(
     let mut status = options.cluster.status().await;
     status.warnings.extend(local.as_ref().and_then(|local| local.delegation_problem.borrow().clone()));
     let end = local.and_then(|Extension(local)| (local.certificate_end)()).or_else(from_ca);
-    let now = Time::now().max(view.clock());
+    let now = Time::cluster_now().max(view.clock());
     Json(ClusterAnswer {
         status,
         server_url: options.server_url.get(),

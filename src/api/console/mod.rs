@@ -88,7 +88,7 @@ fn render_session(options: &Options, session: &ConsoleSession) -> types::Console
         owner: session.owner.clone(),
         role: session.nominal_role(&options.cluster.view()).wire_name().into(),
         is_link: session.is_link(),
-        is_outage: options.outage_sessions.contains(&session.id, Time::now()),
+        is_outage: options.outage_sessions.contains(&session.id, Time::cluster_now()),
         created_at: session.created.to_string(),
         expiration: session.expires.to_string(),
     }
@@ -114,7 +114,7 @@ async fn sign_out(
 ) -> Result<Json<types::Empty>, ApiError> {
     let Some(Extension(CurrentSession(session))) = session else { return Err(no_session()) };
     // Also revoke the outage session, or the browser would fall back to it.
-    let fallback = options.outage_sessions.of_request(&headers, Time::now());
+    let fallback = options.outage_sessions.of_request(&headers, Time::cluster_now());
     if let Some(fallback) = fallback.filter(|fallback| fallback.id != session.id) {
         outage::end(&options, origin_of(&ctx), &fallback.id).await;
     }
@@ -132,7 +132,7 @@ fn no_session() -> ApiError {
 async fn list(State(options): State<Arc<Options>>, ReadState(view): ReadState) -> Json<types::ConsoleSessions> {
     let now = now(&options.cluster, &view);
     let valid = view.console_sessions().filter(|session| view.session_authority(session, now).is_some());
-    let local = options.outage_sessions.list(Time::now());
+    let local = options.outage_sessions.list(Time::cluster_now());
     Json(types::ConsoleSessions {
         sessions: valid.chain(&local).map(|session| render_session(&options, session)).collect(),
     })

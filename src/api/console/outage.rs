@@ -27,7 +27,7 @@ pub(super) async fn create_link(
              quorum: use another replica, or run \"quorumscale cluster status\""
         )));
     }
-    let Issued { key, session } = options.outage_sessions.create_link(owner, LINK_LIFETIME, Time::now());
+    let Issued { key, session } = options.outage_sessions.create_link(owner, LINK_LIFETIME, Time::cluster_now());
     audit(options, origin, "console.link", &session).await;
     let mut urls = server_urls(options).into_iter().map(|server| link_url(&server, &key));
     Ok(types::ConsoleLink {
@@ -41,7 +41,7 @@ pub(super) async fn create_link(
 
 /// Redeems a link and starts an outage session.
 pub(super) async fn sign_in(options: &Options, key: &str, from: &str) -> Result<SignedIn, ApiError> {
-    let Issued { key, session } = options.outage_sessions.redeem(key, Time::now()).ok_or_else(|| {
+    let Issued { key, session } = options.outage_sessions.redeem(key, Time::cluster_now()).ok_or_else(|| {
         let text = format!(
             "this read-only link was already used, has expired, or is not for replica {}: run \"quorumscale \
              console\" for a new one",
@@ -63,7 +63,7 @@ pub(super) async fn sign_in(options: &Options, key: &str, from: &str) -> Result<
 
 /// Revokes a session or link. Returns false if the ID is unknown to this replica.
 pub(super) async fn end(options: &Options, origin: Origin, id: &str) -> bool {
-    let Some(session) = options.outage_sessions.end(id, Time::now()) else { return false };
+    let Some(session) = options.outage_sessions.end(id, Time::cluster_now()) else { return false };
     audit(options, origin, "console.signout", &session).await;
     true
 }
@@ -72,7 +72,7 @@ pub(super) async fn end(options: &Options, origin: Origin, id: &str) -> bool {
 /// time.
 async fn audit(options: &Options, origin: Origin, action: &str, session: &ConsoleSession) {
     let subject = format!("outage session {} ({})", session.id, session.owner);
-    let detail = format!("read-only on replica {}, at {}", options.cluster.id(), Time::now());
+    let detail = format!("read-only on replica {}, at {}", options.cluster.id(), Time::cluster_now());
     options.journal.audit(origin, admin_action(action, subject, detail)).await;
 }
 

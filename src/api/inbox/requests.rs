@@ -15,7 +15,7 @@ pub struct Requests<'a> {
 
 impl<'a> Requests<'a> {
     pub fn new(view: &'a State, principal: &'a Principal, status: Unapproved) -> Self {
-        Self { view, principal, status, now: Time::now().max(view.clock()) }
+        Self { view, principal, status, now: Time::cluster_now().max(view.clock()) }
     }
 
     /// Counts the requests of all kinds.

@@ -72,7 +72,7 @@ pub(super) async fn search(
     let text = text.strip_prefix(KEY_START).map_or(text.as_str(), shown_part);
     let offset: usize = if query.offset.is_empty() { 0 } else { id("invalid offset", &query.offset)? };
     let user = if query.user_id.is_empty() { None } else { Some(id("invalid user id", &query.user_id)?) };
-    let now = Time::now().max(view.clock());
+    let now = Time::cluster_now().max(view.clock());
     let is_wanted = |key: &PreAuthKey| {
         [principal.member(), user].into_iter().flatten().all(|user| key.owner == Owner::User(user))
             && wants_active.is_none_or(|wanted| wanted == (status(key, now) == "active"))

@@ -76,7 +76,7 @@ impl NewKey {
     /// from now.
     pub fn expiration(&self, requested: Option<jiff::Timestamp>, lifetime: std::time::Duration) -> Time {
         let original = self.original.map(|original| original.expires);
-        requested.map(Time::from_jiff).or(original).unwrap_or_else(|| Time::now() + lifetime)
+        requested.map(Time::from_jiff).or(original).unwrap_or_else(|| Time::cluster_now() + lifetime)
     }
 
     /// Returns the full key.

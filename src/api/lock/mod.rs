@@ -47,7 +47,7 @@ struct AllowLockInit {
 }
 
 async fn show(ReadState(view): ReadState) -> Result<Json<LockStatus>, ApiError> {
-    scan(move || Ok(Json(status::render(&view, Time::now())))).await
+    scan(move || Ok(Json(status::render(&view, Time::cluster_now())))).await
 }
 
 async fn is_enabled(ReadState(view): ReadState) -> Json<LockEnabled> {

@@ -75,7 +75,7 @@ pub async fn show(
     let region =
         node.hostinfo.preferred_derp.and_then(|region| u32::try_from(region).ok()).filter(|region| *region > 0);
     let settings = local.as_ref().map(|local| local.messages.get()).unwrap_or_default();
-    let client_messages = settings.messages(&view, &options.policies.in_force(&view), node, Time::now());
+    let client_messages = settings.messages(&view, &options.policies.in_force(&view), node, Time::cluster_now());
 
     Ok(Json(NodeConnection {
         messages: client_messages.warnings.values().map(ToString::to_string).collect(),

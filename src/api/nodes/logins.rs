@@ -246,7 +246,7 @@ async fn debug_create(
     let announced =
         routes::parse(&body.routes).map_err(|error| ApiError::bad_request("parsing routes").because(error))?;
     let id: AuthId = body.key.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
-    let now = Time::now().max(view.clock());
+    let now = Time::cluster_now().max(view.clock());
     let login = PendingLogin {
         id,
         machine_key: MachineKey(options.cluster.derive("debug/node", format!("machine {}", body.key).as_bytes())),

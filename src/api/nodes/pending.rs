@@ -47,7 +47,7 @@ async fn list(
     // A new node has no owner yet, so a member can see it only by presenting the ID from its login URL.
     let sees_all = principal.member().is_none();
     let is_wanted = |id: &AuthId| wanted.as_ref().map_or(sees_all, |wanted| wanted == id);
-    let now = Time::now().max(view.clock());
+    let now = Time::cluster_now().max(view.clock());
     let logins = view.pending_logins(now).filter(|login| is_wanted(&login.id)).map(|login| render_login(login));
     // Members approve an SSH session by reauthenticating with the identity provider at the URL that it prints.
     let checks = view.pending_ssh_checks(now).filter(|check| sees_all && is_wanted(&check.id));
@@ -87,7 +87,7 @@ async fn status(
     ReadState(view): ReadState,
 ) -> Result<Json<AuthStatus>, ApiError> {
     let id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request("invalid auth id").because(error))?;
-    let (now, member) = (Time::now().max(view.clock()), principal.member());
+    let (now, member) = (Time::cluster_now().max(view.clock()), principal.member());
     if let Some(check) = view.ssh_check(&id).filter(|check| member.is_none() && now < check.deadline) {
         let status = match check.verdict {
             SshVerdict::Waiting => AuthDecision::Pending,

@@ -107,7 +107,7 @@ fn seal(cluster: &Cluster, request: &ImportRequest) -> Result<String, ApiError> 
 /// Returns the state that the import would produce, without changing the cluster.
 fn dry_run_result(view: &View, command: &Command) -> Result<View, ApiError> {
     let mut after = view.clone();
-    let time = Time::now().max(view.clock());
+    let time = Time::cluster_now().max(view.clock());
     let proposal = Proposal {
         format: command.format(),
         // A placeholder: no replica has incarnation 0.

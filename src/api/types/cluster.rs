@@ -22,8 +22,8 @@ pub struct ClusterEventList {
 pub struct ClusterEvent {
     pub time: String,
     /// `replica-down`, `replica-back`, `replica-started`, `leader-elected`, `quorum-lost`, `quorum-restored`,
-    /// `member-listed`, `member-added`, `member-changed`, `member-moved`, `member-removed`, `backup-failed` or
-    /// `backup-recovered`. Later releases may add more.
+    /// `member-listed`, `member-added`, `member-changed`, `member-moved`, `member-removed`, `backup-failed`,
+    /// `backup-recovered` or `clock-corrected`. Later releases may add more.
     pub kind: String,
     /// The replica that the event is about.
     pub replica: Option<u64>,

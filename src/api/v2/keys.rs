@@ -123,7 +123,7 @@ async fn create_auth_key(
     let expiration = |key: &NewKey| {
         key.original
             .filter(is_same_lifetime)
-            .map_or_else(|| Time::now() + wanted.unwrap_or(DEFAULT_LIFETIME), |first| first.expires)
+            .map_or_else(|| Time::cluster_now() + wanted.unwrap_or(DEFAULT_LIFETIME), |first| first.expires)
     };
     let command = |key: &NewKey| Command::CreatePreAuthKey {
         prefix: key.prefix.clone(),
@@ -138,7 +138,7 @@ async fn create_auth_key(
     };
     match NewKey::create(&options.cluster, KEY_START, ctx, command).await {
         Ok((key, Done::PreAuthKey(created))) => {
-            Ok(TailnetKey { key: Some(key.text()), ..auth_key(&created, Time::now()) })
+            Ok(TailnetKey { key: Some(key.text()), ..auth_key(&created, Time::cluster_now()) })
         }
         Ok((_, other)) => Err(unexpected(ACTION, &other)),
         Err(error) => Err(ApiError::write(ACTION, error)),
@@ -185,7 +185,7 @@ struct ListOptions {
 
 /// Lists the active keys of the types that the caller may read. Only untagged auth keys and API keys belong to a user.
 async fn list(principal: Principal, Query(query): Query<ListOptions>, ReadState(view): ReadState) -> Json<KeyList> {
-    let now = Time::now().max(view.clock());
+    let now = Time::cluster_now().max(view.clock());
     let caller = principal.user(&view).filter(|_| !query.all).map(|user| user.to_string());
     let is_of_other_user = |key: &TailnetKey| caller.is_some() && key.user_id.is_some() && key.user_id != caller;
     let auth_keys = view.pre_auth_keys().filter(|_| principal.has(ReadAuthKeys)).map(|key| auth_key(key, now));
@@ -206,7 +206,7 @@ async fn show(
     Path((_, id)): Path<(String, String)>,
     ReadState(view): ReadState,
 ) -> Result<Json<Key>, ApiError> {
-    let now = Time::now().max(view.clock());
+    let now = Time::cluster_now().max(view.clock());
     if federated::is_id(&id) {
         principal.require(&[ReadFederation])?;
         return Ok(Json(Key::federated(view.federated_identity(&id).ok_or_else(|| federated::not_found(&id))?)));

@@ -47,10 +47,11 @@ struct Destination {
 
 impl Keeper {
     pub fn new(source: Arc<BackupSource>, schedule: BackupSchedule, cluster_id: &str) -> Self {
+        let clock = source.clone();
         Self {
             source,
             schedule,
-            names: BackupNames::new(cluster_id),
+            names: BackupNames::new(cluster_id).until(quorumscale_util::live::Live::new(move || clock.now())),
             directory: None,
             bucket: None,
             next_listing: Instant::now(),

@@ -1,6 +1,7 @@
 //! The names of scheduled backups: `quorumscale-CLUSTER-TIME.snapshot`.
 
-use quorumscale_state::Time;
+use quorumscale_state::{CLOCK_TOLERANCE, Time};
+use quorumscale_util::live::Live;
 
 /// The prefix of every name.
 pub const PREFIX: &str = "quorumscale-";
@@ -14,12 +15,19 @@ const TIME: &str = "%Y%m%dT%H%M%SZ";
 #[derive(Clone)]
 pub struct BackupNames {
     prefix: String,
+    now: Option<Live<Time>>,
 }
 
 impl BackupNames {
     pub fn new(cluster_id: &str) -> Self {
         let digits: String = cluster_id.chars().take(CLUSTER_DIGITS).collect();
-        Self { prefix: format!("{PREFIX}{digits}-") }
+        Self { prefix: format!("{PREFIX}{digits}-"), now: None }
+    }
+
+    /// Ignores backups that were saved while the clock was ahead. They would otherwise count as the newest, which stops
+    /// the schedule and makes rotation delete more recent ones.
+    pub fn until(self, now: Live<Time>) -> Self {
+        Self { now: Some(now), ..self }
     }
 
     pub fn prefix(&self) -> &str {
@@ -28,15 +36,24 @@ impl BackupNames {
 
     /// Returns the name for a backup that is saved at this time.
     pub fn at(&self, time: Time) -> String {
-        format!("{}{}{SUFFIX}", self.prefix, time.to_jiff().strftime(TIME))
+        format!("{}{}{SUFFIX}", self.prefix, timestamp(time))
     }
 
     /// Returns the names that are this cluster's backups, oldest first.
     pub fn select(&self, mut names: Vec<String>) -> Vec<String> {
         names.retain(|name| name.starts_with(&self.prefix) && parse(name).is_some());
+        if let Some(now) = &self.now {
+            let last = self.at(now.get() + CLOCK_TOLERANCE);
+            names.retain(|name| *name <= last);
+        }
         names.sort_unstable();
         names
     }
+}
+
+/// Formats a time as it appears in a name.
+pub fn timestamp(time: Time) -> String {
+    time.to_jiff().strftime(TIME).to_string()
 }
 
 /// Returns the cluster and the time in the name of a scheduled backup.

@@ -3,7 +3,9 @@
 use super::bucket::read_object;
 use super::s3::{S3Client, S3Location, S3Url};
 use super::{Backup, BackupError, EncryptionKey, names};
+use quorumscale_state::Time;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// An object that is expected to be a backup.
 pub struct RemoteBackup {
@@ -24,7 +26,9 @@ impl RemoteBackup {
         let is_object = url.key().ends_with(".snapshot");
         let listed = if is_object { Vec::new() } else { client.list(url, names::PREFIX).await? };
         let mut found: Vec<_> = listed.iter().filter_map(|name| Some((names::parse(name)?, name))).collect();
-        found.sort_unstable_by_key(|((_, time), _)| *time);
+        // A backup with a time in the future was saved while the clock was ahead, so it is not the newest.
+        let latest = names::timestamp(Time::cluster_now() + Duration::from_secs(600));
+        found.sort_unstable_by_key(|((_, time), _)| (*time <= latest.as_str(), *time));
         let clusters = found.iter().map(|((cluster, _), _)| cluster).collect::<BTreeSet<_>>().len();
         let mut newest_first = found.iter().rev().map(|(_, name)| url.join(name));
         let (url, previous) = match newest_first.next() {

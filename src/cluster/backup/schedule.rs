@@ -11,7 +11,7 @@ use crate::peer::ConnectionPurpose;
 use crate::peer_monitor::{ProbeResults, Prober, Quorum};
 use crate::raft::node::RaftNode;
 use crate::{BackupStatus, LastBackup, wire};
-use quorumscale_state::{ReplicaId, Time};
+use quorumscale_state::{CLOCK_TOLERANCE, ReplicaId, Time};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -166,7 +166,9 @@ impl Planner {
         {
             return None;
         }
-        let newest = known.iter().filter_map(|member| last(member.last_report.as_ref()?.as_ref()?)).max();
+        let newest = known.iter().filter_map(|member| last(member.last_report.as_ref()?.as_ref()?));
+        // A replica reports a backup from the future until it lists its storage again.
+        let newest = newest.filter(|newest| *newest <= time + CLOCK_TOLERANCE).max();
         if newest.is_some_and(|newest| time < newest + interval) {
             return None;
         }

@@ -48,7 +48,7 @@ pub fn manifest(view: &State, keyring: &Keyring, replica: ReplicaId, term: u64) 
         replica: replica.0,
         index: view.index(),
         term,
-        time: Time::now().to_string(),
+        time: Time::cluster_now().to_string(),
         data_key: DataKey(Sensitive::new(*keyring.data_key())),
     })
 }

@@ -1,6 +1,5 @@
-//! Protects the cluster from clock skew. The leader timestamps each command and the state's time never moves backward,
-//! so a leader whose clock runs ahead would expire keys and nodes permanently. Replicas therefore exchange their clock
-//! readings, and the leader keeps its timestamps near the median.
+//! Protects the cluster from clock skew. The leader timestamps each command, so a leader whose clock runs ahead would
+//! expire keys and nodes. Replicas therefore exchange their clock readings, and keep their time near the median.
 
 use quorumscale_state::{ReplicaId, Time};
 use std::collections::BTreeMap;
@@ -44,6 +43,7 @@ impl PeerClocks {
     }
 
     /// Returns the local time.
+    #[allow(clippy::disallowed_methods, reason = "cluster time is derived from this")]
     pub fn own(&self) -> Time {
         #[cfg(any(test, feature = "testing"))]
         return Time(Time::now().0 + self.offset.load(std::sync::atomic::Ordering::Relaxed));
@@ -65,6 +65,14 @@ impl PeerClocks {
         }
     }
 
+    /// Returns [`Self::now`] if the clocks of more than half of the `members` agree with it.
+    pub fn agreed(&self, members: usize) -> Option<Time> {
+        let now = self.now();
+        let is_close = |time: &Time| time.since(now).max(now.since(*time)) <= 2 * MAX_SKEW;
+        let agreeing = self.readings().into_iter().chain([self.own()]).filter(is_close).count();
+        (2 * agreeing > members).then_some(now)
+    }
+
     /// Describes the local clock's skew if it exceeds `MAX_SKEW`.
     pub fn problem(&self) -> Option<String> {
         let own = self.own();
@@ -83,16 +91,21 @@ impl PeerClocks {
     /// Returns the median of all known clocks (the lower of the middle two), or `None` if no other
     /// clock is known.
     fn median(&self, own: Time) -> Option<Time> {
-        let now = Instant::now();
-        let recent = |sample: &&ClockSample| now.saturating_duration_since(sample.at) < RECENT;
-        let estimate = |sample: &ClockSample| sample.time + now.saturating_duration_since(sample.at);
-        let mut all: Vec<Time> = self.peers().values().filter(recent).map(estimate).collect();
+        let mut all = self.readings();
         if all.is_empty() {
             return None;
         }
         all.push(own);
         all.sort_unstable();
         all.get((all.len() - 1) / 2).copied()
+    }
+
+    /// Estimates the current time on each replica that has responded recently.
+    fn readings(&self) -> Vec<Time> {
+        let now = Instant::now();
+        let recent = |sample: &&ClockSample| now.saturating_duration_since(sample.at) < RECENT;
+        let estimate = |sample: &ClockSample| sample.time + now.saturating_duration_since(sample.at);
+        self.peers().values().filter(recent).map(estimate).collect()
     }
 
     fn peers(&self) -> std::sync::MutexGuard<'_, BTreeMap<ReplicaId, ClockSample>> {
@@ -130,6 +143,13 @@ mod tests {
         assert_eq!(error(&clocks(0, &[HOUR, 0])), 0, "a jump on another replica");
         assert_eq!(error(&clocks(HOUR, &[0])), 5, "with two clocks, the earlier one is used");
         assert_eq!(error(&clocks(1000, &[0, 0])), 1, "a small offset is not corrected");
+    }
+
+    #[tokio::test]
+    async fn one_clock_of_three_is_not_an_agreement() {
+        assert_eq!(clocks(0, &[-HOUR]).agreed(3), None);
+        assert_eq!(clocks(0, &[]).agreed(3), None);
+        assert!(clocks(HOUR, &[0, 0]).agreed(3).is_some() && clocks(0, &[]).agreed(1).is_some());
     }
 
     #[tokio::test]

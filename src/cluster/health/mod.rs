@@ -1,5 +1,6 @@
 //! Detects problems with the disk and clock of this replica's host.
 
+pub mod clock_correction;
 pub mod clock_skew;
 pub mod disk_latency;
 pub mod disk_space;
@@ -13,7 +14,7 @@ use crate::integrity::Integrity;
 use crate::peer_monitor::Reachability;
 use crate::raft::node::RaftNode;
 use crate::{Problem, ProblemKind};
-use quorumscale_state::Command;
+use quorumscale_state::{AnyCommand, Command};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -54,7 +55,7 @@ impl LocalHealth {
     /// Measures the free space, and logs the problems that have appeared or disappeared.
     pub fn check(&self) {
         self.space.check(&self.node, &self.fatal);
-        self.log_change(ProblemKind::ClockOff, self.clocks.problem());
+        self.log_change(ProblemKind::ClockOff, self.clock_problem());
         self.log_change(ProblemKind::DiskSlow, self.syncs.problem());
     }
 
@@ -72,8 +73,9 @@ impl LocalHealth {
 
     /// Returns why a command must be rejected now, if it must. The commands needed to remove diverged replicas are
     /// always allowed.
-    pub fn refusal(&self, command: &Command) -> Option<String> {
-        let halted = self.integrity.halted().filter(|_| !matches!(command, Command::ReplicaRemoved(_)));
+    pub fn refusal(&self, command: &AnyCommand) -> Option<String> {
+        let halted =
+            self.integrity.halted().filter(|_| !matches!(command, AnyCommand::Core(Command::ReplicaRemoved(_))));
         halted.or_else(|| self.space.refusal(self.node.id()))
     }
 
@@ -82,8 +84,12 @@ impl LocalHealth {
         let differ = self.integrity.halted().map(|text| Problem { kind: ProblemKind::NoMajority, text });
         let low = self.space.problem().map(|text| Problem { kind: ProblemKind::DiskLow, text });
         let slow = self.syncs.problem().map(|text| Problem { kind: ProblemKind::DiskSlow, text });
-        let clock = self.clocks.problem().map(|text| Problem { kind: ProblemKind::ClockOff, text });
+        let clock = self.clock_problem().map(|text| Problem { kind: ProblemKind::ClockOff, text });
         [differ, low, slow, clock, self.reach.cut_off()].into_iter().flatten().collect()
+    }
+
+    fn clock_problem(&self) -> Option<String> {
+        self.clocks.problem().or_else(|| clock_correction::problem(&self.node.feed().view(), self.clocks.own()))
     }
 
     /// Logs when a problem appears and when it disappears.

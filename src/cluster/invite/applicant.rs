@@ -167,6 +167,7 @@ impl Applicant {
         }
     }
 
+    #[allow(clippy::disallowed_methods, reason = "the members check this clock")]
     fn application(&self, accept: bool) -> Application {
         Application {
             invitation: self.token.invitation(),

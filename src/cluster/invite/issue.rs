@@ -129,7 +129,7 @@ impl Issuer {
             id: rand::random(),
             key: Sensitive::new(rand::random()),
         };
-        let expires = self.writer.stamp() + LIFETIME;
+        let expires = self.writer.now() + LIFETIME;
         let step = InvitationStep::Issue { hash: SecretHash::of(&token.secret()), expires, replaces };
         let written = self.writer.write(ctx, Command::AdvanceInvitation { id: token.invitation(), step }).await;
         written.map_err(|error| match error {

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 pub struct Moment(Instant, SystemTime);
 
 impl Moment {
+    #[allow(clippy::disallowed_methods, reason = "only differences are used, to detect a suspended host")]
     pub fn now() -> Self {
         Self(Instant::now(), SystemTime::now())
     }

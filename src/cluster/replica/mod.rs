@@ -11,6 +11,7 @@ use crate::backup::{BackupScheduler, BackupSource, ScheduledBackups};
 use crate::c2n::LocalNodes;
 use crate::fatal::FatalExit;
 use crate::health::LocalHealth;
+use crate::health::clock_correction::ClockKeeper;
 use crate::health::clock_skew::PeerClocks;
 use crate::health::machine_watch::MachineWatch;
 use crate::integrity::Integrity;
@@ -197,6 +198,7 @@ impl Replica {
         self.spawn(self.comparison.clone().compare_continuously());
         self.spawn(self.scrubber.clone().scrub_continuously());
         self.spawn(MachineWatch::new(node, &self.health, prober, handover).run());
+        self.spawn(ClockKeeper::new(node, clocks, writer, &self.release_gate).run());
         self.spawn(self.backups.clone().run());
         self.spawn(BackupScheduler::new(node, quorum, clocks, prober, &self.backups).run());
     }

@@ -192,6 +192,7 @@ impl Joiner<'_> {
         None
     }
 
+    #[allow(clippy::disallowed_methods, reason = "there is no cluster yet")]
     async fn try_join(&self) -> Result<Identity, Obstacle> {
         let (ordinal, data_dir) = (self.set.ordinal, &self.options.data_dir);
         let survey = self.survey().await;

@@ -14,7 +14,9 @@ use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use prost::Message;
-use quorumscale_state::{COMMAND_FORMAT, Change, Command, LoadError, Proposal, ReplicaId, Row, State, StateHash};
+use quorumscale_state::{
+    AnyCommand, AnyProposal, COMMAND_FORMAT, Change, Command, LoadError, ReplicaId, Row, State, StateHash,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -210,13 +212,13 @@ impl ApplyBatch {
             EntryPayload::Normal(logged) => {
                 let index = entry.log_id.index;
                 let proposal = decode(index, &logged)?;
-                let result = state.apply(index, &proposal);
+                if let AnyCommand::Core(Command::ReplicaRemoved(id)) = proposal.command {
+                    applied.removed.insert(id);
+                }
+                let result = state.apply_any(index, proposal);
                 for Row { key, value } in result.rows {
                     self.bytes += key.len() + value.as_ref().map_or(0, Vec::len);
                     self.rows.insert(key, value);
-                }
-                if let Command::ReplicaRemoved(id) = proposal.command {
-                    applied.removed.insert(id);
                 }
                 self.changes.extend(result.changes);
                 Ok(ApplyResponse(Some(result.outcome)))
@@ -290,14 +292,14 @@ impl TryFrom<wire::Applied> for AppliedPosition {
 
 /// Decodes a command. Returns an error if this release does not know it: skipping the command would
 /// make the replicas differ.
-fn decode(index: u64, logged: &LoggedProposal) -> io::Result<Proposal> {
+fn decode(index: u64, logged: &LoggedProposal) -> io::Result<AnyProposal> {
     let too_new = |reason: String| {
         io::Error::other(format!(
             "log entry {index} contains a command that this release cannot apply ({reason}): run the same release as \
              the other replicas"
         ))
     };
-    let proposal: Proposal = serde_json::from_slice(&logged.0).map_err(|e| too_new(e.to_string()))?;
+    let proposal = AnyProposal::decode(&logged.0).map_err(|e| too_new(e.to_string()))?;
     if proposal.format > COMMAND_FORMAT {
         return Err(too_new(format!(
             "its format is {}, but this release supports only up to {COMMAND_FORMAT}",

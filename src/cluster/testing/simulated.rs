@@ -11,7 +11,7 @@ use crate::wire::peer_server::PeerServer;
 use crate::{Cluster, Options, RunningReplica, StartError, wire};
 use openraft::ServerState;
 use prost::Message;
-use quorumscale_state::{Proposal, ReplicaId, State};
+use quorumscale_state::{AnyProposal, ReplicaId, State};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -136,12 +136,12 @@ impl SimulatedReplica {
 }
 
 /// Decodes a log entry as it is stored on disk. Returns `None` if it is not a command.
-pub fn decode_command(entry: &[u8]) -> io::Result<Option<Proposal>> {
+pub fn decode_command(entry: &[u8]) -> io::Result<Option<AnyProposal>> {
     let entry = wire::Entry::decode(entry).map_err(io::Error::other)?;
     if entry.kind != i32::from(wire::entry::Kind::Command) {
         return Ok(None);
     }
-    Ok(Some(serde_json::from_slice(&entry.payload)?))
+    Ok(Some(AnyProposal::decode(&entry.payload)?))
 }
 
 /// Decodes the index in a stored record of the applied position.

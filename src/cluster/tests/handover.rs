@@ -258,7 +258,7 @@ async fn new_command_is_rejected_until_upgrade() {
         origin: None,
         command: standing(),
     };
-    let attempt = running(&replicas, leader).writer.propose_here(proposal, TIMEOUT).await.unwrap();
+    let attempt = running(&replicas, leader).writer.propose_here(proposal.into_any(), TIMEOUT).await.unwrap();
     assert!(
         matches!(attempt, write::attempt::WriteAttempt::Unknown(mixed) if mixed.replica == old && mixed.release == "0.0.9")
     );

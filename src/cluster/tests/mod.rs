@@ -258,7 +258,7 @@ async fn duplicate_request_applies_once() {
     };
     let mut outcomes = Vec::new();
     for _ in 0..2 {
-        match running.writer.propose_here(proposal.clone(), TIMEOUT).await.unwrap() {
+        match running.writer.propose_here(proposal.clone().into_any(), TIMEOUT).await.unwrap() {
             write::attempt::WriteAttempt::Applied { outcome, .. } => outcomes.push(outcome),
             _ => panic!("expected a response from the leader"),
         }

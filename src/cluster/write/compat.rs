@@ -2,7 +2,7 @@
 
 use crate::Unavailable;
 use crate::raft::node::RaftNode;
-use quorumscale_state::{Command, Proposal, ReplicaId, STRICT_ACCESS_FORMAT};
+use quorumscale_state::{AnyCommand, AnyProposal, Command, FEATURE_FORMAT, Proposal, ReplicaId, STRICT_ACCESS_FORMAT};
 use std::sync::Arc;
 
 /// The command format that every release supports.
@@ -24,7 +24,7 @@ impl ReleaseGate {
     /// At startup, each replica writes the newest format it supports to its record. If it is later downgraded, it stops
     /// at the first unknown entry and reports why. A member without a record has never run in this cluster and doesn't
     /// block the command.
-    pub fn check_known(&self, command: &Command) -> Result<(), Unavailable> {
+    pub fn check_known(&self, command: &AnyCommand) -> Result<(), Unavailable> {
         match self.too_old_for(command.format()) {
             Some(replica) => {
                 let (replica, release) = (replica.id, replica.version.clone());
@@ -36,16 +36,18 @@ impl ReleaseGate {
 
     /// Sets the format of a proposal, and removes its origin while some member cannot store origins. During a rolling
     /// upgrade, writes without an audit entry are better than no writes.
-    pub fn settle_format(&self, proposal: &mut Proposal) {
+    pub fn settle_format(&self, proposal: &mut AnyProposal) {
         if proposal.origin.is_some() && self.too_old_for(Proposal::ORIGIN_FORMAT).is_some() {
             tracing::debug!("not auditing {}: a replica runs an older release", proposal.command.name());
             proposal.origin = None;
         }
-        proposal.format = Proposal::format_of(&proposal.command, proposal.origin.as_ref());
+        proposal.format = required_format(&proposal.command, proposal.origin.is_some());
         // A replica's record decides whether the cluster is upgraded, so writing one must not assume that it is.
-        let is_startup = matches!(proposal.command, Command::Bootstrap { .. } | Command::ReplicaUp(_));
-        if !is_startup && self.supports(STRICT_ACCESS_FORMAT) {
-            proposal.format = proposal.format.max(STRICT_ACCESS_FORMAT);
+        if matches!(proposal.command, AnyCommand::Core(Command::Bootstrap { .. } | Command::ReplicaUp(_))) {
+            return;
+        }
+        if let Some(rules) = [FEATURE_FORMAT, STRICT_ACCESS_FORMAT].into_iter().find(|format| self.supports(*format)) {
+            proposal.format = proposal.format.max(rules);
         }
     }
 
@@ -80,6 +82,11 @@ impl ReleaseGate {
         }
         Err(ReleaseTooOld { id, version: version.to_owned() })
     }
+}
+
+/// Returns the format that a replica must support to apply a command.
+pub fn required_format(command: &AnyCommand, has_origin: bool) -> u32 {
+    command.format().max(if has_origin { Proposal::ORIGIN_FORMAT } else { FIRST_FORMAT })
 }
 
 /// A prospective member can't apply the whole log.

@@ -23,11 +23,10 @@ use futures::StreamExt;
 use futures::future::join_all;
 use openraft::errors::ClientWriteError;
 use openraft::raft::WriteResult;
-use quorumscale_state::{Command, Done, Proposal, ReplicaId, Time};
+use quorumscale_state::{AnyCommand, AnyProposal, Command, Done, Proposal, ReplicaId, Time};
 use quorumscale_util::batcher::{BatchLimits, Batcher};
 use quorumscale_util::request_id::TraceId;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -74,8 +73,8 @@ pub struct Writer {
     requests: RequestIds,
     in_flight: Semaphore,
     batcher: ProposalBatcher,
-    /// The latest time that was set on a proposal, as [`Time`].
-    last_stamp: AtomicI64,
+    /// The latest time that was set on a recent proposal, and when.
+    latest_stamp: Mutex<(Time, Instant)>,
 }
 
 impl Writer {
@@ -96,12 +95,17 @@ impl Writer {
             requests: RequestIds::new(node.incarnation()),
             in_flight: Semaphore::new(IN_FLIGHT),
             batcher: ProposalBatcher::new(BATCHES),
-            last_stamp: AtomicI64::new(0),
+            latest_stamp: Mutex::new((Time::default(), Instant::now())),
         }
     }
 
     /// Applies a command. The write continues if the caller is canceled.
     pub async fn write(self: &Arc<Self>, ctx: RequestContext, command: Command) -> Result<Done, WriteError> {
+        self.write_any(ctx, command.into()).await
+    }
+
+    /// Applies any command, like [`Self::write`].
+    pub async fn write_any(self: &Arc<Self>, ctx: RequestContext, command: AnyCommand) -> Result<Done, WriteError> {
         // A spawned task does not inherit the trace ID.
         let (this, trace) = (self.clone(), TraceId::current());
         let task = async move {
@@ -121,7 +125,7 @@ impl Writer {
     async fn write_now(
         &self,
         ctx: RequestContext,
-        command: Command,
+        command: AnyCommand,
         trace: Option<TraceId>,
     ) -> Result<Done, WriteError> {
         let _measured = METERS.write();
@@ -139,7 +143,7 @@ impl Writer {
         let request = self.requests.begin();
         // The leader sets the time, the deadline and the final format.
         let RequestContext { idempotency_key, origin } = ctx;
-        let (time, format) = (Time::default(), Proposal::format_of(&command, origin.as_ref()));
+        let (time, format) = (Time::default(), compat::required_format(&command, origin.is_some()));
         let proposal = Proposal { format, request: request.id, deadline: time, time, idempotency_key, origin, command };
         let bytes = encode(&proposal);
         if bytes.len() > PROPOSAL_LIMIT {
@@ -151,7 +155,7 @@ impl Writer {
     /// Retries a proposal until it has an outcome, or until further attempts are pointless.
     async fn settle(
         &self,
-        proposal: &Proposal,
+        proposal: &AnyProposal,
         bytes: &[u8],
         started_at: Instant,
         trace: Option<TraceId>,
@@ -203,7 +207,7 @@ impl Writer {
     /// Makes one attempt, if this replica is the leader. `time_limit` is the request's remaining time.
     pub async fn propose_here(
         &self,
-        mut proposal: Proposal,
+        mut proposal: AnyProposal,
         time_limit: Duration,
     ) -> Result<WriteAttempt, ReplicaStopped> {
         if let Some(reason) = self.health.refusal(&proposal.command) {
@@ -218,8 +222,10 @@ impl Writer {
             return Ok(WriteAttempt::NotLeader(None));
         }
         self.release_gate.settle_format(&mut proposal);
-        proposal.time = self.stamp();
-        proposal.deadline = proposal.time + time_limit;
+        // The state ignores a time that is behind its own. Using the state's time here would undo a clock correction
+        // that is in flight.
+        proposal.time = self.clocks.now();
+        proposal.deadline = self.time_when_applied(proposal.time) + time_limit;
         let logged = LoggedProposal(encode(&proposal).into());
         let bytes = logged.0.len();
         // Proposals that arrive while a batch is written to the disks form the next batch.
@@ -268,7 +274,7 @@ impl Writer {
             tracing::debug!(replica = self.node.id().0, "handling a forwarded write");
         }
         let time_limit = Duration::from_millis(request.timeout_ms).min(FORWARDED_TIMEOUT);
-        let proposal = match serde_json::from_slice(&request.proposal) {
+        let proposal = match AnyProposal::decode(&request.proposal) {
             Ok(proposal) => proposal,
             Err(error) => {
                 tracing::warn!(%error, "rejected a command that this release does not support");
@@ -282,12 +288,18 @@ impl Writer {
         self.propose_here(proposal, time_limit).await.unwrap_or(WriteAttempt::InDoubt)
     }
 
-    /// Returns the timestamp for a new proposal: the local time, clamped to stay near the other replicas' clocks, and
-    /// never earlier than one that this replica or a previous leader has used.
-    pub fn stamp(&self) -> Time {
-        let now = self.clocks.now().max(self.node.feed().view().clock());
-        let before = self.last_stamp.fetch_max(now.0, Ordering::Relaxed);
-        now.max(Time(before))
+    /// Returns cluster time. See [`Cluster::now`](crate::Cluster::now).
+    pub fn now(&self) -> Time {
+        self.clocks.now().max(self.node.feed().view().clock())
+    }
+
+    /// Returns the latest time that the state can have after a proposal with this stamp and those that are in flight.
+    fn time_when_applied(&self, stamp: Time) -> Time {
+        let mut latest = self.latest_stamp.lock().unwrap_or_else(PoisonError::into_inner);
+        if stamp >= latest.0 || latest.1.elapsed() > FORWARDED_TIMEOUT {
+            *latest = (stamp, Instant::now());
+        }
+        latest.0.max(self.node.feed().view().clock())
     }
 }
 
@@ -308,6 +320,6 @@ fn timed_out() -> Unavailable {
     Unavailable::Timeout(WRITE_TIMEOUT.as_secs())
 }
 
-fn encode(proposal: &Proposal) -> Vec<u8> {
+fn encode(proposal: &AnyProposal) -> Vec<u8> {
     serde_json::to_vec(proposal).expect("a proposal is serializable as JSON")
 }

@@ -29,5 +29,5 @@ pub(super) fn is_logged_in(view: &State, node: &Node, machine: &MachineKey) -> b
 
 /// Returns the time at which to evaluate access. A replica whose clock is behind must not extend a key's lifetime.
 pub(super) fn now(view: &State) -> Time {
-    Time::now().max(view.clock())
+    Time::cluster_now().max(view.clock())
 }

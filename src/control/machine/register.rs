@@ -91,7 +91,7 @@ impl Registrar {
         request: RegisterRequest,
     ) -> Result<RegisterResponse, RegisterError> {
         let requested_expiry = request.expiry.map(Time::from_jiff);
-        let is_logout = requested_expiry.is_some_and(|expiry| expiry <= Time::now());
+        let is_logout = requested_expiry.is_some_and(|expiry| expiry <= Time::cluster_now());
         if self.needs_leader_lookup(&request, is_logout) {
             self.lookups.record(peer)?;
         }
@@ -446,7 +446,7 @@ impl Registrar {
                  advertise fewer routes until you have logged in, or use an auth key"
             )));
         }
-        let now = Time::now();
+        let now = Time::cluster_now();
         self.check_login_limits(login_source(peer.ip), now)?;
         if let Some(response) = self.tailnet_lock.request_rotation(peer, &request).await? {
             return Ok(response);

@@ -199,7 +199,7 @@ impl SshSessions {
         session: &SshSession<'_>,
         period: Duration,
     ) -> Result<SshAction, SshActionError> {
-        let now = Time::now();
+        let now = Time::cluster_now();
         let check = SshCheck {
             id: AuthId::generate(),
             source: session.source,

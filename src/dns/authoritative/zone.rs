@@ -99,7 +99,7 @@ impl<'a> Zone<'a> {
     /// Returns the challenge responses of the node or service with this label, if it may get a certificate.
     fn challenges(&self, label: &[u8]) -> Vec<RData> {
         let label = std::str::from_utf8(label).map(str::to_ascii_lowercase).unwrap_or_default();
-        let (state, now) = (self.state, Time::now().max(self.state.clock()));
+        let (state, now) = (self.state, Time::cluster_now().max(self.state.clock()));
         let challenges = match (state.node_by_name(&label), state.service_by_label(&label)) {
             (Some(node), _) if state.check_certificate_access(node, now).is_ok() => {
                 state.acme_challenges(node.id).iter().collect()

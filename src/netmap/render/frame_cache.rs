@@ -64,7 +64,7 @@ impl MessageDraft {
     }
 
     fn new(message: &Message) -> Self {
-        let mut draft = Self { json: message.encode(Some(Time::now())), shared: Vec::new(), is_common: false };
+        let mut draft = Self { json: message.encode(Some(Time::cluster_now())), shared: Vec::new(), is_common: false };
         for (name, object) in [("Node", &message.node), ("DNSConfig", &message.dns)] {
             if let Some(Object::Spliced { head, list, tail }) = object {
                 let at = draft.add_field(&format!(r#""{name}":{head}"#), tail);
@@ -184,7 +184,7 @@ fn plain(json: Vec<u8>, shared: &[(usize, SharedPart)]) -> Vec<Bytes> {
 
 /// Prepends the current time to a message.
 fn with_time(message: &[u8]) -> Vec<u8> {
-    let time = serde_json::to_vec(&Time::now().to_jiff()).expect("a timestamp serializes to a string");
+    let time = serde_json::to_vec(&Time::cluster_now().to_jiff()).expect("a timestamp serializes to a string");
     [b"{\"ControlTime\":", &time[..], b",", &message[1..]].concat()
 }
 

@@ -205,7 +205,7 @@ fn own_cap_map<'a>(
 /// instead of keeping its last map.
 pub fn deleted(last: &NodeFields, features: Features) -> Option<Object> {
     let mut node = Node::clone(&last.node);
-    node.expiry = Some(Time::now() - EXPIRY_BACKDATE);
+    node.expiry = Some(Time::cluster_now() - EXPIRY_BACKDATE);
     node.expired = true;
     let fields = NodeFields { node: Arc::new(node), online: false, access: NodeAccess::Expired, ..last.clone() };
     own(&fields, &PeerVisibility::default(), features, &Attributes::new(), &OwnServices::default())

@@ -73,7 +73,7 @@ impl TaggedPeer {
 impl SentState {
     /// Returns true if the display messages are due to be rendered again.
     pub fn are_messages_due(&self) -> bool {
-        self.messages_due.is_some_and(|due| due <= Time::now())
+        self.messages_due.is_some_and(|due| due <= Time::cluster_now())
     }
 
     /// Returns the fingerprint of a peer's viewer-specific details, or 0 if it has none.

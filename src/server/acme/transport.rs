@@ -66,5 +66,5 @@ pub fn retry_after(headers: &HeaderMap) -> Option<Duration> {
         return Some(Duration::from_secs(seconds));
     }
     let date = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(text).ok()?;
-    date.duration_since(jiff::Timestamp::now()).try_into().ok()
+    date.duration_since(quorumscale_state::Time::cluster_now().to_jiff()).try_into().ok()
 }

@@ -106,7 +106,8 @@ impl Observer {
     fn end_outage(&self, view: &State, status: &ClusterStatus, now: Time) {
         let mut until = None;
         self.journal.update(|backlog| until = backlog.outage.as_mut().map(|outage| *outage.until.get_or_insert(now)));
-        if until.is_some_and(|until| now.since(until) >= SETTLE_TIME) {
+        // The end is in the future if cluster time has been corrected since.
+        if until.is_some_and(|until| now.since(until).max(until.since(now)) >= SETTLE_TIME) {
             self.settle_outage(view, status);
         }
     }

@@ -1,6 +1,7 @@
 use super::*;
 use quorumscale_cluster::{BackupFailure, BackupStatus, ClusterStatus, LastBackup, MemberStatus};
 use quorumscale_state::ClusterEventKind::{self as Kind, *};
+use quorumscale_state::Time;
 use quorumscale_state::testing::replica;
 use quorumscale_state::{Allocation, ClusterEvent, Proposal, ReplicaId, RequestId, ServerKeys, Settings, State};
 use quorumscale_tailcfg::MachineKey;

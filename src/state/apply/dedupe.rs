@@ -17,9 +17,9 @@ pub(super) const IDEMPOTENCY_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 const MAX_IDEMPOTENCY_KEYS: usize = 10_000;
 
 /// Applies a proposal, or returns the original outcome if it has already been applied.
-pub(super) fn apply_once(
+pub(super) fn apply_once<C>(
     txn: &mut Transaction,
-    proposal: &Proposal,
+    proposal: &Proposal<C>,
     run: impl FnOnce(&mut Transaction) -> Outcome,
 ) -> Outcome {
     let RequestId { incarnation, sequence, acknowledged } = proposal.request;
@@ -30,10 +30,7 @@ pub(super) fn apply_once(
     if sequence <= stored.acknowledged || proposal.deadline < txn.now() {
         return Err(Refused::TooLate);
     }
-    let outcome = match &proposal.idempotency_key {
-        None => run(txn),
-        Some(key) => apply_with_idempotency_key(txn, key, &proposal.command, run),
-    };
+    let outcome = run(txn);
     let watermark = stored.acknowledged.max(acknowledged).max(sequence.saturating_sub(MAX_OUTCOMES));
     let forget_at = (txn.now() + INCARNATION_IDLE).max(proposal.deadline).max(stored.forget_at);
     txn.put::<Incarnations>(incarnation, Incarnation { acknowledged: watermark, forget_at });
@@ -51,7 +48,8 @@ pub(super) fn delete_outcomes(txn: &mut Transaction, incarnation: u64, up_to: u6
     }
 }
 
-fn apply_with_idempotency_key(
+/// Runs a command, or returns the result of an earlier request with the same key.
+pub(super) fn apply_with_idempotency_key(
     txn: &mut Transaction,
     key: &str,
     command: &Command,

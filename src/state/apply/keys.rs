@@ -169,5 +169,5 @@ pub(super) fn use_api_keys(txn: &mut Transaction, ids: &BTreeSet<ApiKeyId>) -> O
 }
 
 fn now_or_before(txn: &Transaction, expiration: Option<Time>) -> Time {
-    expiration.map_or(txn.now(), |time| time.min(txn.now()))
+    expiration.filter(|time| !txn.was_skipped(*time)).map_or(txn.now(), |time| time.min(txn.now()))
 }

@@ -10,6 +10,7 @@ mod audit_quota;
 mod certificate;
 mod client_access;
 mod client_update;
+mod clock;
 mod cluster;
 mod cluster_event;
 mod console;
@@ -62,23 +63,47 @@ pub use webhooks::{MAX_WEBHOOK_BACKLOG, MAX_WEBHOOKS};
 
 /// See [`State::apply`].
 pub(super) fn apply(state: &mut State, index: u64, proposal: &Proposal) -> Applied {
+    transact(state, index, proposal, |txn| {
+        let run = |txn: &mut Transaction| txn.attempt(|txn| run_with_effects(txn, proposal));
+        match &proposal.idempotency_key {
+            None => run(txn),
+            Some(key) => dedupe::apply_with_idempotency_key(txn, key, &proposal.command, run),
+        }
+    })
+}
+
+/// See [`State::apply_any`].
+pub(super) fn apply_feature(state: &mut State, index: u64, proposal: &Proposal<FeatureCommand>) -> Applied {
+    transact(state, index, proposal, |txn| {
+        txn.attempt(|txn| match &proposal.command {
+            FeatureCommand::CorrectClock { observer } => clock::correct(txn, proposal.time, *observer),
+        })
+    })
+}
+
+fn transact<C>(
+    state: &mut State,
+    index: u64,
+    proposal: &Proposal<C>,
+    run: impl FnOnce(&mut Transaction) -> Outcome,
+) -> Applied {
     assert!(index > state.index(), "command {index} applied after {}", state.index());
     let mut txn = Transaction::begin(state, index, proposal.time, proposal.format);
-    let outcome = dedupe::apply_once(&mut txn, proposal, |txn| {
-        txn.attempt(|txn| {
-            let done = run(txn, &proposal.command)?;
-            funnel::protect_ingresses(txn)?;
-            if txn.has_strict_access() {
-                console::end_revoked(txn, &proposal.command);
-            }
-            lock_nodes::reconcile(txn, &proposal.command, &done);
-            audit::record(txn, proposal, &done);
-            webhook_events::capture(txn, proposal);
-            disposable_keys::delete_released(txn);
-            Ok(done)
-        })
-    });
+    let outcome = dedupe::apply_once(&mut txn, proposal, run);
     txn.finish(outcome)
+}
+
+fn run_with_effects(txn: &mut Transaction, proposal: &Proposal) -> Outcome {
+    let done = run(txn, &proposal.command)?;
+    funnel::protect_ingresses(txn)?;
+    if txn.has_strict_access() {
+        console::end_revoked(txn, &proposal.command);
+    }
+    lock_nodes::reconcile(txn, &proposal.command, &done);
+    audit::record(txn, proposal, &done);
+    webhook_events::capture(txn, proposal);
+    disposable_keys::delete_released(txn);
+    Ok(done)
 }
 
 fn run(txn: &mut Transaction, command: &Command) -> Outcome {

@@ -15,7 +15,7 @@ pub(super) fn logout(txn: &mut Transaction, node_key: &NodeKey, machine_key: &Ma
         remove(txn, node.id);
         return Ok(Done::NodeGone);
     }
-    if !node.expired {
+    if !node.expired || node.expiry.is_some_and(|expiry| txn.was_skipped(expiry)) {
         set_expiry(txn, node.id, Expiry::Now)?;
     }
     Ok(Done::Node(node.id))

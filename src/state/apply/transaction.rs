@@ -49,18 +49,32 @@ impl Deref for Transaction<'_> {
 }
 
 impl<'a> Transaction<'a> {
-    /// Starts a transaction and advances the clock, which never moves backward.
+    /// Starts a transaction and advances the clock.
     pub fn begin(state: &'a mut State, index: u64, time: Time, format: u32) -> Self {
         let clock = state.tables.clock.get(&()).map_or(Clock::default(), |clock| **clock).next(index, time, format);
         let (undo, written, touched) = Default::default();
         let mut txn = Self { state, undo, index, clock, written, touched };
-        txn.put::<ClockTable>((), clock);
+        txn.advance_clock();
         txn
+    }
+
+    fn advance_clock(&mut self) {
+        self.put::<ClockTable>((), self.clock);
+        super::clock::record_jump(self);
     }
 
     /// Returns the cluster's time for this command.
     pub fn now(&self) -> Time {
         self.clock.time
+    }
+
+    /// Moves the clock back. The leader clock is unaffected, so inactivity timers keep their remaining time.
+    pub fn rewind_clock(&mut self, time: Time) {
+        let leaderless = time.0.saturating_sub(self.clock.leader_time().0);
+        self.clock = Clock { time, leaderless, ..self.clock };
+        // Clients mark peers as expired by the server's time, and only a full map undoes that.
+        self.touched.settings = true;
+        self.put::<ClockTable>((), self.clock);
     }
 
     /// Returns the time on the leader clock, which pauses while there is no leader.
@@ -70,13 +84,13 @@ impl<'a> Transaction<'a> {
 
     /// Runs `change`, and rolls back its writes if it fails. Must be called before any other write.
     pub fn attempt(&mut self, change: impl FnOnce(&mut Self) -> Outcome) -> Outcome {
-        debug_assert!(self.written.len() <= 1, "only the clock should have been written");
+        debug_assert!(self.written.len() <= 2, "only the clock and its history should have been written");
         let outcome = change(self);
         if outcome.is_err() {
             *self.state = self.before().clone();
             self.written.clear();
             self.touched = WriteSet::default();
-            self.put::<ClockTable>((), self.clock);
+            self.advance_clock();
         }
         outcome
     }

@@ -7,6 +7,7 @@ mod acme_challenge;
 mod audit;
 mod certificate;
 mod client_update;
+mod clock;
 mod dedupe;
 mod dns;
 mod federation;
@@ -105,6 +106,18 @@ impl World {
 
     pub fn apply(&mut self, proposal: &Proposal) -> Outcome {
         let applied = self.state.apply(self.state.index() + 1, proposal);
+        self.store(applied)
+    }
+
+    /// Applies a command like the leader, whose deadlines allow for cluster time being ahead.
+    pub fn feature(&mut self, command: FeatureCommand) {
+        let mut proposal = self.proposal(Command::Tick).with_command(command).0.into_any();
+        proposal.deadline = proposal.deadline.max(self.state.clock());
+        let applied = self.state.apply_any(self.state.index() + 1, proposal);
+        assert_eq!(self.store(applied), Ok(Done::Nothing));
+    }
+
+    fn store(&mut self, applied: Applied) -> Outcome {
         for Row { key, value } in applied.rows {
             match value {
                 Some(value) => drop(self.rows.insert(key, value)),

@@ -62,7 +62,7 @@ async fn show(
 fn inventory<'v>(options: &Options, view: &'v View, principal: &Principal) -> Inventory<'v> {
     let latest_version = options.settings.value(view, "devices.latest_version");
     let latest_version = latest_version.and_then(|version| version.as_str()?.parse().ok());
-    let inventory = Inventory::new(view, principal.member(), Time::now(), latest_version);
+    let inventory = Inventory::new(view, principal.member(), Time::cluster_now(), latest_version);
     if !view.is_funnel_enabled() {
         return inventory;
     }

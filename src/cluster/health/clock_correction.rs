@@ -1,0 +1,91 @@
+//! Returns cluster time to real time after most clocks were ahead. `state/apply/clock.rs` applies the correction.
+
+use super::clock_skew::PeerClocks;
+use crate::RequestContext;
+use crate::raft::node::RaftNode;
+use crate::write::Writer;
+use crate::write::compat::ReleaseGate;
+use quorumscale_state::{
+    AnyCommand, CLOCK_PULSE, CLOCK_TOLERANCE, Command, FEATURE_FORMAT, FeatureCommand, State, Time,
+};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long the clocks must be behind if an earlier fault explains it. This allows for new readings from all replicas.
+const EXPLAINED_DELAY: Duration = Duration::from_secs(2);
+/// How long the clocks must be behind otherwise. They are probably wrong then, and time synchronization may fix them.
+const UNEXPLAINED_DELAY: Duration = Duration::from_secs(60 * 60);
+/// 2026-01-01, which is before the first release. An earlier time comes from a clock that was never set.
+const EARLIEST: Time = Time(1_767_225_600_000);
+
+/// The leader's task that keeps cluster time in line with the replicas' clocks.
+pub struct ClockKeeper {
+    node: Arc<RaftNode>,
+    clocks: Arc<PeerClocks>,
+    writer: Arc<Writer>,
+    release_gate: Arc<ReleaseGate>,
+    behind_since: Option<Instant>,
+}
+
+impl ClockKeeper {
+    pub fn new(node: &Arc<RaftNode>, clocks: &Arc<PeerClocks>, writer: &Arc<Writer>, gate: &Arc<ReleaseGate>) -> Self {
+        Self {
+            node: node.clone(),
+            clocks: clocks.clone(),
+            writer: writer.clone(),
+            release_gate: gate.clone(),
+            behind_since: None,
+        }
+    }
+
+    pub async fn run(mut self) {
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            if let Some(command) = self.due()
+                && let Err(error) = self.writer.write_any(RequestContext::default(), command).await
+            {
+                tracing::debug!(%error, "cannot update cluster time yet");
+            }
+        }
+    }
+
+    fn due(&mut self) -> Option<AnyCommand> {
+        let behind_since = self.behind_since.take().unwrap_or_else(Instant::now);
+        if !self.node.is_leader() || !self.release_gate.supports(FEATURE_FORMAT) {
+            return None;
+        }
+        let view = self.node.feed().view();
+        let now = self.clocks.agreed(self.node.members().len())?;
+        let lead = view.clock().since(now);
+        if lead <= CLOCK_TOLERANCE {
+            return (view.has_feature_format() && now.since(view.clock()) >= CLOCK_PULSE).then(|| Command::Tick.into());
+        }
+        self.behind_since = Some(behind_since);
+        let is_due = match view.explains_clock_lead(now) {
+            true => behind_since.elapsed() >= EXPLAINED_DELAY,
+            false => behind_since.elapsed() >= UNEXPLAINED_DELAY && now >= EARLIEST,
+        };
+        is_due.then(|| {
+            tracing::warn!("cluster time is {} s ahead of the replicas' clocks: moving it back", lead.as_secs());
+            FeatureCommand::CorrectClock { observer: self.node.id() }.into()
+        })
+    }
+}
+
+/// Describes the problem if cluster time is ahead of this replica's clock.
+pub fn problem(view: &State, own: Time) -> Option<String> {
+    let lead = Some(view.clock().since(own)).filter(|lead| *lead > CLOCK_TOLERANCE)?;
+    let when = match (view.has_feature_format(), view.explains_clock_lead(own)) {
+        (false, _) => "once all replicas run 0.4.0 or later",
+        (true, true) => "within seconds",
+        (true, false) => "after an hour",
+    };
+    Some(format!(
+        "its clock is {} s behind cluster time, which is stopped at {}: correct the clock if it is wrong. If most \
+         replicas' clocks agree with it, cluster time is moved back {when}",
+        lead.as_secs(),
+        view.clock()
+    ))
+}

@@ -1,0 +1,181 @@
+//! Records jumps of cluster time, and moves it back when the replicas' clocks have been fixed.
+//!
+//! A revocation sets an expiry to the time of its command, which is never inside a jump. Expiries that a jump skipped
+//! can therefore be undone, while everything else that has expired stays expired.
+
+use super::super::clock_history::{ClockHistory, Jump, MIN_JUMP};
+use super::super::table::*;
+use super::super::*;
+use super::transaction::Transaction;
+use std::time::Duration;
+
+/// The number of jumps and of corrections that are kept.
+const KEPT: usize = 16;
+
+/// Starts the history, or adds a jump if this command is much later than the previous one.
+pub(super) fn record_jump(txn: &mut Transaction) {
+    if !txn.has_feature_format() {
+        return;
+    }
+    let to = txn.now();
+    let from = txn.record_before::<ClockTable>(&()).map_or(to, |clock| clock.time);
+    let is_jump = to.since(from) >= MIN_JUMP;
+    if is_jump || txn.tables.clock_history.is_empty() {
+        edit_history(txn, |history| history.jumps.extend(is_jump.then_some(Jump { from, to })));
+    }
+}
+
+fn edit_history(txn: &mut Transaction, edit: impl FnOnce(&mut ClockHistory)) {
+    let empty = ClockHistory { since: txn.now(), jumps: Vec::new(), corrections: Vec::new() };
+    let mut history = txn.tables.clock_history.get(&()).map_or(empty, |history| ClockHistory::clone(history));
+    edit(&mut history);
+    history.jumps.drain(..history.jumps.len().saturating_sub(KEPT));
+    history.corrections.drain(..history.corrections.len().saturating_sub(KEPT));
+    txn.put::<ClockHistoryTable>((), history);
+}
+
+/// Moves cluster time back to `to`, along with the times in all records that affect a decision.
+pub(super) fn correct(txn: &mut Transaction, to: Time, observer: ReplicaId) -> Outcome {
+    let rewind = Rewind { from: txn.now(), to, jumps: txn.jumps_to_undo(to).to_vec() };
+    if rewind.amount() <= CLOCK_TOLERANCE {
+        return Ok(Done::Nothing);
+    }
+    txn.rewind_clock(to);
+    let restored_nodes = rewind_nodes(txn, &rewind);
+    rewind_credentials(txn, &rewind);
+    rewind_timers(txn, &rewind);
+    rewind_histories(txn, &rewind);
+    let correction = ClockCorrection { time: to, amount: rewind.amount(), observer, restored_nodes };
+    edit_history(txn, |history| {
+        history.jumps.retain(|jump| jump.to <= to && !rewind.jumps.contains(jump));
+        history.corrections.push(correction);
+    });
+    Ok(Done::Nothing)
+}
+
+/// Maps times from before a correction to times after it.
+struct Rewind {
+    from: Time,
+    to: Time,
+    /// The jumps that are undone. Empty if the cause is unknown.
+    jumps: Vec<Jump>,
+}
+
+impl Rewind {
+    fn amount(&self) -> Duration {
+        self.from.since(self.to)
+    }
+
+    /// Maps the time of something that has happened. Preserves the order of such times.
+    fn past(&self, time: Time) -> Time {
+        time.min(self.to)
+    }
+
+    /// Maps a deadline so that the remaining time stays the same.
+    fn deadline(&self, time: Time) -> Time {
+        if time > self.from { time - self.amount() } else { self.past(time) }
+    }
+
+    /// Maps the expiry of a long-lived credential. One that was issued after a jump must not gain the jump's length.
+    fn expiry(&self, issued: Time, expiry: Time) -> Time {
+        let is_issued_after_jump = self.jumps.first().is_some_and(|jump| (jump.to..=self.from).contains(&issued));
+        let is_skipped = self.jumps.iter().any(|jump| jump.skipped(expiry));
+        if is_skipped || (expiry > self.from && !is_issued_after_jump) { expiry } else { self.deadline(expiry) }
+    }
+}
+
+/// Edits every record of a table.
+macro_rules! edit_all {
+    ($txn:ident, $Table:ty, $field:ident, |$record:ident| $edit:expr) => {
+        for (key, stored) in $txn.tables.$field.clone().iter() {
+            let mut $record = <$Table as Table>::Record::clone(stored);
+            $edit;
+            $txn.put::<$Table>(key.to_owned(), $record);
+        }
+    };
+}
+
+/// Returns the number of nodes that are no longer expired.
+fn rewind_nodes(txn: &mut Transaction, rewind: &Rewind) -> u64 {
+    let lifetime = txn.settings().map_or(Duration::ZERO, |settings| settings.node_expiry);
+    let mut restored = 0;
+    edit_all!(txn, Nodes, nodes, |node| {
+        if let Some(expiry) = node.expiry {
+            let issued = if node.expiry_set_by_admin { Time::default() } else { expiry - lifetime };
+            let expiry = rewind.expiry(issued, expiry);
+            restored += u64::from(node.expired && expiry > rewind.to);
+            (node.expiry, node.expired) = (Some(expiry), node.expired && expiry <= rewind.to);
+        }
+        if !rewind.jumps.is_empty() {
+            (node.created, node.last_seen) = (rewind.past(node.created), node.last_seen.map(|time| rewind.past(time)));
+        }
+    });
+    restored
+}
+
+fn rewind_credentials(txn: &mut Transaction, rewind: &Rewind) {
+    edit_all!(txn, PreAuthKeys, pre_auth_keys, |key| {
+        key.expiration = key.expiration.map(|expiration| rewind.expiry(key.created, expiration));
+        (key.created, key.revoked) = (rewind.past(key.created), key.revoked.map(|time| rewind.past(time)));
+    });
+    edit_all!(txn, ApiKeys, api_keys, |key| {
+        key.expiration = key.expiration.map(|expiration| rewind.expiry(key.created, expiration));
+        (key.created, key.last_used) = (rewind.past(key.created), key.last_used.map(|time| rewind.past(time)));
+    });
+    edit_all!(txn, ConsoleSessions, console_sessions, |session| {
+        (session.created, session.expires) = (rewind.past(session.created), rewind.deadline(session.expires));
+    });
+    edit_all!(txn, Invitations, invitations, |invitation| invitation.expires = rewind.deadline(invitation.expires));
+    edit_all!(txn, LockConsentTable, lock_consent, |consent| consent.expires = rewind.deadline(consent.expires));
+    edit_all!(txn, SshApprovals, ssh_approvals, |approval| {
+        (approval.approved, approval.until) = (approval.approved - rewind.amount(), rewind.deadline(approval.until));
+    });
+    edit_all!(txn, RefreshTokens, refresh_tokens, |token| {
+        token.refreshed = rewind.past(token.refreshed);
+        if let Some(grace) = &mut token.grace {
+            grace.deadline = rewind.expiry(grace.started, grace.deadline);
+            (grace.started, grace.last_refused) = (rewind.past(grace.started), rewind.past(grace.last_refused));
+        }
+    });
+}
+
+fn rewind_timers(txn: &mut Transaction, rewind: &Rewind) {
+    edit_all!(txn, Logins, logins, |login| {
+        (login.created, login.deadline) = (rewind.past(login.created), rewind.deadline(login.deadline));
+    });
+    edit_all!(txn, SshChecks, ssh_checks, |check| {
+        (check.created, check.deadline) = (rewind.past(check.created), rewind.deadline(check.deadline));
+    });
+    edit_all!(txn, LoginRetryDeadlines, login_retry_deadlines, |deadline| deadline = rewind.deadline(deadline));
+    edit_all!(txn, AcmeChallengeTable, acme_challenges, |all| {
+        for challenge in all.challenges.iter_mut().chain(all.services.values_mut().flatten()) {
+            challenge.expires = rewind.deadline(challenge.expires);
+        }
+    });
+    edit_all!(txn, Certificates, certificates, |certificate| {
+        certificate.trouble.iter_mut().for_each(|failure| failure.next = rewind.deadline(failure.next));
+    });
+    edit_all!(txn, WebhookQueues, webhook_queues, |queue| {
+        queue.retry_at = None;
+        queue.expiry_reported_until = rewind.deadline(queue.expiry_reported_until);
+    });
+    edit_all!(txn, LogStreamTable, log_stream, |stream| {
+        stream.progress.last_request = stream.progress.last_request.map(|time| rewind.past(time));
+    });
+    edit_all!(txn, LogObjectTime, log_object_time, |time| time = rewind.past(time));
+    edit_all!(txn, ClientUpdateTable, client_updates, |update| update.started = rewind.past(update.started));
+    edit_all!(txn, RememberedRequests, remembered_requests, |request| request.at = rewind.past(request.at));
+    edit_all!(txn, Incarnations, incarnations, |run| {
+        run.forget_at = run.forget_at.min(rewind.to + super::dedupe::INCARNATION_IDLE);
+    });
+}
+
+/// Keeps the audit log and the cluster history sorted by time, which their readers rely on.
+fn rewind_histories(txn: &mut Transaction, rewind: &Rewind) {
+    edit_all!(txn, AuditTable, audit, |record| record.time = rewind.past(record.time));
+    edit_all!(txn, Replicas, replicas, |replica| replica.since = rewind.past(replica.since));
+    let history = txn.cluster_history();
+    let events: Vec<_> =
+        history.iter().map(|event| ClusterEvent { time: rewind.past(event.time), ..event.clone() }).collect();
+    super::cluster_event::replace(txn, &ClusterHistory::default().with(&events));
+}

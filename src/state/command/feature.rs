@@ -1,0 +1,115 @@
+//! The commands of format 11 and later. Callers match on the released [`Command`], so it cannot get more variants.
+
+use super::{Command, Proposal};
+use crate::*;
+use serde::{Deserialize, Serialize};
+
+/// The first format with [`FeatureCommand`]s and the rules of 0.4.0.
+pub const FEATURE_FORMAT: u32 = 11;
+
+/// A change that the server makes on its own, so it has neither an audit entry nor an idempotency key. It is stored
+/// like a [`Command`], and the two must not have a variant name in common.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, strum::IntoStaticStr, strum::VariantNames)]
+pub enum FeatureCommand {
+    /// Moves cluster time back to the proposal's time.
+    CorrectClock { observer: ReplicaId },
+}
+
+/// Any command in the log.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(untagged)]
+#[allow(clippy::large_enum_variant, reason = "nearly all commands are the large variant")]
+pub enum AnyCommand {
+    Core(Command),
+    Feature(FeatureCommand),
+}
+
+/// A proposal with any command.
+pub type AnyProposal = Proposal<AnyCommand>;
+
+impl FeatureCommand {
+    /// The names of all variants.
+    pub const NAMES: &[&str] = <Self as strum::VariantNames>::VARIANTS;
+
+    /// See [`Command::format`].
+    fn format(&self) -> u32 {
+        match self {
+            Self::CorrectClock { .. } => 11,
+        }
+    }
+}
+
+impl AnyCommand {
+    /// See [`Command::format`].
+    pub fn format(&self) -> u32 {
+        match self {
+            Self::Core(command) => command.format(),
+            Self::Feature(command) => command.format(),
+        }
+    }
+
+    /// See [`Command::name`].
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Core(command) => command.name(),
+            Self::Feature(command) => command.into(),
+        }
+    }
+}
+
+impl From<Command> for AnyCommand {
+    fn from(command: Command) -> Self {
+        Self::Core(command)
+    }
+}
+
+impl From<FeatureCommand> for AnyCommand {
+    fn from(command: FeatureCommand) -> Self {
+        Self::Feature(command)
+    }
+}
+
+#[doc(hidden)]
+impl<C> Proposal<C> {
+    /// Replaces the command, and also returns the previous one.
+    pub fn with_command<D>(self, new: D) -> (Proposal<D>, C) {
+        let Self { format, request, deadline, time, idempotency_key, origin, command } = self;
+        (Proposal { format, request, deadline, time, idempotency_key, origin, command: new }, command)
+    }
+
+    pub fn into_any(self) -> AnyProposal
+    where
+        C: Into<AnyCommand>,
+    {
+        let (header, command) = self.with_command(());
+        header.with_command(command.into()).0
+    }
+}
+
+#[doc(hidden)]
+impl AnyProposal {
+    /// Parses a proposal. Serde's untagged enums would buffer every command, and cannot contain raw JSON.
+    pub fn decode(json: &[u8]) -> serde_json::Result<Self> {
+        serde_json::from_slice::<Proposal>(json).map(Proposal::into_any).or_else(|error| {
+            serde_json::from_slice::<Proposal<FeatureCommand>>(json).map(Proposal::into_any).map_err(|_| error)
+        })
+    }
+}
+
+#[doc(hidden)]
+impl State {
+    /// Applies any command, like [`State::apply`].
+    pub fn apply_any(&mut self, index: u64, proposal: AnyProposal) -> Applied {
+        match proposal.with_command(()) {
+            (header, AnyCommand::Core(command)) => self.apply(index, &header.with_command(command).0),
+            (header, AnyCommand::Feature(command)) => {
+                apply::apply_feature(self, index, &header.with_command(command).0)
+            }
+        }
+    }
+
+    /// Returns true from the first entry that was written after all members had been upgraded to 0.4.0.
+    pub fn has_feature_format(&self) -> bool {
+        self.command_format() >= FEATURE_FORMAT
+    }
+}
