@@ -159,7 +159,7 @@ impl Frontend {
 
 /// The equivalent of `server::run`, without sockets.
 async fn boot(disk: SimDisk, net: Net, credentials: Credentials, options: Options, up: Slot) -> Result<(), StartError> {
-    let dialer = Box::new(Dialer { net: net.clone(), from: options.id.0 });
+    let dialer = Box::new(Dialer { net: net.clone(), from: options.id.0, address: options.advertise_addr.clone() });
     let replica = SimulatedReplica::build(options, credentials, disk, dialer).await?;
     let port = Port { replica: replica.clone(), net, runtime: tokio::runtime::Handle::current() };
     {

@@ -31,12 +31,20 @@ struct SimConnection {
 pub struct Dialer {
     pub net: Net,
     pub from: MachineId,
+    /// This machine's own address.
+    pub address: String,
 }
 
 impl testing::Dialer for Dialer {
-    /// Connects to a replica. Addresses have the form `rN:1`, where N is the number of the machine.
+    /// Connects to a replica. Addresses have the form `rN:S`, where N is the number of the machine and S that of its
+    /// subnet. Other subnets are unreachable.
     fn dial(&self, target: ReplicaId, address: &str, observer: ConnectObserver) -> Arc<dyn Connection> {
-        let to = address.trim_start_matches('r').trim_end_matches(":1").parse().unwrap_or(target.0);
+        const NO_MACHINE: MachineId = 0;
+        let (host, subnet) = address.split_once(':').unwrap_or_default();
+        let to = match self.address.ends_with(&format!(":{subnet}")) {
+            true => host.trim_start_matches('r').parse().unwrap_or(target.0),
+            false => NO_MACHINE,
+        };
         Arc::new(SimConnection { net: self.net.clone(), from: self.from, to, on_connect: observer })
     }
 }

@@ -1,6 +1,8 @@
 //! Runs a cluster with its clients and faults, deterministically from one seed.
 
 mod regions;
+mod repairs;
+mod scenario;
 
 use super::clients::{self, Busy, Client, ClientModel, ClientRequest, ClientResponse, Responses};
 use super::history::{self, Count, Operation};
@@ -71,6 +73,8 @@ struct World {
     machines: BTreeMap<MachineId, Machine>,
     voters: Vec<MachineId>,
     removed: BTreeSet<MachineId>,
+    /// The machines whose disks were replaced by older images.
+    reverted: BTreeSet<MachineId>,
     joined: u64,
     cuts: BTreeMap<u64, BTreeSet<(MachineId, MachineId)>>,
     /// The planned faults, by time.
@@ -133,6 +137,7 @@ impl World {
             machines,
             voters,
             removed: BTreeSet::new(),
+            reverted: BTreeSet::new(),
             joined: 0,
             cuts: BTreeMap::new(),
             schedule: BTreeMap::new(),
@@ -265,6 +270,9 @@ impl World {
             }
             let before = self.reference.applied();
             self.reference.check_machine(machine)?;
+            if !self.reverted.contains(id) && machine.up().replica.is_some_and(|replica| replica.is_rolled_back()) {
+                return Err(format!("replica {id} abstains, although its disk was not reverted"));
+            }
             let (after, id) = (self.reference.applied(), *id);
             if after != before {
                 self.trace.event(self.now, || format!("replica {id} is the first to apply {after}"));

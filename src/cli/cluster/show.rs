@@ -3,7 +3,7 @@
 use crate::cli::error::Error;
 use crate::cli::go_format::table_time;
 use crate::cli::table::{Cell, Color, Column, FittedTable, Table, TableStyle, paint};
-use quorumscale_cluster::{ClusterStatus, MemberStatus, PodStatus, Rejoin, Verification, VerifiedReplica};
+use quorumscale_cluster::{ClusterStatus, MemberStatus, PodStatus, ProblemKind, Rejoin, Verification, VerifiedReplica};
 use std::collections::BTreeMap;
 
 /// Returns the status: a headline, the next steps if there is a problem, the replicas, and the
@@ -90,7 +90,13 @@ fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {
     if let Some(reason) = &status.writes_refused {
         return vec![format!("Next: {reason}")];
     }
-    let unhealthy = status.members.iter().filter(|member| !member.healthy);
+    let has_warning = |member: &&MemberStatus| {
+        member.term.is_some()
+            && !is_cut_off(member)
+            && member.problems.iter().any(|problem| problem.kind == ProblemKind::Other)
+    };
+    let (warned, others): (Vec<_>, Vec<_>) = status.members.iter().partition(has_warning);
+    let unhealthy = others.into_iter().filter(|member| !member.healthy);
     let (cut_off, unreachable): (Vec<_>, Vec<_>) = unhealthy.partition(|member| is_cut_off(member));
     let named = |members: &[&MemberStatus]| {
         let many = if members.len() == 1 { "replica" } else { "replicas" };
@@ -105,7 +111,10 @@ fn next_steps(status: &ClusterStatus, program: &str) -> Vec<String> {
         "Next: allow {} to reach the other replicas. The warnings below name the blocked port.",
         named(&cut_off)
     );
-    let steps = [(unreachable, reconnect), (cut_off, open)].into_iter().filter(|(members, _)| !members.is_empty());
+    let follow = format!("Next: follow the warning below about {}.", named(&warned));
+    let steps = [(unreachable, reconnect), (cut_off, open), (warned, follow)]
+        .into_iter()
+        .filter(|(members, _)| !members.is_empty());
     let steps: Vec<String> = steps.map(|(_, step)| step).collect();
     if !steps.is_empty() {
         return steps;
@@ -181,6 +190,10 @@ pub(super) fn verification(verification: &Verification, style: TableStyle) -> St
     let compared = replicas.iter().filter(|replica| replica.problem.is_none()).count();
     let (headline, status_color) = match (differing, verification.equal) {
         (0, true) => (format!("equal: {count} of {count} replicas"), Color::Green),
+        (0, false) if compared < 2 => (
+            format!("INCOMPLETE: nothing was compared, because {compared} of {count} replicas responded"),
+            Color::Yellow,
+        ),
         (0, false) => {
             (format!("INCOMPLETE: {compared} of {count} replicas could be compared, and are equal"), Color::Yellow)
         }
@@ -262,7 +275,9 @@ fn is_cut_off(member: &MemberStatus) -> bool {
 
 /// Returns "healthy" or "unhealthy", and the names of the replica's problems.
 fn health(member: &MemberStatus) -> String {
-    let problems = member.problems.iter().map(|problem| problem.kind.name());
+    let name = |kind: ProblemKind| if kind == ProblemKind::Other { "see warning" } else { kind.name() };
+    let mut problems: Vec<_> = member.problems.iter().map(|problem| name(problem.kind)).collect();
+    problems.dedup();
     let state = match (member.healthy, member.problems.is_empty()) {
         (true, true) => Some("healthy"),
         (true, false) => None,

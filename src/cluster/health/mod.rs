@@ -13,6 +13,7 @@ use crate::health::disk_space::DiskSpace;
 use crate::integrity::Integrity;
 use crate::peer_monitor::Reachability;
 use crate::raft::node::RaftNode;
+use crate::raft::rollback::RollbackGuard;
 use crate::{Problem, ProblemKind};
 use quorumscale_state::{AnyCommand, Command};
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ pub struct LocalHealth {
     node: Arc<RaftNode>,
     clocks: Arc<PeerClocks>,
     reach: Arc<Reachability>,
+    rollback: Arc<RollbackGuard>,
     integrity: Arc<Integrity>,
     fatal: Arc<FatalExit>,
     syncs: Arc<SyncLatency>,
@@ -36,6 +38,7 @@ impl LocalHealth {
         node: &Arc<RaftNode>,
         clocks: &Arc<PeerClocks>,
         reach: &Arc<Reachability>,
+        rollback: &Arc<RollbackGuard>,
         integrity: &Arc<Integrity>,
         fatal: &Arc<FatalExit>,
         syncs: &Arc<SyncLatency>,
@@ -44,6 +47,7 @@ impl LocalHealth {
             node: node.clone(),
             clocks: clocks.clone(),
             reach: reach.clone(),
+            rollback: rollback.clone(),
             integrity: integrity.clone(),
             fatal: fatal.clone(),
             syncs: syncs.clone(),
@@ -57,6 +61,10 @@ impl LocalHealth {
         self.space.check(&self.node, &self.fatal);
         self.log_change(ProblemKind::ClockOff, self.clock_problem());
         self.log_change(ProblemKind::DiskSlow, self.syncs.problem());
+    }
+
+    pub fn is_rolled_back(&self) -> bool {
+        self.rollback.is_rolled_back()
     }
 
     pub fn is_disk_low(&self) -> bool {
@@ -85,7 +93,7 @@ impl LocalHealth {
         let low = self.space.problem().map(|text| Problem { kind: ProblemKind::DiskLow, text });
         let slow = self.syncs.problem().map(|text| Problem { kind: ProblemKind::DiskSlow, text });
         let clock = self.clock_problem().map(|text| Problem { kind: ProblemKind::ClockOff, text });
-        [differ, low, slow, clock, self.reach.cut_off()].into_iter().flatten().collect()
+        [differ, low, slow, clock, self.reach.cut_off(), self.rollback.problem()].into_iter().flatten().collect()
     }
 
     fn clock_problem(&self) -> Option<String> {

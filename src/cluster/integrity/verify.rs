@@ -83,7 +83,9 @@ impl Verifier {
             let requests =
                 members.into_iter().map(async |(id, (address, _))| (id, self.digest_of(id, &address, index).await));
             let (responses, ()) = tokio::join!(join_all(requests), self.advance_log_to(index));
-            let missed = |(_, response): &(ReplicaId, DigestResult)| matches!(response, Ok(a) if a.missed().is_some());
+            // A later index only helps with a replica that had already passed this one, and not with one that is stuck.
+            let missed =
+                |(_, response): &(ReplicaId, DigestResult)| matches!(response, Ok(a) if a.missed() >= Some(index));
             let all = !responses.iter().any(missed);
             last = Some((index, responses));
             if all {

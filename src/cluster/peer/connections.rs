@@ -1,6 +1,7 @@
 //! Persistent connections to other replicas, which reconnect automatically.
 
 use super::MESSAGE_LIMIT;
+use super::acknowledged::Acknowledged;
 use super::identity::Sender;
 use super::tls::{self, PeerTls};
 use crate::feed::Feed;
@@ -87,6 +88,7 @@ type Peer = (ReplicaId, String);
 /// All connections of this replica.
 pub struct PeerConnections {
     pub round_trips: RoundTrips,
+    pub acknowledged: Acknowledged,
     own: ReplicaId,
     dialer: Dialer,
     secret_path: PathBuf,
@@ -94,6 +96,8 @@ pub struct PeerConnections {
     channels: Mutex<HashMap<(Peer, ConnectionPurpose), Transport>>,
     problems: Arc<Mutex<HashMap<Peer, ConnectProblem>>>,
     members: ArcSwap<HashMap<ReplicaId, String>>,
+    /// The addresses to dial instead of those in the membership. See `peer_monitor/relocation.rs`.
+    redirects: Mutex<HashMap<Peer, String>>,
 }
 
 impl PeerConnections {
@@ -117,6 +121,8 @@ impl PeerConnections {
             channels: Mutex::default(),
             problems: Arc::default(),
             members: ArcSwap::default(),
+            redirects: Mutex::default(),
+            acknowledged: Acknowledged::default(),
         }
     }
 
@@ -132,17 +138,31 @@ impl PeerConnections {
         self.members.load().get(&id).cloned()
     }
 
+    /// Sends the calls for a replica at `address` to another address, or stops doing so with `None`.
+    pub fn redirect(&self, target: ReplicaId, address: &str, to: Option<&str>) {
+        let mut redirects = self.redirects.lock().unwrap_or_else(PoisonError::into_inner);
+        redirects.retain(|(id, _), _| *id != target);
+        redirects.extend(to.map(|to| ((target, address.to_owned()), to.to_owned())));
+    }
+
+    fn resolve(&self, target: ReplicaId, address: &str) -> Peer {
+        let peer = (target, address.to_owned());
+        let redirects = self.redirects.lock().unwrap_or_else(PoisonError::into_inner);
+        redirects.get(&peer).map_or(peer, |to| (target, to.clone()))
+    }
+
     /// Returns a client for a replica at an address. This is cheap: the client connects when it is
     /// used, and shares its connection with other clients for the same purpose. Must be called on
     /// the runtime of the connection.
     pub fn client(&self, target: ReplicaId, address: &str, purpose: ConnectionPurpose) -> MemberClient {
-        let peer = (target, address.to_owned());
+        let peer = self.resolve(target, address);
         let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
         if channels.len() >= LINKS {
             channels.clear();
         }
         let channel = channels.entry((peer.clone(), purpose)).or_insert_with(|| self.connect(peer)).clone();
-        let sender = Sender { own: self.own, target, feed: self.feed.clone() };
+        let sender =
+            Sender { own: self.own, target, feed: self.feed.clone(), acknowledged: self.acknowledged.by(target) };
         PeerClient::with_interceptor(channel, sender)
             .max_decoding_message_size(MESSAGE_LIMIT)
             .max_encoding_message_size(MESSAGE_LIMIT)
@@ -151,7 +171,7 @@ impl PeerConnections {
     /// Returns why a replica cannot be reached, if the last attempt to connect failed.
     pub fn problem(&self, target: ReplicaId, address: &str) -> Option<ConnectProblem> {
         let problems = self.problems.lock().unwrap_or_else(PoisonError::into_inner);
-        problems.get(&(target, address.to_owned())).cloned()
+        problems.get(&self.resolve(target, address)).cloned()
     }
 
     /// Returns the last connection failure as an error for administrators.

@@ -3,7 +3,9 @@
 use super::listen::PeerInfo;
 use super::tls;
 use crate::feed::Feed;
-use crate::wire::ErrorCode;
+use crate::raft::types::LogId;
+use crate::wire::{self, ErrorCode};
+use prost::Message;
 use quorumscale_state::ReplicaId;
 use std::sync::Arc;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
@@ -14,6 +16,8 @@ const TARGET: &str = "quorumscale-target";
 const CLUSTER: &str = "quorumscale-cluster";
 /// Present if the caller's state has a record of the replica that it calls.
 const KNOWN: &str = "quorumscale-known";
+/// The latest committed entry that the called replica has acknowledged, as a `LogId` message.
+const ACKNOWLEDGED: &str = "quorumscale-acknowledged-bin";
 /// Present in a rejection if a recovered cluster has replaced the caller's. The value is the new cluster's ID.
 const SUPERSEDED: &str = "quorumscale-given-up";
 
@@ -22,6 +26,7 @@ const SUPERSEDED: &str = "quorumscale-given-up";
 pub struct Sender {
     pub own: ReplicaId,
     pub target: ReplicaId,
+    pub acknowledged: Option<LogId>,
     pub feed: Arc<Feed>,
 }
 
@@ -32,6 +37,9 @@ impl tonic::service::Interceptor for Sender {
         metadata.insert(TARGET, MetadataValue::from(self.target.0));
         if self.feed.view().replica(self.target).is_some() {
             metadata.insert(KNOWN, MetadataValue::from_static("true"));
+        }
+        if let Some(entry) = wire::to_wire(self.acknowledged.as_ref()) {
+            metadata.insert_bin(ACKNOWLEDGED, MetadataValue::from_bytes(&entry.encode_to_vec()));
         }
         if let Some(cluster) = self.feed.cluster_id() {
             let value: MetadataValue<Ascii> =
@@ -53,7 +61,9 @@ impl tonic::service::Interceptor for Checker {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
         let source = self.check(request.metadata(), request.extensions().get::<PeerInfo>())?;
         let knows_us = request.metadata().contains_key(KNOWN);
-        request.extensions_mut().insert(Caller { id: source, knows_us });
+        let entry = request.metadata().get_bin(ACKNOWLEDGED).and_then(|value| value.to_bytes().ok());
+        let acknowledged = wire::from_wire(entry.and_then(|bytes| wire::LogId::decode(bytes).ok()).as_ref());
+        request.extensions_mut().insert(Caller { id: source, knows_us, acknowledged });
         Ok(request)
     }
 }
@@ -65,6 +75,8 @@ pub struct Caller {
     /// Whether the caller's state has a record of this replica, which therefore was in the caller's
     /// cluster before.
     pub knows_us: bool,
+    /// The latest committed entry that this replica has acknowledged, according to the caller.
+    pub acknowledged: Option<LogId>,
 }
 
 impl Checker {

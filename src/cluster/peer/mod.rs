@@ -6,6 +6,7 @@
 //! open. [`network`] implements openraft's network, and [`voter_logs`] saves a new leader
 //! round trips. [`listen`] and [`server`] handle incoming calls.
 
+mod acknowledged;
 mod connections;
 mod identity;
 #[cfg(test)]

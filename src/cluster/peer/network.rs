@@ -131,6 +131,10 @@ impl RaftPeer {
             response.filter(|_| sent.is_ok()).ok_or_else(|| network("the stream ended without a response"))?;
         let appended = AppendResult::try_from(&response).map_err(malformed)?;
         heartbeats.left -= 1;
+        if appended.is_err() {
+            // The voter may have lost entries since the election.
+            self.voter_logs.forget(self.target);
+        }
         // No responses follow a rejection.
         if appended.is_ok() && heartbeats.left > 0 {
             self.heartbeats = Some(heartbeats);

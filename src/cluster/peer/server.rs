@@ -40,6 +40,14 @@ fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
     request.extensions().get::<Caller>().copied().ok_or_else(|| Status::internal("the caller is not identified"))
 }
 
+/// Checks that this replica still has the data that the caller expects, before Raft handles a call.
+async fn check_own_data(replica: &Replica, caller: Caller) -> Result<(), Status> {
+    replica.bootstrap.admit(caller.id, caller.knows_us).await?;
+    replica.node.links().acknowledged.record(replica.node.id(), caller.acknowledged);
+    replica.rollback.check().await;
+    Ok(())
+}
+
 /// Returns the span for work that a peer forwarded for an HTTP request. Unless debug logging is enabled, the span is
 /// disabled, and nothing is allocated or formatted.
 pub fn forwarded_span(trace_id: u64) -> Span {
@@ -60,7 +68,7 @@ impl peer_server::Peer for PeerService {
     ) -> Result<Response<Self::AppendStream>, Status> {
         let caller = caller(&request)?;
         let replica = self.replica()?;
-        replica.bootstrap.admit(caller.id, caller.knows_us).await?;
+        check_own_data(&replica, caller).await?;
         let requests = tokio_stream::StreamExt::map_while(request.into_inner(), |message| {
             let request = message.and_then(|m| Ok(AppendEntriesRequest::try_from(m)?));
             request.inspect_err(|status| tracing::debug!("a leader's stream ended: {}", status.message())).ok()
@@ -74,7 +82,7 @@ impl peer_server::Peer for PeerService {
 
     async fn vote(&self, request: Request<wire::VoteRequest>) -> Result<Response<wire::VoteResponse>, Status> {
         let (caller, replica) = (caller(&request)?, self.replica()?);
-        replica.bootstrap.admit(caller.id, caller.knows_us).await?;
+        check_own_data(&replica, caller).await?;
         let request = VoteRequest::try_from(request.get_ref())?;
         let response = replica.elections.vote(request).await.map_err(|_| stopping())?;
         Ok(Response::new((&response).into()))
@@ -82,7 +90,7 @@ impl peer_server::Peer for PeerService {
 
     async fn pre_vote(&self, request: Request<wire::VoteRequest>) -> Result<Response<wire::VoteResponse>, Status> {
         let (caller, replica) = (caller(&request)?, self.replica()?);
-        replica.bootstrap.admit(caller.id, caller.knows_us).await?;
+        check_own_data(&replica, caller).await?;
         let request = VoteRequest::try_from(request.get_ref())?;
         let response = replica.elections.pre_vote(request).await.map_err(|_| stopping())?;
         Ok(Response::new((&response).into()))
@@ -102,7 +110,7 @@ impl peer_server::Peer for PeerService {
         request: Request<Streaming<wire::SnapshotChunk>>,
     ) -> Result<Response<wire::SnapshotResponse>, Status> {
         let (caller, replica) = (caller(&request)?, self.replica()?);
-        replica.bootstrap.admit(caller.id, caller.knows_us).await?;
+        check_own_data(&replica, caller).await?;
         let vote = replica.snapshots.install(request.into_inner()).await?;
         Ok(Response::new(wire::SnapshotResponse { vote: Some((&vote).into()) }))
     }

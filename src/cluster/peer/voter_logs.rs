@@ -24,6 +24,10 @@ impl VoterLogs {
         }
     }
 
+    pub fn forget(&self, voter: u64) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&voter);
+    }
+
     /// Returns the ID of the request's last entry if the voter is known to have all of its entries.
     pub fn already_has(&self, voter: u64, request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId> {
         let (vote, shared) = *self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&voter)?;

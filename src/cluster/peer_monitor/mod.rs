@@ -7,12 +7,16 @@
 //! |---|---|
 //! | [`quorum`] | whether this replica is connected to a quorum |
 //! | [`reach`] | whether connections work in one direction only: between follower and leader, or leader and most others |
+//! | [`progress`] | whether a member has stopped applying the log |
+//! | [`relocation`] | whether a member has moved to its address in `cluster.peers` |
 //! | [`removal`] | whether this replica was removed |
 //! | [`standby`] | when to open the connections that this replica needs if it becomes the leader |
 
 mod probe;
+mod progress;
 mod quorum;
 mod reach;
+mod relocation;
 mod removal;
 mod standby;
 
@@ -24,6 +28,7 @@ pub use removal::{removal_marker, removal_notice, set_removed, was_removed};
 use crate::raft::leader_transfer::Handover;
 use crate::raft::node::RaftNode;
 use crate::raft::placement::Placement;
+use crate::raft::rollback::RollbackGuard;
 use standby::Standby;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,6 +41,7 @@ pub struct PeerMonitor {
     node: Arc<RaftNode>,
     quorum: Arc<Quorum>,
     reach: Arc<Reachability>,
+    rollback: Arc<RollbackGuard>,
     prober: Arc<Prober>,
     handover: Arc<Handover>,
 }
@@ -45,6 +51,7 @@ impl PeerMonitor {
         node: &Arc<RaftNode>,
         quorum: &Arc<Quorum>,
         reach: &Arc<Reachability>,
+        rollback: &Arc<RollbackGuard>,
         prober: &Arc<Prober>,
         handover: &Arc<Handover>,
     ) -> Self {
@@ -52,6 +59,7 @@ impl PeerMonitor {
             node: node.clone(),
             quorum: quorum.clone(),
             reach: reach.clone(),
+            rollback: rollback.clone(),
             prober: prober.clone(),
             handover: handover.clone(),
         }
@@ -69,6 +77,9 @@ impl PeerMonitor {
                 set_removed(&self.node, &self.quorum);
             }
             self.reach.update(&responses).await;
+            self.rollback.update(&responses).await;
+            self.prober.progress.update(&responses, tokio::time::Instant::now());
+            relocation::find_moved(&self.node, &self.prober, &responses).await;
             placement.place_leader(&self.node, &self.handover, &responses).await;
             standby.connect(&self.node, &self.prober, &responses).await;
             tokio::time::sleep_until(next).await;

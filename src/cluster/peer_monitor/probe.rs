@@ -1,5 +1,6 @@
 //! Asks other replicas for their status.
 
+use super::progress::Progress;
 use crate::health::clock_skew::PeerClocks;
 use crate::peer::{ConnectionPurpose, PeerConnections, never_sent};
 use crate::raft::node::RaftNode;
@@ -63,11 +64,12 @@ pub struct Prober {
     node: Arc<RaftNode>,
     clocks: Arc<PeerClocks>,
     local: Arc<LocalStatus>,
+    pub progress: Progress,
 }
 
 impl Prober {
     pub fn new(node: &Arc<RaftNode>, clocks: &Arc<PeerClocks>, local: &Arc<LocalStatus>) -> Self {
-        Self { node: node.clone(), clocks: clocks.clone(), local: local.clone() }
+        Self { node: node.clone(), clocks: clocks.clone(), local: local.clone(), progress: Progress::default() }
     }
 
     /// Requests the status of every member.
@@ -100,6 +102,9 @@ impl Prober {
             self.node.links().round_trips.record(id, sent.elapsed());
         }
         self.note_clock(id, response.time_ms);
+        if self.node.feed().cluster_id().is_some_and(|cluster| cluster == response.cluster_id) {
+            self.node.links().acknowledged.merge(&response.acknowledged);
+        }
         Ok(response)
     }
 

@@ -8,11 +8,14 @@
 use crate::peer_monitor::Quorum;
 use crate::raft::election_history::ElectionHistory;
 use crate::raft::node::{RaftNode, ReplicaStopped};
+use crate::raft::rollback::RollbackGuard;
 use crate::raft::timing::Timing;
 use crate::raft::types::{LogId, TypeConfig, Vote};
 use crate::wire::TransferResult;
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
 use openraft::{Instant as _, ServerState};
+use quorumscale_state::ReplicaId;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -49,6 +52,7 @@ pub struct Elections {
     quorum: Arc<Quorum>,
     history: Arc<ElectionHistory>,
     /// Canceled when this replica should no longer become the leader.
+    rollback: Arc<RollbackGuard>,
     leaving: CancellationToken,
 }
 
@@ -57,9 +61,16 @@ impl Elections {
         node: &Arc<RaftNode>,
         quorum: &Arc<Quorum>,
         history: &Arc<ElectionHistory>,
+        rollback: &Arc<RollbackGuard>,
         leaving: &CancellationToken,
     ) -> Self {
-        Self { node: node.clone(), quorum: quorum.clone(), history: history.clone(), leaving: leaving.clone() }
+        Self {
+            node: node.clone(),
+            quorum: quorum.clone(),
+            history: history.clone(),
+            rollback: rollback.clone(),
+            leaving: leaving.clone(),
+        }
     }
 
     /// Sends heartbeats while this replica is the leader.
@@ -68,6 +79,7 @@ impl Elections {
             let timing = self.node.timing();
             let next = Instant::now() + timing.heartbeat_interval;
             if self.node.is_leader() {
+                self.node.links().acknowledged.record_progress(&self.node.raft().metrics().borrow_watched());
                 let Ok(state) = self.voter_state().await else { return };
                 if timing.sends_heartbeats(state.silence) && self.node.raft().trigger().heartbeat().await.is_err() {
                     return;
@@ -86,7 +98,8 @@ impl Elections {
             let wait = if state.vote.is_committed() { timing.follower_lease } else { timing.election_duration() };
             let left = (wait + delay).saturating_sub(state.silence);
             // A replica that is stopping would be a leader for only a moment. openraft elects a single voter.
-            if state.leads || state.is_only_voter || self.leaving.is_cancelled() || self.quorum.is_removed() {
+            let is_excluded = self.quorum.is_removed() || !self.rollback.may_vote_for(self.node.id(), state.last_log);
+            if state.leads || state.is_only_voter || self.leaving.is_cancelled() || is_excluded {
                 sleep(delay).await;
             } else if left.is_zero() {
                 self.campaign(state.vote).await;
@@ -108,12 +121,16 @@ impl Elections {
     /// Reports whether this replica would grant a vote, without changing anything.
     pub async fn pre_vote(&self, request: VoteRequest<TypeConfig>) -> Result<VoteResponse<TypeConfig>, ReplicaStopped> {
         let state = self.voter_state().await?;
-        let is_electable = request.last_log_id >= state.last_log && request.vote >= state.vote;
+        let is_electable =
+            request.last_log_id >= state.last_log && request.vote >= state.vote && self.may_grant(&request);
         Ok(state.response(is_electable && !state.has_live_leader(&self.node.timing())))
     }
 
     /// Handles a candidate's request for a vote.
     pub async fn vote(&self, request: VoteRequest<TypeConfig>) -> Result<VoteResponse<TypeConfig>, ReplicaStopped> {
+        if !self.may_grant(&request) {
+            return Ok(self.voter_state().await?.response(false));
+        }
         if request.leadership_transfer {
             self.history.record_transfer(request.vote.leader_id().term);
         } else {
@@ -124,6 +141,10 @@ impl Elections {
         }
         // The flag's only effect is that openraft skips the check of its own lease.
         self.node.raft().vote(VoteRequest { leadership_transfer: true, ..request }).await.map_err(|_| ReplicaStopped)
+    }
+
+    fn may_grant(&self, request: &VoteRequest<TypeConfig>) -> bool {
+        self.rollback.may_vote_for(ReplicaId(request.vote.leader_id().node_id), request.last_log_id)
     }
 
     /// Reads the state from Raft itself, because its metrics can lag behind.

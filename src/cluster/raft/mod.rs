@@ -6,6 +6,7 @@ pub mod election_history;
 pub mod leader_transfer;
 pub mod node;
 pub mod placement;
+pub mod rollback;
 pub mod timing;
 pub mod types;
 pub mod watch;

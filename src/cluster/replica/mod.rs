@@ -28,6 +28,7 @@ use crate::raft::election::Elections;
 use crate::raft::election_history::ElectionHistory;
 use crate::raft::leader_transfer::Handover;
 use crate::raft::node::RaftNode;
+use crate::raft::rollback::RollbackGuard;
 use crate::raft::watch::RaftWatch;
 use crate::read::Reader;
 use crate::replica::bootstrap::Bootstrap;
@@ -61,6 +62,7 @@ pub struct Replica {
     pub reader: Arc<Reader>,
     pub release_gate: Arc<ReleaseGate>,
     pub elections: Arc<Elections>,
+    pub rollback: Arc<RollbackGuard>,
     pub handover: Arc<Handover>,
     pub snapshots: SnapshotReceiver,
 
@@ -117,7 +119,8 @@ impl Replica {
 
         let integrity = Arc::new(Integrity::load(node.id(), record_checker, &fatal)?);
         let reach = Arc::new(Reachability::new(&node, &quorum));
-        let health = Arc::new(LocalHealth::new(&node, &clocks, &reach, &integrity, &fatal, store.syncs()));
+        let rollback = Arc::new(RollbackGuard::new(&node));
+        let health = Arc::new(LocalHealth::new(&node, &clocks, &reach, &rollback, &integrity, &fatal, store.syncs()));
         let release_gate = Arc::new(ReleaseGate::new(&node));
         let writer = Arc::new(Writer::new(&node, &quorum, &clocks, &health, &release_gate));
         let reader = Arc::new(Reader::new(&node, &quorum));
@@ -129,7 +132,7 @@ impl Replica {
         let handover = Arc::new(Handover::new(&node, &prober, &history));
 
         Ok(Self {
-            elections: Arc::new(Elections::new(&node, &quorum, &history, &leaving)),
+            elections: Arc::new(Elections::new(&node, &quorum, &history, &rollback, &leaving)),
             snapshots: SnapshotReceiver::new(&node, store.snapshots()),
             bootstrap: Arc::new(Bootstrap::new(&node, &keys, &fatal, &writer, &prober)),
             membership: Arc::new(MembershipChanges::new(
@@ -168,6 +171,7 @@ impl Replica {
             writer,
             reader,
             release_gate,
+            rollback,
             handover,
             health,
             notes,
@@ -194,7 +198,7 @@ impl Replica {
         self.spawn(self.keys.clone().follow_secret());
         self.spawn(DeadReplicaCleanup::new(node, writer, membership).run(self.autopilot.subscribe()));
         self.spawn(Admitter::new(node, writer, prober, membership, &self.notes).run());
-        self.spawn(PeerMonitor::new(node, quorum, reach, prober, handover).run());
+        self.spawn(PeerMonitor::new(node, quorum, reach, &self.rollback, prober, handover).run());
         self.spawn(self.comparison.clone().compare_continuously());
         self.spawn(self.scrubber.clone().scrub_continuously());
         self.spawn(MachineWatch::new(node, &self.health, prober, handover).run());

@@ -214,6 +214,8 @@ fn raft_config(options: &Options) -> Result<Config, StartError> {
         // After a restart, this replica would lead with an older state than before, because applied
         // records are not synced to disk.
         enable_leader_restore: Some(false),
+        // The leader refills a log that has shrunk. `raft/rollback.rs` keeps its replica out of elections meanwhile.
+        allow_log_reversion: Some(true),
         install_snapshot_timeout: 600_000,
         max_payload_entries: 512,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(options.snapshot_every),

@@ -100,6 +100,8 @@ impl LocalStatus {
             fixed_election_timeout: self.node.options().fixed_election_timeout,
             preferred_leader: self.preferred_leader().unwrap_or(0),
             activity: Some(self.counters.report()),
+            acknowledged: self.node.links().acknowledged.report(metrics.membership_config.nodes().map(|(id, _)| *id)),
+            rolled_back: self.health.is_rolled_back(),
         }
     }
 

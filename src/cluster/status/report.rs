@@ -9,6 +9,7 @@ use crate::{ClientAccess, ClusterStatus, MemberStatus, PodStatus, Problem, Probl
 use quorumscale_state::ReplicaId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
+use tokio::time::Instant;
 
 /// The maximum number of polling rounds. A round is repeated if the leader changes during it.
 const ROUNDS: usize = 3;
@@ -88,6 +89,11 @@ impl StatusReporter {
         for (id, (address, voter)) in &members {
             let mut member = describe(*id, address, *voter, leader, committed, responses.get(id));
             member.problems.extend(self.known_problems(*id, address));
+            let stalled = member.applied.and_then(|applied| self.prober.progress.problem(*id, applied, Instant::now()));
+            if let Some(problem) = stalled.filter(|_| has_quorum) {
+                member.healthy = false;
+                member.problems.push(problem);
+            }
             member.round_trips.retain(|trip| members.contains_key(&ReplicaId(trip.to)));
             voters += usize::from(*voter);
             healthy_voters += usize::from(*voter && member.healthy);
@@ -259,7 +265,9 @@ fn describe(
         clients: response.map(|response| response.clients),
         version: response.map(|response| response.version.clone()).unwrap_or_default(),
         secret: response.map(|response| response.secret.clone()).unwrap_or_default(),
-        healthy: follows && lag.is_some_and(|lag| lag <= HEALTHY_LAG),
+        healthy: follows
+            && response.is_some_and(|response| !response.rolled_back)
+            && lag.is_some_and(|lag| lag <= HEALTHY_LAG),
         problems,
         round_trips: round_trips.map(|trip| RoundTrip { to: trip.to, microseconds: trip.typical_us }).collect(),
     }

@@ -181,6 +181,13 @@ impl SimDisk {
         self.lock().log.len()
     }
 
+    /// Returns a separate disk with everything that has been written so far, like a VM snapshot.
+    pub fn image(&self) -> Self {
+        let Inner { ref written, usual, stall, .. } = *self.lock();
+        let inner = Inner { written: written.clone(), durable: written.clone(), usual, stall, ..Inner::default() };
+        Self(Arc::new(Mutex::new(inner)))
+    }
+
     /// Simulates a power failure, after which the first `kept` of the unsynced batches remain.
     pub fn lose_power(&self, kept: usize) {
         let mut inner = self.lock();

@@ -100,6 +100,10 @@ impl SimulatedReplica {
         *self.replica.node.feed().applied().borrow()
     }
 
+    pub fn is_rolled_back(&self) -> bool {
+        self.replica.rollback.is_rolled_back()
+    }
+
     pub fn has_quorum(&self) -> bool {
         self.replica.quorum.is_available()
     }

@@ -1,29 +1,15 @@
 //! Tests replicas in different regions. Time is simulated, so these tests can assert on durations.
 
-use super::{Plan, World};
+use super::scenario::{SECOND, Scenario, exact, scenario};
 use crate::nemesis::Fault;
-use crate::net::{Conditions, Distance, MS, MachineId, Presence};
-use crate::runner::isolated;
+use crate::net::{Distance, MS, Presence};
 use futures::future::join_all;
-use quorumscale_cluster::testing::{DiskFault, SimulatedReplica, user};
-use quorumscale_cluster::{Cluster, ClusterStatus, Options};
+use quorumscale_cluster::testing::user;
 use quorumscale_state::ReplicaId;
-use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-const SECOND: u64 = 1000 * MS;
-
-macro_rules! scenario {
-    (fn $name:ident() $body:block) => {
-        #[test]
-        fn $name() {
-            isolated(concat!(module_path!(), "::", stringify!($name)), || $body);
-        }
-    };
-}
-
 scenario! { fn no_election_in_ten_minutes_at_300_ms() {
-    let mut regions = Regions::start(3, lossy(300));
+    let mut regions = Scenario::start(3, lossy(300));
     let term = regions.term();
     for minute in 0..10 {
         regions.write(regions.follower(), format!("user{minute}"));
@@ -34,7 +20,7 @@ scenario! { fn no_election_in_ten_minutes_at_300_ms() {
 }}
 
 scenario! { fn distance_can_change_without_an_election() {
-    let mut regions = Regions::start(3, exact(0));
+    let mut regions = Scenario::start(3, exact(0));
     let term = regions.term();
     for millis in [300, 0, 110, 160] {
         regions.set_all(lossy(millis));
@@ -44,12 +30,12 @@ scenario! { fn distance_can_change_without_an_election() {
 }}
 
 scenario! { fn failover_takes_a_second_on_a_lan() {
-    let times = Regions::start(3, exact(0)).failovers();
+    let times = Scenario::start(3, exact(0)).failovers();
     assert!(times.iter().all(|time| *time < 1000), "{times:?}");
 }}
 
 scenario! { fn failover_is_within_2500_ms_at_160_ms() {
-    let mut regions = Regions::start_with(3, exact(160), |options| options.snapshot_every = 50_000);
+    let mut regions = Scenario::start_with(3, exact(160), |options| options.snapshot_every = 50_000);
     // The new leader must not need more round trips for a long log.
     regions.run(regions.leader(), |cluster| async move {
         let writes = (0..600).map(|n| cluster.write(user(&format!("filler{n}"))));
@@ -60,13 +46,13 @@ scenario! { fn failover_is_within_2500_ms_at_160_ms() {
 }}
 
 scenario! { fn quorum_survives_failover_at_300_ms() {
-    let times = Regions::start(3, lossy(300)).failovers();
+    let times = Scenario::start(3, lossy(300)).failovers();
     assert!(times.iter().all(|time| *time < 5000), "{times:?}");
 }}
 
 scenario! { fn follower_requests_take_at_most_two_round_trips() {
     for (voters, read_trips) in [(3, 1.0), (5, 2.0)] {
-        let mut regions = Regions::start(voters, exact(160));
+        let mut regions = Scenario::start(voters, exact(160));
         let (reads, writes, is_fresh) = regions.run(regions.follower(), |cluster| async move {
             let cluster = &cluster;
             let is_fresh = cluster.is_fresh(Duration::from_secs(1));
@@ -81,7 +67,7 @@ scenario! { fn follower_requests_take_at_most_two_round_trips() {
 }}
 
 scenario! { fn one_of_a_close_pair_leads() {
-    let mut regions = Regions::start(3, lossy(160));
+    let mut regions = Scenario::start(3, lossy(160));
     let far = regions.leader();
     regions.world.net.set_distance(far % 3 + 1, (far + 1) % 3 + 1, exact(2));
     let term = regions.term();
@@ -92,7 +78,7 @@ scenario! { fn one_of_a_close_pair_leads() {
 }}
 
 scenario! { fn preferred_leader_leads_while_healthy() {
-    let mut regions = Regions::start(3, exact(160));
+    let mut regions = Scenario::start(3, exact(160));
     let far = regions.follower();
     regions.world.net.set_distance(far % 3 + 1, (far + 1) % 3 + 1, exact(2));
     regions.prefer(far);
@@ -115,7 +101,7 @@ scenario! { fn preferred_leader_leads_while_healthy() {
 }}
 
 scenario! { fn frequent_elections_are_reported_but_not_transfers() {
-    let mut regions = Regions::start(3, lossy(300));
+    let mut regions = Scenario::start(3, lossy(300));
     for _ in 0..4 {
         let to = ReplicaId(regions.follower());
         regions.run(regions.leader(), |cluster| async move { cluster.transfer_leader(Some(to)).await.unwrap() });
@@ -135,7 +121,7 @@ scenario! { fn frequent_elections_are_reported_but_not_transfers() {
 }}
 
 scenario! { fn configured_election_timeout_wins() {
-    let mut regions = Regions::start_with(3, exact(160), |options| {
+    let mut regions = Scenario::start_with(3, exact(160), |options| {
         options.election_timeout = Duration::from_millis(2000)..Duration::from_millis(2100);
         options.fixed_election_timeout = true;
     });
@@ -152,7 +138,7 @@ scenario! { fn configured_election_timeout_wins() {
 
 scenario! { fn leader_that_cannot_receive_is_replaced() {
     for millis in [0, 160] {
-        let mut regions = Regions::start(3, exact(millis));
+        let mut regions = Scenario::start(3, exact(millis));
         let (deaf, follower) = (regions.leader(), regions.follower());
         regions.world.inject(Fault::Cut(1, (1..=3).map(|from| (from, deaf)).collect()));
         regions.write(follower, "alice".into());
@@ -161,10 +147,10 @@ scenario! { fn leader_that_cannot_receive_is_replaced() {
 }}
 
 scenario! { fn only_a_quorum_confirms_a_read() {
-    let mut regions = Regions::start(5, exact(160));
+    let mut regions = Scenario::start(5, exact(160));
     let (leader, witness) = (regions.leader(), regions.follower());
     let term = regions.replica(leader).progress().term;
-    let confirms = |regions: &mut Regions| {
+    let confirms = |regions: &mut Scenario| {
         let replica = regions.replica(leader);
         regions.run(leader, |_| replica.confirm_leadership(term, Some(ReplicaId(witness))))
     };
@@ -180,7 +166,7 @@ scenario! { fn only_a_quorum_confirms_a_read() {
 }}
 
 scenario! { fn replica_joins_from_a_snapshot_at_300_ms() {
-    let mut regions = Regions::start(3, lossy(300));
+    let mut regions = Scenario::start(3, lossy(300));
     let term = regions.term();
     regions.run(regions.follower(), |cluster| async move {
         let writes = (0..100).map(|n| cluster.write(user(&format!("user{n}"))));
@@ -198,10 +184,6 @@ scenario! { fn replica_joins_from_a_snapshot_at_300_ms() {
     assert_eq!(regions.term(), term);
 }}
 
-fn exact(millis: u64) -> Distance {
-    Distance { round_trip: millis * MS, lossy: false }
-}
-
 fn lossy(millis: u64) -> Distance {
     Distance { lossy: true, ..exact(millis) }
 }
@@ -214,105 +196,7 @@ async fn overlapping(n: u64, request: impl Future<Output = bool>) -> f64 {
     started.elapsed().as_secs_f64() / 0.160
 }
 
-/// A simulated cluster without random faults.
-struct Regions {
-    world: World,
-    _dir: tempfile::TempDir,
-}
-
-impl Regions {
-    fn start(voters: u64, distance: Distance) -> Self {
-        Self::start_with(voters, distance, |_| {})
-    }
-
-    fn start_with(voters: u64, distance: Distance, configure: fn(&mut Options)) -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        let seed = std::env::var("SIM_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
-        let plan = Plan { seed, fault: DiskFault::None, dir: dir.path().into(), print: false };
-        let world = World { voters: (1..=voters).collect(), configure, ..World::new(plan) };
-        let mut regions = Self { world, _dir: dir };
-        regions.set_all(distance);
-        regions.world.net.set_conditions(Conditions { latency: (MS / 10, MS / 2), loss_one_in: None });
-        for id in 1..=voters {
-            regions.world.machines[&id].disk.set_speed(Duration::from_millis(1), Duration::from_millis(1));
-            regions.world.start(id);
-        }
-        regions.settle();
-        regions
-    }
-
-    fn set_all(&self, distance: Distance) {
-        for one in self.world.machines.keys() {
-            self.world.machines.keys().for_each(|other| self.world.net.set_distance(*one, *other, distance));
-        }
-    }
-
-    fn settle(&mut self) {
-        self.world.until("all replicas are up to date", 30 * SECOND, World::has_recovered).unwrap();
-        self.wait(5);
-    }
-
-    fn wait(&mut self, seconds: u64) {
-        let end = self.world.now + seconds * SECOND;
-        while self.world.now < end {
-            self.world.step(end).unwrap();
-        }
-    }
-
-    fn replica(&self, id: MachineId) -> SimulatedReplica {
-        self.world.machines[&id].up().replica.expect("the replica is running")
-    }
-
-    fn cluster(&self, id: MachineId) -> Cluster {
-        self.world.machines[&id].up().frontend.expect("the replica serves clients").cluster
-    }
-
-    fn running(&self) -> impl Iterator<Item = Cluster> {
-        super::clients::serving(&self.world.machines).into_iter().map(|id| self.cluster(id))
-    }
-
-    fn leader(&self) -> MachineId {
-        self.running().find(Cluster::is_leader).expect("a leader").id().0
-    }
-
-    fn follower(&self) -> MachineId {
-        self.running().find(|cluster| !cluster.is_leader()).expect("a follower").id().0
-    }
-
-    fn term(&self) -> u64 {
-        self.running().map(|cluster| self.replica(cluster.id().0).progress().term).max().expect("a replica")
-    }
-
-    fn prefer(&self, id: MachineId) {
-        self.running().for_each(|cluster| cluster.set_preferred_leader(Some(ReplicaId(id))));
-    }
-
-    fn status(&mut self) -> ClusterStatus {
-        self.run(self.follower(), |cluster| async move { cluster.status().await })
-    }
-
-    /// Runs a task on a replica, and returns its result.
-    fn run<F>(&mut self, id: MachineId, task: impl FnOnce(Cluster) -> F) -> F::Output
-    where
-        F: Future<Output: Send> + Send + 'static,
-    {
-        let (task, (done, result)) = (task(self.cluster(id)), mpsc::channel());
-        let process = self.world.machines.get_mut(&id).and_then(|machine| machine.process.as_mut());
-        process.expect("the replica is running").spawn(async move { drop(done.send(task.await)) });
-        let deadline = self.world.now + 100 * SECOND;
-        loop {
-            self.world.step(deadline).unwrap();
-            match result.try_recv() {
-                Ok(result) => return result,
-                Err(error) => assert!(error == mpsc::TryRecvError::Empty && self.world.now < deadline, "{error}"),
-            }
-        }
-    }
-
-    fn write(&mut self, id: MachineId, name: String) {
-        self.run(id, |cluster| async move { cluster.write(user(&name)).await.unwrap() });
-    }
-
+impl Scenario {
     /// Kills the leader or cuts its power several times. Returns the milliseconds until a survivor's write succeeded.
     fn failovers(&mut self) -> Vec<u64> {
         let failover = |round: usize| {
