@@ -62,6 +62,7 @@ pub use keys::secret::{SecretError, check_secrets};
 pub use keys::{KeysError, import_noise_key};
 pub use membership::autopilot::Autopilot;
 pub use options::{ConfiguredTiming, Options};
+pub use peer::relay_link::{IncomingRelayLink, RelayLink};
 pub use quorumscale_util::process::end_process_after;
 pub use replica::initial_state::{InitialState, NEW_CLUSTER};
 pub use status::client_access::*;

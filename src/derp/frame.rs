@@ -45,7 +45,7 @@ pub(super) enum FrameError {
     Io(#[from] io::Error),
     #[error("invalid length {len} for frame type {kind:#04x}")]
     Length { kind: u8, len: u32 },
-    #[error("unsupported frame type {kind:#04x}: this relay is not part of a mesh")]
+    #[error("unsupported frame type {kind:#04x}: clients cannot join this relay's mesh")]
     Mesh { kind: u8 },
 }
 

@@ -41,6 +41,8 @@ pub(super) struct ClientInfo {
     /// Whether the client is a prober, which only monitors relays.
     #[serde(rename = "IsProber", alias = "is_prober")]
     pub(super) is_prober: bool,
+    #[serde(rename = "CanAckPings", alias = "can_ack_pings")]
+    pub(super) can_ack_pings: bool,
 }
 
 /// Sends the relay's key, then reads and verifies the client's key.

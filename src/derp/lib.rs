@@ -1,8 +1,8 @@
 //! The embedded relay (DERP) with its STUN server, and the map of relays that clients receive.
 //!
 //! Clients that cannot reach each other directly send their packets, which are encrypted end to end, through a relay. A
-//! client also needs a connection to a relay before it reports the state "Running". Each replica is its own region, so
-//! relays don't need to be meshed. (docs/contributing/protocol.md, "DERP map" and "Relay".)
+//! client also needs a connection to a relay before it reports the state "Running". Each replica is its own region and a
+//! fallback in the others, so the relays form a `mesh`. (docs/contributing/protocol.md, "DERP map" and "Relay".)
 //!
 //! A connection is handled by `listen` (TLS), `http` (the upgrade), `handshake` (identifies the client), `authorize`
 //! (decides whether the client is admitted) and then `session`. That module reads frames, and puts packets into the
@@ -20,6 +20,7 @@ mod handshake;
 mod http;
 mod listen;
 mod map;
+mod mesh;
 mod meters;
 mod port_sharing;
 mod precise_timer;
@@ -43,6 +44,7 @@ pub use listen::{serve_relay, serve_shared_relay};
 pub use map::{
     LoadedMap, MapError, MapLoader, MapSource, MapSources, Mistake, NodeError, ParseError, check_map, keep_current,
 };
+pub use mesh::{RelayUser, relay_users, run_mesh};
 pub use port_sharing::PortSharing;
 pub use relay::{Options, Relay, debug_text};
 pub use revocation::disconnect_revoked;

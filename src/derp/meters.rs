@@ -20,6 +20,7 @@ pub(super) struct RelayMeters {
     /// Packets that were dropped because the destination's queue was full.
     pub(super) dropped_full: Counter,
     pub(super) write_timeouts: Counter,
+    pub(super) forwarded: Counter,
 }
 
 impl RelayMeters {
@@ -34,6 +35,8 @@ impl RelayMeters {
             "quorumscale_derp_write_timeouts_total",
             "Relay clients disconnected because a write timed out."
         );
+        describe_counter!("quorumscale_derp_forwarded_packets_total", "Packets forwarded to another replica's relay.");
+        describe_gauge!("quorumscale_derp_mesh_links", "Open links to other replicas' relays.");
         let refused = |reason: &'static str| counter!("quorumscale_derp_refused_total", "reason" => reason);
         let packets = |direction: &'static str| counter!("quorumscale_derp_packets_total", "direction" => direction);
         let bytes = |direction: &'static str| counter!("quorumscale_derp_bytes_total", "direction" => direction);
@@ -51,7 +54,17 @@ impl RelayMeters {
             bytes_out: bytes("out"),
             dropped_unknown: dropped("unknown_destination"),
             dropped_full: dropped("queue_full"),
+            forwarded: counter!("quorumscale_derp_forwarded_packets_total"),
             write_timeouts: counter!("quorumscale_derp_write_timeouts_total"),
+        }
+    }
+
+    /// Counts the packets that a full queue dropped for a new one. `None` means that the new one had no destination.
+    pub(super) fn count_drops(&self, displaced: Option<usize>) {
+        match displaced {
+            Some(0) => {}
+            Some(count) => self.dropped_full.increment(count as u64),
+            None => self.dropped_unknown.increment(1),
         }
     }
 }

@@ -8,8 +8,9 @@ use quorumscale_tailcfg::NodeKey;
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use std::time::Instant;
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::time::{Duration, Instant};
+use tokio::sync::broadcast;
 use tokio_util::sync::CancellationToken;
 
 /// The maximum number of connections per key. A node that restarts or changes networks reconnects before its old
@@ -18,6 +19,19 @@ const CONNECTIONS_PER_KEY: usize = 8;
 /// The maximum number of peers per key that are notified when the client disconnects. Any other peers find out when
 /// they send their next packet.
 const MAX_TRACKED_PEERS: usize = 16_384;
+
+/// How far a link to another relay may fall behind in announcing keys before it has to start over.
+const PRESENCE_BACKLOG: usize = 1024;
+/// How long a client has to respond to a ping.
+const PING_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A change to the connected keys.
+#[derive(Clone, Copy)]
+pub(super) enum Presence {
+    Connected(NodeKey),
+    /// The key's last connection closed.
+    Gone(NodeKey),
+}
 
 /// One connection of an admitted client.
 pub(super) struct RelayClient {
@@ -33,6 +47,10 @@ pub(super) struct RelayClient {
     pub(super) close: CancellationToken,
     /// Whether the key has ever had multiple connections. The most recently used connection is tracked only if it has.
     contended: AtomicBool,
+    /// Whether the client has sent nothing since it was pinged.
+    is_suspect: AtomicBool,
+    /// The last period in which the key was added to [`Registry::users`].
+    used_in: AtomicU64,
 }
 
 /// The peers that a connection has sent packets to.
@@ -53,6 +71,11 @@ pub(super) struct Registry {
     keys: RwLock<HashMap<NodeKey, Connections>>,
     next_id: AtomicU64,
     capacity: usize,
+    /// Only sent to while `keys` is locked for writing, so that the changes are in order.
+    presence: broadcast::Sender<Presence>,
+    /// The keys that have exchanged data in the current period.
+    users: Mutex<HashSet<NodeKey>>,
+    period: AtomicU64,
 }
 
 /// The connections for one key. Never empty.
@@ -73,7 +96,14 @@ pub(super) struct RelayFull(usize);
 impl Registry {
     /// Creates an empty registry that holds up to `capacity` keys.
     pub(super) fn new(capacity: usize) -> Self {
-        Self { keys: RwLock::default(), next_id: AtomicU64::new(1), capacity }
+        Self {
+            keys: RwLock::default(),
+            next_id: AtomicU64::new(1),
+            capacity,
+            presence: broadcast::Sender::new(PRESENCE_BACKLOG),
+            users: Mutex::default(),
+            period: AtomicU64::new(1),
+        }
     }
 
     /// Adds a connection and makes it the active connection for its key.
@@ -88,6 +118,8 @@ impl Registry {
             home: AtomicBool::new(false),
             close: CancellationToken::new(),
             contended: AtomicBool::new(false),
+            is_suspect: AtomicBool::new(false),
+            used_in: AtomicU64::new(0),
         });
         let mut keys = self.write();
         if keys.len() >= self.capacity && !keys.contains_key(&key) {
@@ -106,6 +138,7 @@ impl Registry {
         if connections.all.len() > 1 {
             connections.all.iter().for_each(|c| c.contended.store(true, Ordering::Relaxed));
         }
+        let _ = self.presence.send(Presence::Connected(key));
         Ok(client)
     }
 
@@ -120,6 +153,7 @@ impl Registry {
                 Some(_) => {}
                 None => {
                     let gone = keys.remove(&client.key).map(|c| c.contacted).unwrap_or_default();
+                    let _ = self.presence.send(Presence::Gone(client.key));
                     drop(keys);
                     self.notify_gone(&client.key, gone);
                 }
@@ -150,6 +184,7 @@ impl Registry {
 
     /// Records that a connection has sent something.
     pub(super) fn mark_active(&self, client: &Arc<RelayClient>) {
+        client.is_suspect.store(false, Ordering::Relaxed);
         // Most keys have only one connection, so skip the lock for them.
         if !client.contended.load(Ordering::Relaxed) {
             return;
@@ -161,6 +196,54 @@ impl Registry {
             && connections.all.iter().any(|c| c.id == client.id)
         {
             connections.active = client.clone();
+        }
+    }
+
+    /// Queues a packet for a client, and returns the number of older packets that were dropped to make room.
+    pub(super) fn send(&self, client: &RelayClient, frame: Bytes) -> usize {
+        self.record_use(client, &frame);
+        client.outbox.push_packet(frame)
+    }
+
+    /// Records that a client has sent or received a packet.
+    pub(super) fn record_use(&self, client: &RelayClient, frame: &[u8]) {
+        let period = self.period.load(Ordering::Relaxed);
+        if client.used_in.load(Ordering::Relaxed) != period && !frame::is_disco(frame) {
+            client.used_in.store(period, Ordering::Relaxed);
+            let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
+            if users.len() < self.capacity {
+                users.insert(client.key);
+            }
+        }
+    }
+
+    /// Returns the keys that have exchanged data since the last call.
+    pub(super) fn take_users(&self) -> HashSet<NodeKey> {
+        let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
+        self.period.fetch_add(1, Ordering::Relaxed);
+        std::mem::take(&mut users)
+    }
+
+    /// Returns the connected keys, and a receiver for all later changes.
+    pub(super) fn watch(&self) -> (Vec<NodeKey>, broadcast::Receiver<Presence>) {
+        let keys = self.read();
+        (keys.keys().copied().collect(), self.presence.subscribe())
+    }
+
+    /// Pings the connections of a key, and closes those that don't respond.
+    pub(super) fn close_if_dead(&self, key: &NodeKey) {
+        let clients = self.read().get(key).map(|connections| connections.all.clone()).unwrap_or_default();
+        for client in clients {
+            if !client.info.can_ack_pings || client.is_suspect.swap(true, Ordering::Relaxed) {
+                continue;
+            }
+            client.outbox.push_notice(frame::frame(frame::kind::PING, &[&rand::random::<[u8; 8]>()]));
+            tokio::spawn(async move {
+                tokio::time::sleep(PING_TIMEOUT).await;
+                if client.is_suspect.load(Ordering::Relaxed) {
+                    client.close.cancel();
+                }
+            });
         }
     }
 

@@ -3,6 +3,7 @@
 use super::authorize::Authorizer;
 use super::bootstrap::Bootstrap;
 use super::frame;
+use super::mesh::Routes;
 use super::meters::RelayMeters;
 use super::registry::Registry;
 use quorumscale_limits::{ConnectionLimiter, ConnectionPermit, SourceNetwork};
@@ -52,6 +53,7 @@ pub(super) struct Inner {
     pub(super) admit: Authorizer,
     pub(super) bootstrap: Bootstrap,
     pub(super) registry: Registry,
+    pub(super) routes: Routes,
     pub(super) meters: RelayMeters,
     pub(super) bytes_sent: Arc<AtomicU64>,
     pub(super) stopping: CancellationToken,
@@ -81,6 +83,7 @@ impl Relay {
             admit,
             bootstrap,
             registry: Registry::new(max_clients),
+            routes: Routes::default(),
             meters: RelayMeters::new(),
             bytes_sent: Arc::default(),
             stopping: CancellationToken::new(),

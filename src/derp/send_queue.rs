@@ -19,8 +19,9 @@ const LANE_BYTES: usize = 512 * 1024;
 const NOTICES: usize = 256;
 
 /// A client's send queue, with many producers and a single consumer.
-#[derive(Default)]
 pub(super) struct SendQueue {
+    /// The factor by which the limits of a lane are multiplied.
+    scale: usize,
     queues: Mutex<Queues>,
     filled: Notify,
 }
@@ -41,12 +42,22 @@ struct Lane {
     bytes: usize,
 }
 
+impl Default for SendQueue {
+    fn default() -> Self {
+        Self::scaled(1)
+    }
+}
+
 impl SendQueue {
+    pub(super) fn scaled(scale: usize) -> Self {
+        Self { scale, queues: Mutex::default(), filled: Notify::new() }
+    }
+
     /// Queues a `RecvPacket` frame, and returns the number of older packets that were dropped to make room.
     pub(super) fn push_packet(&self, frame: Bytes) -> usize {
         let mut queues = self.lock();
         let lane = if frame::is_disco(&frame) { &mut queues.disco } else { &mut queues.data };
-        let dropped = lane.push(frame);
+        let dropped = lane.push(frame, self.scale);
         drop(queues);
         self.filled.notify_one();
         dropped
@@ -105,11 +116,11 @@ impl SendQueue {
 }
 
 impl Lane {
-    fn push(&mut self, frame: Bytes) -> usize {
+    fn push(&mut self, frame: Bytes, scale: usize) -> usize {
         self.bytes += frame.len();
         self.frames.push_back(frame);
         let mut dropped = 0;
-        while self.frames.len() > LANE_PACKETS || (self.bytes > LANE_BYTES && self.frames.len() > 1) {
+        while self.frames.len() > scale * LANE_PACKETS || (self.bytes > scale * LANE_BYTES && self.frames.len() > 1) {
             let Some(oldest) = self.frames.pop_front() else { break };
             self.bytes -= oldest.len();
             dropped += 1;

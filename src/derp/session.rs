@@ -3,7 +3,7 @@
 use super::frame::{self, FromClient, GoneReason, kind};
 use super::handshake;
 use super::registry::{ContactedPeers, RelayClient};
-use super::relay::{HandshakePermit, Relay};
+use super::relay::{HandshakePermit, Inner, Relay};
 use bytes::Bytes;
 use std::io;
 use std::net::IpAddr;
@@ -27,7 +27,7 @@ const KEEP_ALIVE_JITTER: Duration = Duration::from_secs(5);
 /// Frames are coalesced into writes of up to this size, which fills TLS records.
 const WRITE_SIZE: usize = 32 * 1024;
 /// The reader yields after this many consecutive frames, so that receivers can drain their queues before they overflow.
-const FRAMES_PER_YIELD: usize = 48;
+pub(super) const FRAMES_PER_YIELD: usize = 48;
 /// The burst size for notifying a client that a peer isn't connected. The sustained rate is one per second.
 /// (docs/contributing/protocol.md, "Relay limits".)
 const NOT_HERE_BURST: f64 = 3.0;
@@ -155,24 +155,21 @@ fn deliver(
     contacted: &mut ContactedPeers,
     not_here: &mut TokenBucket,
 ) {
-    let meters = &relay.inner.meters;
+    let Inner { meters, registry, routes, .. } = &*relay.inner;
     meters.packets_in.increment(1);
     meters.bytes_in.increment(packet_len(&frame));
-    match relay.inner.registry.active(&to) {
-        Some(destination) => {
-            contacted.insert(to);
-            let dropped = destination.outbox.push_packet(frame);
-            if dropped > 0 {
-                meters.dropped_full.increment(dropped as u64);
-            }
-        }
-        None => {
-            meters.dropped_unknown.increment(1);
-            // Only path discovery needs the notice. Other packets are retransmitted anyway.
-            if frame::is_disco(&frame) && not_here.take() {
-                client.outbox.push_notice(frame::peer_gone(&to, GoneReason::NotHere));
-            }
-        }
+    registry.record_use(client, &frame);
+    if let Some(destination) = registry.active(&to) {
+        contacted.insert(to);
+        return meters.count_drops(Some(registry.send(&destination, frame)));
+    }
+    let displaced = routes.forward(&to, &frame).or_else(|| routes.detour(&to, &frame));
+    meters.count_drops(displaced);
+    if displaced.is_some() {
+        meters.forwarded.increment(1);
+    } else if frame::is_disco(&frame) && not_here.take() {
+        // Only path discovery needs the notice. Other packets are retransmitted anyway.
+        client.outbox.push_notice(frame::peer_gone(&to, GoneReason::NotHere));
     }
 }
 

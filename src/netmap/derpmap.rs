@@ -4,7 +4,7 @@
 use super::lock;
 use super::render::{Json, to_json};
 use quorumscale_policy::NetworkOptions;
-use quorumscale_state::{Relay, Replica, State};
+use quorumscale_state::{FEATURE_FORMAT, Relay, Replica, State};
 use quorumscale_tailcfg::{DerpMap, DerpNode, DerpRegion};
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
@@ -58,10 +58,37 @@ impl DerpMapCache {
             map.regions.insert(relay.region_id, region(relay));
         }
         options.change_relays(&mut map);
+        add_fallbacks(&mut map, &replicas);
         rename_duplicates(&mut map);
         let (json, detects_portals) = (to_json(&map), map.detects_portals());
         read(last.insert(CachedDerpMap { configured, replicas, options: options.clone(), json, detects_portals }))
     }
+}
+
+/// Lists the other replicas' relays in each replica's region. Without a control connection, a client keeps its home
+/// region, but it does try that region's nodes in order.
+///
+/// Relays of earlier releases are left out, because they don't forward packets. So are those whose region the policy
+/// has removed or replaced.
+fn add_fallbacks(map: &mut DerpMap, replicas: &[Arc<Replica>]) {
+    let forwarding = replicas.iter().filter(|replica| replica.command_format >= FEATURE_FORMAT);
+    let regions = forwarding.filter_map(|replica| Some((replica.id, region(replica.relay.as_ref()?))));
+    let meshed: Vec<_> = regions.filter(|(_, region)| map.regions.get(&region.region_id) == Some(region)).collect();
+    for (position, (_, own)) in meshed.iter().enumerate() {
+        // Each region falls back to a different relay first, which spreads the load.
+        let ring = meshed[position..].iter().chain(&meshed[..position]);
+        let nodes: Vec<_> =
+            ring.flat_map(|(_, region)| &region.nodes).map(|node| listed_in(own.region_id, node)).collect();
+        map.regions.insert(own.region_id, DerpRegion { nodes, ..own.clone() });
+    }
+}
+
+/// Returns a relay's entry for a region. A fallback has no STUN, so that clients measure the region's own latency.
+fn listed_in(region_id: u32, node: &DerpNode) -> DerpNode {
+    if node.region_id == region_id {
+        return node.clone();
+    }
+    DerpNode { name: format!("{region_id}-{}", node.name), region_id, stun_port: -1, ..node.clone() }
 }
 
 /// Renames relays whose name is already taken, because clients look up the target of a latency probe by name in the

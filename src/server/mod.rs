@@ -177,8 +177,9 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     };
     let routers = components.routers(recorder);
     let relay_handle = relay.as_ref().map(|parts| parts.relay.clone());
-    if let Some(relay) = &relay_handle {
-        cluster.count_relay_bytes(relay.bytes_sent());
+    if let Some(parts) = &relay {
+        cluster.count_relay_bytes(parts.relay.bytes_sent());
+        spawn_cancellable(&stop, parts.mesh(&cluster));
     }
     let identity = identity::of(&config, &cluster, relay.as_ref());
     let proxies = Arc::new(quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()));

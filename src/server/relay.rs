@@ -61,6 +61,11 @@ impl RelayParts {
         Ok(Some(Self { relay, listener, config: section, main_port: config.server_url.port(), cert_sha256 }))
     }
 
+    /// Returns the task that forwards packets to and from the other replicas' relays.
+    pub fn mesh(&self, cluster: &Cluster) -> impl Future<Output = ()> + use<> {
+        quorumscale_derp::run_mesh(self.relay.clone(), cluster.clone(), self.config.verify_clients)
+    }
+
     /// Returns the relay's routes.
     pub fn router(&self) -> axum::Router {
         quorumscale_derp::router(self.relay.clone())

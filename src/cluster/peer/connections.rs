@@ -145,7 +145,8 @@ impl PeerConnections {
         redirects.extend(to.map(|to| ((target, address.to_owned()), to.to_owned())));
     }
 
-    fn resolve(&self, target: ReplicaId, address: &str) -> Peer {
+    /// Returns the address to dial for a replica that is known by `address`.
+    pub(super) fn resolve(&self, target: ReplicaId, address: &str) -> Peer {
         let peer = (target, address.to_owned());
         let redirects = self.redirects.lock().unwrap_or_else(PoisonError::into_inner);
         redirects.get(&peer).map_or(peer, |to| (target, to.clone()))
@@ -206,7 +207,7 @@ impl PeerConnections {
         let connector = tower::service_fn(move |_: http::Uri| {
             let (tls, problems, secret_path, peer) = (tls.clone(), problems.clone(), secret_path.clone(), peer.clone());
             async move {
-                let result = dial(&tls, &peer).await;
+                let result = dial(tls.connector(), &peer).await;
                 note(&problems, &peer, &secret_path, result.as_ref().err());
                 result.map(TokioIo::new)
             }
@@ -235,18 +236,21 @@ pub fn never_sent(status: &tonic::Status) -> bool {
 
 /// Connects to whichever replica or pod listens at an address. The channel does not reconnect.
 pub async fn connect_once(tls: &PeerTls, address: &str) -> io::Result<Channel> {
-    let mut stream = Some(dial(tls, &(tls::ANY_REPLICA, address.to_owned())).await?);
+    let mut stream = Some(dial(tls.connector(), &(tls::ANY_REPLICA, address.to_owned())).await?);
     let connector = tower::service_fn(move |_: http::Uri| {
         std::future::ready(stream.take().map(TokioIo::new).ok_or_else(|| io::Error::other("the connection closed")))
     });
     Endpoint::from_static(URL).connect_with_connector(connector).await.map_err(io::Error::other)
 }
 
-async fn dial(tls: &PeerTls, (target, address): &Peer) -> io::Result<TlsStream<TcpStream>> {
+pub(super) async fn dial(
+    tls: tokio_rustls::TlsConnector,
+    (target, address): &Peer,
+) -> io::Result<TlsStream<TcpStream>> {
     let connect = async {
         let stream = TcpStream::connect(address.as_str()).await?;
         stream.set_nodelay(true)?;
-        tls.connector().connect(tls::server_name(*target), stream).await
+        tls.connect(tls::server_name(*target), stream).await
     };
     let late = |_| io::Error::new(io::ErrorKind::TimedOut, format!("no response within {CONNECT_TIMEOUT:?}"));
     tokio::time::timeout(CONNECT_TIMEOUT, connect).await.map_err(late)?

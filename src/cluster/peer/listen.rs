@@ -2,6 +2,7 @@
 
 use super::MESSAGE_LIMIT;
 use super::identity::Checker;
+use super::relay_link::{self, RelayInbox};
 use super::server::PeerService;
 use super::tls::{self, PeerTls};
 use crate::invite::{self, InvitationService};
@@ -44,12 +45,23 @@ pub struct Listener {
     socket: TcpListener,
     tls: PeerTls,
     handshakes: ConnectionLimiter,
+    relay: RelayInbox,
 }
 
 impl Listener {
     /// Listens on an address. `handshakes` limits how many handshakes run at one time.
     pub async fn bind(address: SocketAddr, tls: PeerTls, handshakes: usize) -> io::Result<Self> {
-        Ok(Self { socket: TcpListener::bind(address).await?, tls, handshakes: ConnectionLimiter::new(handshakes) })
+        Ok(Self {
+            socket: TcpListener::bind(address).await?,
+            tls,
+            handshakes: ConnectionLimiter::new(handshakes),
+            relay: RelayInbox::default(),
+        })
+    }
+
+    /// Passes the connections of other relays to `relay`.
+    pub fn with_relay(self, relay: RelayInbox) -> Self {
+        Self { relay, ..self }
     }
 
     /// Serves connections until the future is dropped.
@@ -69,7 +81,7 @@ impl Listener {
         pods: Option<PodService>,
     ) {
         let (sender, accepted) = mpsc::channel(ACCEPT_QUEUE);
-        let accept = accept(self.socket, (self.tls, reception), self.handshakes, sender);
+        let accept = accept(self.socket, (self.tls, reception), self.handshakes, self.relay, sender);
         let serve = tonic::transport::Server::builder()
             .http2_keepalive_interval(Some(PING_INTERVAL))
             .http2_keepalive_timeout(Some(PING_TIMEOUT))
@@ -100,6 +112,7 @@ async fn accept(
     socket: TcpListener,
     (tls, reception): (PeerTls, InvitationService),
     handshakes: ConnectionLimiter,
+    relay: RelayInbox,
     accepted: mpsc::Sender<io::Result<PeerStream>>,
 ) {
     let last_rejection_log = Arc::new(std::sync::Mutex::new(None));
@@ -115,6 +128,7 @@ async fn accept(
         };
         let (tls, reception, accepted, last_rejection_log) =
             (tls.clone(), reception.clone(), accepted.clone(), last_rejection_log.clone());
+        let relay = relay.clone();
         let permit = handshakes.enter(SourceNetwork::of(address.ip()));
         tokio::spawn(async move {
             let done = tokio::select! {
@@ -123,6 +137,9 @@ async fn accept(
             };
             drop(permit);
             match done {
+                Ok(Some(peer)) if peer.stream.get_ref().1.alpn_protocol() == Some(relay_link::ALPN) => {
+                    relay.offer(peer.stream)
+                }
                 // An error means that the server has stopped.
                 Ok(Some(stream)) => drop(accepted.send(Ok(stream)).await),
                 Ok(None) => {}

@@ -13,6 +13,7 @@ mod identity;
 mod intruder_tests;
 mod listen;
 mod network;
+pub mod relay_link;
 pub mod round_trips;
 mod server;
 mod tls;

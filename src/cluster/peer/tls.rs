@@ -33,7 +33,7 @@ const ED25519_PKCS8: [u8; 16] =
 /// other pods before it has an ID or knows theirs.
 pub const ANY_REPLICA: ReplicaId = ReplicaId(0);
 
-/// HTTP/2, the only protocol between replicas.
+/// HTTP/2, for gRPC.
 const ALPN: &[u8] = b"h2";
 
 /// The TLS configuration of one replica, for incoming and outgoing connections. All clones use the
@@ -108,6 +108,13 @@ impl PeerTls {
         self.in_use.load().1.pin
     }
 
+    /// Returns the connector for links to other relays.
+    pub fn relay_connector(&self) -> TlsConnector {
+        let mut config = ClientConfig::clone(self.connector().config());
+        config.alpn_protocols = vec![super::relay_link::ALPN.to_vec()];
+        Arc::new(config).into()
+    }
+
     /// Returns the connector for outgoing connections.
     pub fn connector(&self) -> TlsConnector {
         self.in_use.load().1.connector.clone()
@@ -124,7 +131,7 @@ impl TlsConfigs {
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .with_client_cert_verifier(verifier)
             .with_single_cert(vec![certificate.clone()], key.clone_key())?;
-        server.alpn_protocols = vec![ALPN.to_vec()];
+        server.alpn_protocols = vec![ALPN.to_vec(), super::relay_link::ALPN.to_vec()];
         // A resumed session would skip the verification of the certificate.
         server.send_tls13_tickets = 0;
 

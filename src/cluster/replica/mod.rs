@@ -23,6 +23,7 @@ use crate::keys::rotation::SecretRotation;
 use crate::keys::store::KeyStore;
 use crate::membership::MembershipChanges;
 use crate::membership::autopilot::{Autopilot, DeadReplicaCleanup};
+use crate::peer::relay_link::RelayInbox;
 use crate::peer_monitor::{PeerMonitor, Prober, Quorum, QuorumWatch, Reachability};
 use crate::raft::election::Elections;
 use crate::raft::election_history::ElectionHistory;
@@ -89,6 +90,7 @@ pub struct Replica {
     pub backups: Arc<ScheduledBackups>,
 
     pub local_nodes: LocalNodes,
+    pub relay_inbox: RelayInbox,
     /// Canceled when a pod of a StatefulSet has to restart.
     pub restart: CancellationToken,
 
@@ -163,6 +165,7 @@ impl Replica {
             activity: ActivityHistory::default(),
             autopilot: watch::Sender::new(node.options().autopilot),
             local_nodes: LocalNodes::default(),
+            relay_inbox: RelayInbox::default(),
             restart: CancellationToken::new(),
             node,
             quorum,

@@ -108,7 +108,7 @@ async fn assemble(options: Options, secret: SecretSlot, runtime: OwnRuntime) -> 
         let pods = pod.as_ref().map(|pod| PodService::Member(Arc::downgrade(pod)));
         let checker = Checker { own: id, feed: replica.node.feed().clone() };
         // Peers can't reach this replica if the task fails, so the process exits.
-        let serving = listener.serve(PeerService::new(&replica), checker, pods);
+        let serving = listener.with_relay(replica.relay_inbox.clone()).serve(PeerService::new(&replica), checker, pods);
         replica.spawn(supervised_until(replica.node.stopping().clone(), serving));
     }
     if let Some(pod) = pod {
