@@ -64,6 +64,7 @@ fn is_vacant(view: &State, liveness: &Liveness) -> bool {
 fn candidates(view: &State) -> Vec<Candidate> {
     let serving = view.replicas().filter(|replica| replica.standing == Standing::Serving);
     serving
+        .filter(|replica| view.withdrawal(replica.id).client_port.is_none())
         .filter_map(|replica| {
             let readiness = view.replica_access(replica.id)?.virtual_ip.as_ref()?;
             let holder = LeaseHolder { replica: replica.id, incarnation: replica.incarnation };

@@ -1,4 +1,4 @@
-//! How clients reach the cluster: the virtual IP, and the check for a single point of failure.
+//! How clients reach the cluster: the virtual IP, `probes` of each replica, and the check for a single point of failure.
 //!
 //! The leader assigns the virtual IP to one replica (`assigner`), as a lease in the replicated state. That replica
 //! (`holder`) confirms the lease with a linearizable read four times per second, and after each confirmation extends
@@ -11,11 +11,13 @@ mod holder;
 mod host;
 mod liveness;
 mod obstacle;
+mod probes;
 mod report;
 mod resolver;
 mod verdict;
 
 pub use host::check_virtual_ip;
+pub use probes::reachable_replicas;
 
 use quorumscale_cluster::Cluster;
 use quorumscale_config::{Config, LiveConfig};
@@ -47,6 +49,7 @@ pub async fn run(cluster: Cluster, file: Config, config: LiveConfig, stop: Cance
     let background = async {
         tokio::join!(
             liveness.follow(&cluster),
+            probes::run(&cluster, &file, &config),
             assigner::run(&cluster, &liveness),
             resolver::run(config.clone(), resolved),
             report::keep_record(&cluster, &config, readiness),

@@ -94,10 +94,10 @@ impl Handler for MachineHandler {
         self.activity.take_ping_request()
     }
 
-    /// If only its map stream ended, a client would retry on the same connection. During shutdown, the connection
-    /// therefore closes as soon as any response ends, which is usually the map stream.
+    /// If only its map stream ended, a client would retry on the same connection. When the client has to move, the
+    /// connection therefore closes as soon as any response ends, which is usually the map stream.
     fn keeps_connection(&self) -> bool {
-        !self.shared.cluster.leaving().is_cancelled()
+        !self.shared.cluster.leaving().is_cancelled() && !self.activity.wants_close()
     }
 }
 

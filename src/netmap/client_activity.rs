@@ -16,6 +16,7 @@ pub struct ClientActivity(Arc<Activity>);
 struct Activity {
     received: AtomicU32,
     wants_ping: AtomicBool,
+    wants_close: AtomicBool,
 }
 
 /// A ping that is awaiting the client's response.
@@ -34,6 +35,16 @@ impl ClientActivity {
     /// Returns true if the connection should send a ping, and clears the request.
     pub fn take_ping_request(&self) -> bool {
         self.0.wants_ping.swap(false, Ordering::Relaxed)
+    }
+
+    /// Returns true if the connection should close when a response ends.
+    #[doc(hidden)]
+    pub fn wants_close(&self) -> bool {
+        self.0.wants_close.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn request_close(&self) {
+        self.0.wants_close.store(true, Ordering::Relaxed);
     }
 
     /// Requests an HTTP/2 ping. This wakes no task, so call it only from a response that the connection is polling.

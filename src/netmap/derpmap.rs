@@ -4,7 +4,7 @@
 use super::lock;
 use super::render::{Json, to_json};
 use quorumscale_policy::NetworkOptions;
-use quorumscale_state::{FEATURE_FORMAT, Relay, Replica, State};
+use quorumscale_state::{FEATURE_FORMAT, Relay, Replica, ReplicaId, State};
 use quorumscale_tailcfg::{DerpMap, DerpNode, DerpRegion};
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
@@ -19,6 +19,7 @@ pub(super) struct DerpMapCache {
 struct CachedDerpMap {
     configured: Arc<DerpMap>,
     replicas: Vec<Arc<Replica>>,
+    withdrawn: Vec<ReplicaId>,
     options: Arc<NetworkOptions>,
     json: Json,
     detects_portals: bool,
@@ -43,10 +44,13 @@ impl DerpMapCache {
 
     fn with<R>(&self, state: &State, options: &Arc<NetworkOptions>, read: impl Fn(&CachedDerpMap) -> R) -> R {
         let configured = self.configured.borrow().clone();
+        let ids = state.replicas().map(|replica| replica.id);
+        let withdrawn: Vec<_> = ids.filter(|id| state.withdrawal(*id).relay.is_some()).collect();
         let mut last = lock(&self.last);
         if let Some(cached) = &*last
             && Arc::ptr_eq(&cached.configured, &configured)
             && (Arc::ptr_eq(&cached.options, options) || cached.options == *options)
+            && cached.withdrawn == withdrawn
             && cached.replicas.len() == state.replicas().count()
             && cached.replicas.iter().zip(state.replicas()).all(|(a, b)| Arc::ptr_eq(a, b))
         {
@@ -58,10 +62,17 @@ impl DerpMapCache {
             map.regions.insert(relay.region_id, region(relay));
         }
         options.change_relays(&mut map);
-        add_fallbacks(&mut map, &replicas);
+        add_fallbacks(&mut map, &replicas, &withdrawn);
         rename_duplicates(&mut map);
         let (json, detects_portals) = (to_json(&map), map.detects_portals());
-        read(last.insert(CachedDerpMap { configured, replicas, options: options.clone(), json, detects_portals }))
+        read(last.insert(CachedDerpMap {
+            configured,
+            replicas,
+            withdrawn,
+            options: options.clone(),
+            json,
+            detects_portals,
+        }))
     }
 }
 
@@ -69,17 +80,19 @@ impl DerpMapCache {
 /// region, but it does try that region's nodes in order.
 ///
 /// Relays of earlier releases are left out, because they don't forward packets. So are those whose region the policy
-/// has removed or replaced.
-fn add_fallbacks(map: &mut DerpMap, replicas: &[Arc<Replica>]) {
+/// has removed or replaced. Leaving out a `withdrawn` relay also makes clients close their connections to it.
+fn add_fallbacks(map: &mut DerpMap, replicas: &[Arc<Replica>], withdrawn: &[ReplicaId]) {
     let forwarding = replicas.iter().filter(|replica| replica.command_format >= FEATURE_FORMAT);
     let regions = forwarding.filter_map(|replica| Some((replica.id, region(replica.relay.as_ref()?))));
     let meshed: Vec<_> = regions.filter(|(_, region)| map.regions.get(&region.region_id) == Some(region)).collect();
     for (position, (_, own)) in meshed.iter().enumerate() {
         // Each region falls back to a different relay first, which spreads the load.
-        let ring = meshed[position..].iter().chain(&meshed[..position]);
+        let ring = meshed[position..].iter().chain(&meshed[..position]).filter(|(id, _)| !withdrawn.contains(id));
         let nodes: Vec<_> =
             ring.flat_map(|(_, region)| &region.nodes).map(|node| listed_in(own.region_id, node)).collect();
-        map.regions.insert(own.region_id, DerpRegion { nodes, ..own.clone() });
+        if !nodes.is_empty() {
+            map.regions.insert(own.region_id, DerpRegion { nodes, ..own.clone() });
+        }
     }
 }
 
@@ -148,10 +161,9 @@ mod tests {
         assert_eq!(names, ["1", "1-2.0", "1-2.0-2.0", "1-2.1", "2a"]);
     }
 
-    #[test]
-    fn single_address_relay_skips_dns() {
-        let relay = Relay {
-            region_id: 902,
+    fn relay(region_id: u32) -> Relay {
+        Relay {
+            region_id,
             region_code: "r2".into(),
             region_name: "Replica 2".into(),
             host_name: "127.0.0.2".into(),
@@ -161,7 +173,38 @@ mod tests {
             stun_port: 0,
             cert_sha256: Some("ab".repeat(32)),
             insecure_for_tests: false,
+        }
+    }
+
+    /// Returns each region's nodes, with an asterisk for those that offer STUN.
+    fn regions(formats: [u32; 3], withdrawn: &[ReplicaId], edit: fn(&mut DerpMap)) -> Vec<String> {
+        let relay = |id| Relay { stun_port: 3478, ..relay(id) };
+        let replica = |(id, command_format): (u32, _)| {
+            Arc::new(Replica {
+                relay: Some(relay(id)),
+                command_format,
+                ..quorumscale_state::testing::replica(id.into(), 1)
+            })
         };
+        let mut map = DerpMap { regions: (1..=3).map(|id| (id, region(&relay(id)))).collect(), ..DerpMap::default() };
+        edit(&mut map);
+        add_fallbacks(&mut map, &(1..).zip(formats).map(replica).collect::<Vec<_>>(), withdrawn);
+        let name = |node: &DerpNode| format!("{}{}", node.name, if node.stun_port > 0 { "*" } else { "" });
+        map.regions.values().map(|region| region.nodes.iter().map(name).collect::<Vec<_>>().join(" ")).collect()
+    }
+
+    #[test]
+    fn regions_fall_back_to_usable_relays() {
+        assert_eq!(regions([11; 3], &[], |_| {}), ["1* 1-2 1-3", "2* 2-3 2-1", "3* 3-1 3-2"]);
+        assert_eq!(regions([11; 3], &[ReplicaId(2)], |_| {}), ["1* 1-3", "2-3 2-1", "3* 3-1"]);
+        assert_eq!(regions([11; 3], &[1, 2, 3].map(ReplicaId), |_| {}), ["1*", "2*", "3*"]);
+        assert_eq!(regions([11, 10, 11], &[], |_| {}), ["1* 1-3", "2*", "3* 3-1"]);
+        assert_eq!(regions([11; 3], &[], |map| drop(map.regions.remove(&2))), ["1* 1-3", "3* 3-1"]);
+    }
+
+    #[test]
+    fn single_address_relay_skips_dns() {
+        let relay = relay(902);
         let json = serde_json::to_value(region(&relay)).unwrap();
         let expected = serde_json::json!({
             "RegionID": 902, "RegionCode": "r2", "RegionName": "Replica 2",

@@ -1,7 +1,7 @@
 //! Builds the list of addresses that a client dials after losing its replica
 //! (docs/contributing/protocol.md, "Dial plan").
 
-use quorumscale_state::{NodeId, Replica, Standing, State};
+use quorumscale_state::{NodeId, Replica, ReplicaId, Standing, State};
 use quorumscale_tailcfg::{ControlDialPlan, ControlIpCandidate};
 use std::net::IpAddr;
 
@@ -17,8 +17,13 @@ const TIMEOUT_SECONDS: f64 = 10.0;
 /// The order depends only on the client's node ID, so every replica gives a client the same plan. The current replica
 /// is not listed first, because a client dials only after losing it. As a result, a failed replica's clients spread
 /// evenly over the others and gradually return once it is back. Replicas that are shutting down or out of contact with
-/// the leader are listed last, since a client may still be able to reach them.
+/// the leader are listed last, since a client may still be able to reach them. Withdrawn replicas are left out.
 pub(super) fn dial_plan(state: &State, node: NodeId) -> Option<ControlDialPlan> {
+    starting_with(state, node, None)
+}
+
+/// Returns a [`dial_plan`] in which `first` precedes the other replicas.
+pub(super) fn starting_with(state: &State, node: NodeId, first: Option<ReplicaId>) -> Option<ControlDialPlan> {
     let replicas: Vec<&Replica> =
         state.replicas().map(|r| &**r).filter(|replica| !replica.client_addresses.is_empty()).collect();
     let total: usize = replicas.iter().map(|replica| replica.client_addresses.len()).sum();
@@ -26,6 +31,8 @@ pub(super) fn dial_plan(state: &State, node: NodeId) -> Option<ControlDialPlan> 
         return None;
     }
     let mut ordered = permutation(node.0, replicas);
+    ordered.retain(|replica| state.withdrawal(replica.id).client_port.is_none());
+    ordered.sort_by_key(|replica| Some(replica.id) != first);
     ordered.sort_by_key(|replica| match replica.standing {
         Standing::Serving => 0,
         Standing::Leaving => 1,

@@ -254,6 +254,15 @@ impl Hub {
         Some(self.inner.renderer.frame(map, options.zstd).concat().into())
     }
 
+    /// Makes a node's client reconnect to another replica, without appearing offline. Returns false if the node has no
+    /// stream here.
+    #[doc(hidden)]
+    pub fn move_client(&self, node: NodeId, to: quorumscale_state::ReplicaId) -> bool {
+        let streams = self.inner.registry.of(node);
+        streams.iter().for_each(|stream| self.inner.end(*stream, StreamEnd::Moved(to)));
+        !streams.is_empty()
+    }
+
     /// Returns the gate that expensive work for connecting clients must pass.
     pub fn round_gate(&self) -> RoundGate {
         self.inner.updates.gate.clone()

@@ -47,6 +47,8 @@ pub(super) struct PendingChanges {
 pub(super) enum StreamEnd {
     /// A newer stream for the same node is sending its first message.
     Replaced,
+    /// The client should reconnect to this replica instead.
+    Moved(quorumscale_state::ReplicaId),
     /// The node was deleted or its key changed.
     NodeGone,
     /// This replica lost quorum or is shutting down.

@@ -64,6 +64,7 @@ impl StreamMeters {
     /// Records the end of a stream. `cause` is `None` if the client closed it.
     pub fn ended(&self, cause: Option<StreamEnd>) {
         let reason = match cause {
+            Some(StreamEnd::Moved(_)) => "moved",
             None => "client_gone",
             Some(StreamEnd::Replaced) => "replaced",
             Some(StreamEnd::NodeGone) => "node_gone",

@@ -240,13 +240,18 @@ impl Stream {
         frame::keep_alive(self.options.zstd)
     }
 
-    /// Returns a final message that expires the client's key if its node was deleted. Other clients get none.
+    /// Returns the final message for a client whose node was deleted or that has to move. Other clients get none.
     fn last_message(&mut self, reason: StreamEnd) -> Option<Bytes> {
         self.is_last = true;
-        if reason != StreamEnd::NodeGone {
-            return None;
-        }
-        let message = self.inner.renderer.deleted_node(&self.inner.cluster.view(), self.sent.as_ref()?)?;
+        let (renderer, view) = (&self.inner.renderer, self.inner.cluster.view());
+        let message = match reason {
+            StreamEnd::NodeGone => renderer.deleted_node(&view, self.sent.as_ref()?)?,
+            StreamEnd::Moved(to) => {
+                self.activity.request_close();
+                super::render::redirection(&view, self.session.stream.node, to)?
+            }
+            StreamEnd::Replaced | StreamEnd::Stopping => return None,
+        };
         self.parts = self.inner.renderer.frame(message, self.options.zstd).into();
         self.next_part()
     }

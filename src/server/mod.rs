@@ -180,6 +180,10 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     if let Some(parts) = &relay {
         cluster.count_relay_bytes(parts.relay.bytes_sent());
         spawn_cancellable(&stop, parts.mesh(&cluster));
+        spawn_cancellable(
+            &stop,
+            relay::separation::run(parts.relay.clone(), cluster.clone(), hub.clone(), live.clone()),
+        );
     }
     let identity = identity::of(&config, &cluster, relay.as_ref());
     let proxies = Arc::new(quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()));

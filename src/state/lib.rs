@@ -75,6 +75,7 @@ mod user_access;
 mod view;
 mod webhook;
 mod wireguard;
+mod withdrawal;
 mod write_set;
 
 pub use acme_challenge::{AcmeChallenge, AcmeChallenges, AcmeDigest, AcmeDigestError, CertificateDenied};
@@ -149,6 +150,7 @@ pub use user_access::{GracePeriod, RefreshToken, UserAccess};
 pub use view::{Applied, LoadError, Row, State};
 pub use webhook::*;
 pub use wireguard::{Masquerade, Wireguard, WireguardPeer};
+pub use withdrawal::Withdrawal;
 
 // Names from release 0.1.0.
 #[doc(hidden)]

@@ -177,6 +177,7 @@ tables! {
     80 IngressNodes ingress_nodes: ByKey<ReplicaId, NodeId>, index::none, write_set::funnel;
     81 IngressReports ingress_reports: ByKey<ReplicaId, IngressReport>, index::none, write_set::funnel;
     82 ClockHistoryTable clock_history: ByKey<(), clock_history::ClockHistory>, index::none, write_set::none;
+    83 Withdrawals withdrawals: ByKey<ReplicaId, Withdrawal>, index::none, write_set::replica;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -100,6 +100,7 @@ impl Prober {
         let response = probe(self.node.links(), (id, address), status_request, time_limit).await?;
         if id != self.node.id() {
             self.node.links().round_trips.record(id, sent.elapsed());
+            self.local.probe_reports.set(id, response.probes.clone().into());
         }
         self.note_clock(id, response.time_ms);
         if self.node.feed().cluster_id().is_some_and(|cluster| cluster == response.cluster_id) {

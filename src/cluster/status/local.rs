@@ -9,6 +9,7 @@ use crate::raft::election_history::ElectionHistory;
 use crate::raft::node::RaftNode;
 use crate::raft::types::{RaftInstant, age};
 use crate::status::notes::Notes;
+use crate::status::probes::ProbeReports;
 use crate::wire;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
@@ -29,6 +30,7 @@ pub struct LocalStatus {
     clients: AtomicU64,
     preferred_leader: Mutex<Option<ReplicaId>>,
     pub counters: ActivityCounters,
+    pub probe_reports: ProbeReports,
 }
 
 impl LocalStatus {
@@ -52,6 +54,7 @@ impl LocalStatus {
             clients: AtomicU64::new(0),
             preferred_leader: Mutex::default(),
             counters: ActivityCounters::default(),
+            probe_reports: ProbeReports::default(),
         }
     }
 
@@ -102,6 +105,7 @@ impl LocalStatus {
             activity: Some(self.counters.report()),
             acknowledged: self.node.links().acknowledged.report(metrics.membership_config.nodes().map(|(id, _)| *id)),
             rolled_back: self.health.is_rolled_back(),
+            probes: self.probe_reports.get(self.node.id()).map(|(_, report)| report.into()).unwrap_or_default(),
         }
     }
 

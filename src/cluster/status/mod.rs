@@ -4,6 +4,7 @@ pub mod client_access;
 pub mod local;
 pub mod notes;
 mod outside;
+pub mod probes;
 pub mod report;
 
 use crate::{BackupStatus, ClientAccess};

@@ -6,7 +6,7 @@ use crate::peer_monitor::{ProbeResult, ProbeResults, Prober, Quorum, Reachabilit
 use crate::raft::node::RaftNode;
 use crate::status::local::LocalStatus;
 use crate::{ClientAccess, ClusterStatus, MemberStatus, PodStatus, Problem, ProblemKind, Rejoin, RoundTrip, wire};
-use quorumscale_state::ReplicaId;
+use quorumscale_state::{ReplicaId, Withdrawal};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::time::Instant;
@@ -89,6 +89,9 @@ impl StatusReporter {
         for (id, (address, voter)) in &members {
             let mut member = describe(*id, address, *voter, leader, committed, responses.get(id));
             member.problems.extend(self.known_problems(*id, address));
+            if member.term.is_some() {
+                member.problems.extend(withdrawn(self.node.feed().view().withdrawal(*id)));
+            }
             let stalled = member.applied.and_then(|applied| self.prober.progress.problem(*id, applied, Instant::now()));
             if let Some(problem) = stalled.filter(|_| has_quorum) {
                 member.healthy = false;
@@ -181,6 +184,21 @@ impl StatusReporter {
     pub fn set_client_access(&self, access: ClientAccess) {
         *self.client_access.lock().unwrap_or_else(PoisonError::into_inner) = Some(access);
     }
+}
+
+fn withdrawn(withdrawal: &Withdrawal) -> impl Iterator<Item = Problem> {
+    let services = [
+        (&withdrawal.client_port, "clients are sent to other replicas because its client port"),
+        (&withdrawal.relay, "it is not in the relay map because its relay"),
+    ];
+    services.into_iter().filter_map(|(reason, effect)| {
+        let text = format!(
+            "{effect} failed the other replicas' probes ({}): check the firewall and any proxy in front of it. It is \
+             restored a few seconds after a probe succeeds",
+            reason.as_ref()?
+        );
+        Some(Problem { kind: ProblemKind::Other, text })
+    })
 }
 
 /// Returns why the leader is rejecting writes, if it is.

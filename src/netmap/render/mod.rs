@@ -83,6 +83,12 @@ struct RenderContext<'a> {
     publishes: bool,
 }
 
+/// Renders a dial plan that sends a client to another replica.
+pub(super) fn redirection(state: &State, node: NodeId, to: quorumscale_state::ReplicaId) -> Option<MessageDraft> {
+    let dial_plan = Some(super::dialplan::starting_with(state, node, Some(to))?);
+    Some(MessageDraft::of_change(&message::Message { dial_plan, ..Default::default() }))
+}
+
 impl Renderer {
     /// Creates a renderer with the environment's settings.
     pub fn new(environment: &Environment) -> Self {

@@ -1,6 +1,6 @@
 //! Applies changes to how clients reach the cluster.
 
-use super::super::table::{ReplicaAccessTable, VirtualIpTable};
+use super::super::table::{ReplicaAccessTable, VirtualIpTable, Withdrawals};
 use super::super::*;
 use super::transaction::Transaction;
 
@@ -16,7 +16,17 @@ pub(super) fn edit(txn: &mut Transaction, edit: &ClientAccessEdit) -> Outcome {
     Ok(Done::Nothing)
 }
 
+pub(super) fn withdraw(txn: &mut Transaction, id: ReplicaId, withdrawal: &Withdrawal) -> Outcome {
+    if *withdrawal == Withdrawal::default() || txn.replica(id).is_none() {
+        txn.delete::<Withdrawals>(&id);
+    } else {
+        txn.put::<Withdrawals>(id, withdrawal.clone());
+    }
+    Ok(Done::Nothing)
+}
+
 pub(super) fn remove_replica(txn: &mut Transaction, id: ReplicaId) {
+    txn.delete::<Withdrawals>(&id);
     txn.delete::<ReplicaAccessTable>(&id);
 }
 

@@ -77,6 +77,7 @@ pub(super) fn apply_feature(state: &mut State, index: u64, proposal: &Proposal<F
     transact(state, index, proposal, |txn| {
         txn.attempt(|txn| match &proposal.command {
             FeatureCommand::CorrectClock { observer } => clock::correct(txn, proposal.time, *observer),
+            FeatureCommand::SetWithdrawal { replica, withdrawal } => client_access::withdraw(txn, *replica, withdrawal),
         })
     })
 }

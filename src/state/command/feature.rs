@@ -13,6 +13,8 @@ pub const FEATURE_FORMAT: u32 = 11;
 pub enum FeatureCommand {
     /// Moves cluster time back to the proposal's time.
     CorrectClock { observer: ReplicaId },
+    /// Withdraws or restores the services of a replica.
+    SetWithdrawal { replica: ReplicaId, withdrawal: Withdrawal },
 }
 
 /// Any command in the log.
@@ -34,7 +36,7 @@ impl FeatureCommand {
     /// See [`Command::format`].
     fn format(&self) -> u32 {
         match self {
-            Self::CorrectClock { .. } => 11,
+            Self::CorrectClock { .. } | Self::SetWithdrawal { .. } => 11,
         }
     }
 }

@@ -1,0 +1,136 @@
+//! Sends one probe. Each uses a new connection, because firewalls often let established ones continue.
+
+use futures::future::select_ok;
+use http::{Request, header};
+use hyper_util::rt::TokioIo;
+use quorumscale_config::{Config, ServerUrl};
+use quorumscale_state::Relay;
+use quorumscale_util::certificate_verifier::CertificateVerifier;
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::net::IpAddr;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+
+/// The timeout for connecting, and again for the response.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Accepts any certificate. Probes carry no secrets, and clients may trust a CA that this host doesn't.
+static TLS: LazyLock<TlsConnector> = LazyLock::new(|| {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let verifier = Arc::new(CertificateVerifier::new(&provider, |_, _| Ok(())));
+    let builder = rustls::ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let builder = builder.expect("ring supports the default protocol versions");
+    Arc::new(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()).into()
+});
+
+/// A request that a working service responds to with status 200.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Endpoint {
+    /// The name or IP address to connect to.
+    address: String,
+    port: u16,
+    /// The name that clients use in the TLS handshake and the request.
+    host: String,
+    tls: bool,
+    path: String,
+}
+
+pub struct ProbeError {
+    pub kind: FailureKind,
+    pub text: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum FailureKind {
+    Refused,
+    /// The connection was accepted, but the response timed out.
+    Late,
+    Other,
+}
+
+impl Endpoint {
+    /// Returns the addresses in this replica's dial plan entry. Without any, clients connect through a load balancer,
+    /// and the listener is probed on the network between the replicas if it is open to that network.
+    pub fn of_client_port(file: &Config, url: &ServerUrl) -> Vec<Self> {
+        let endpoint =
+            |address, port, tls| Self { address, port, host: unbracketed(url.host()), tls, path: "/key?v=130".into() };
+        let addresses = &file.cluster.client_addresses;
+        if !addresses.is_empty() {
+            return addresses.iter().map(|ip| endpoint(ip.to_string(), url.port(), url.is_https())).collect();
+        }
+        let peer_host = file.cluster.advertise_addr.rsplit_once(':').map(|(host, _)| unbracketed(host));
+        let peer_host = peer_host.filter(|_| file.listen_addr.ip().is_unspecified());
+        peer_host.map(|host| endpoint(host, file.listen_addr.port(), file.tls.is_some())).into_iter().collect()
+    }
+
+    /// Returns the addresses in the relay map. There is at least one.
+    pub fn of_relay(relay: &Relay) -> Vec<Self> {
+        let host = unbracketed(&relay.host_name);
+        let by_name =
+            Self { address: host.clone(), port: relay.derp_port, host, tls: true, path: "/derp/probe".into() };
+        let addresses = relay.ipv4.map(IpAddr::from).into_iter().chain(relay.ipv6.map(IpAddr::from));
+        let endpoints: Vec<_> = addresses.map(|ip| by_name.at(ip)).collect();
+        if endpoints.is_empty() { vec![by_name] } else { endpoints }
+    }
+
+    /// Returns the same request for another address.
+    pub fn at(&self, ip: IpAddr) -> Self {
+        Self { address: ip.to_string(), ..self.clone() }
+    }
+
+    /// Succeeds if any of the endpoints passes, because this host may lack an address family. There must be one.
+    pub async fn probe_any(endpoints: &[Self]) -> Result<(), ProbeError> {
+        select_ok(endpoints.iter().map(|endpoint| Box::pin(endpoint.probe()))).await.map(drop)
+    }
+
+    pub async fn probe(&self) -> Result<(), ProbeError> {
+        let (kind, reason) = match timeout(TIMEOUT, TcpStream::connect((self.address.as_str(), self.port))).await {
+            Err(_) => (FailureKind::Other, "connection timed out".into()),
+            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                (FailureKind::Refused, error.kind().to_string())
+            }
+            Ok(Err(error)) => (FailureKind::Other, error.to_string()),
+            Ok(Ok(stream)) => match timeout(TIMEOUT, self.exchange(stream)).await {
+                Ok(Ok(())) => return Ok(()),
+                Ok(Err(error)) => (FailureKind::Other, error.to_string()),
+                Err(_) => (FailureKind::Late, "no response".into()),
+            },
+        };
+        Err(ProbeError { kind, text: format!("{}: {reason}", authority(&self.address, self.port)) })
+    }
+
+    async fn exchange(&self, stream: TcpStream) -> io::Result<()> {
+        stream.set_nodelay(true)?;
+        if !self.tls {
+            return self.request(stream).await;
+        }
+        self.request(TLS.connect(self.host.clone().try_into().map_err(io::Error::other)?, stream).await?).await
+    }
+
+    async fn request(&self, stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
+        let request = Request::get(&self.path).header(header::HOST, authority(&self.host, self.port));
+        let request =
+            request.header(header::USER_AGENT, "quorumscale-probe").body(String::new()).map_err(io::Error::other)?;
+        let (mut sender, connection) =
+            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
+        // The connection closes when the sender and the response are dropped.
+        let status = async move { sender.send_request(request).await.map(|response| response.status()) };
+        match tokio::join!(status, connection).0.map_err(io::Error::other)? {
+            status if status.is_success() => Ok(()),
+            status => Err(io::Error::other(format!("status {status}"))),
+        }
+    }
+}
+
+fn unbracketed(host: &str) -> String {
+    host.trim_matches(['[', ']']).into()
+}
+
+fn authority(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}

@@ -1,0 +1,116 @@
+//! Measures whether clients can reach each replica, and withdraws those that they cannot.
+//!
+//! Every replica connects to the others' client ports and relays as a client would (`endpoint`), and reports its
+//! findings in its status (`observer`). The leader combines the reports (`decision`) and writes the result to the
+//! state, from which the virtual IP, the dial plans and the relay map are derived.
+
+mod decision;
+mod endpoint;
+mod observer;
+
+use endpoint::Endpoint;
+use observer::Observer;
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{Config, LiveConfig};
+use quorumscale_state::{FEATURE_FORMAT, FeatureCommand, ReplicaId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// How often reports are published and evaluated.
+const ROUND: Duration = Duration::from_millis(500);
+/// A replica is polled every second, and counts as silent after this long without a response.
+const SILENCE: Duration = Duration::from_secs(3);
+
+/// One replica's findings. Other releases read this, so new fields need a default.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Report {
+    /// The addresses at which the others should probe this replica's client port.
+    client_port: Vec<Endpoint>,
+    observations: BTreeMap<u64, Observation>,
+}
+
+/// The state of one replica, as seen by another.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Observation {
+    /// The peer port neither responds nor refuses connections.
+    is_silent: bool,
+    client_port: Finding,
+    relay: Finding,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+enum Finding {
+    /// The service is not being probed.
+    #[default]
+    None,
+    /// The results have changed too recently to act on them.
+    Unsettled,
+    Passing,
+    Failing(String),
+}
+
+/// Runs until the future is dropped.
+pub(super) async fn run(cluster: &Cluster, file: &Config, config: &LiveConfig) {
+    let observe = async {
+        let mut observer = Observer::new(cluster.clone());
+        loop {
+            let client_port = Endpoint::of_client_port(file, &config.borrow().server_url);
+            let report = Report { client_port, observations: observer.observe() };
+            cluster.publish_probe_report(serde_json::to_vec(&report).expect("a report serializes to JSON").into());
+            sleep(ROUND).await;
+        }
+    };
+    let decide = async {
+        loop {
+            cluster.set_note("probes", withdraw_failing(cluster).await);
+            sleep(ROUND).await;
+        }
+    };
+    tokio::join!(observe, decide);
+}
+
+/// Returns the other replicas whose client ports pass this replica's probes.
+pub fn reachable_replicas(cluster: &Cluster) -> Vec<ReplicaId> {
+    let observations = recent_report(cluster, cluster.id()).unwrap_or_default().observations.into_iter();
+    observations.filter(|(_, seen)| seen.client_port == Finding::Passing).map(|(id, _)| ReplicaId(id)).collect()
+}
+
+fn recent_report(cluster: &Cluster, id: ReplicaId) -> Option<Report> {
+    let (_, json) = cluster.probe_report(id).filter(|(received, _)| received.elapsed() < SILENCE)?;
+    serde_json::from_slice(&json).ok()
+}
+
+/// Updates the withdrawals if this replica is the leader. Returns a warning if the probes are of no use.
+async fn withdraw_failing(cluster: &Cluster) -> Option<String> {
+    let view = cluster.view();
+    let own = view.withdrawal(cluster.id());
+    for (service, reason) in [("client_port", &own.client_port), ("relay", &own.relay)] {
+        metrics::gauge!("quorumscale_replica_withdrawn", "service" => service).set(u8::from(reason.is_some()));
+    }
+    if !cluster.is_leader() || !cluster.supports(FEATURE_FORMAT) {
+        return None;
+    }
+    let members = cluster.peer_addresses();
+    let reports: Vec<_> = members.iter().filter_map(|(id, _)| recent_report(cluster, *id)).collect();
+    // To a leader that was paused or cut off, every other replica looks silent.
+    if 2 * reports.len() <= members.len() {
+        return None;
+    }
+    for record in view.replicas() {
+        let (replica, current) = (record.id, view.withdrawal(record.id));
+        let withdrawal = decision::withdrawal(&reports, record, current);
+        if withdrawal != *current {
+            let (client_port, relay) = (withdrawal.client_port.as_deref(), withdrawal.relay.as_deref());
+            match client_port.or(relay) {
+                Some(_) => tracing::warn!(client_port, relay, "withdrawing replica {replica}: it fails its probes"),
+                None => tracing::info!("replica {replica} is no longer withdrawn"),
+            }
+            if let Err(error) = cluster.write_feature(FeatureCommand::SetWithdrawal { replica, withdrawal }).await {
+                tracing::debug!(%error, "cannot record the withdrawal yet");
+            }
+        }
+    }
+    decision::warning(&reports)
+}
