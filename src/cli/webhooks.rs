@@ -66,8 +66,8 @@ struct Update {
 
 #[derive(Debug, Args)]
 struct Subscriptions {
-    /// Comma-separated events, such as nodeCreated and policyUpdate, or the categories categoryTailnetManagement and
-    /// categoryDeviceMisconfigurations
+    /// Comma-separated events, such as nodeCreated and policyUpdate, or the categories categoryTailnetManagement,
+    /// categoryDeviceMisconfigurations, categoryClusterHealth and categoryApprovals
     #[arg(short, long, value_name = "strings", value_delimiter = ',', required = true)]
     events: Vec<String>,
 }

@@ -152,6 +152,8 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         _ => None,
     };
     let from_files = sockets.certificate.as_ref().map(tls_files::TlsReload::served);
+    let certificate_end = Live::new(move || from_files.as_ref()?.end());
+    spawn_cancellable(&stop, quorumscale_webhooks::watch_conditions(cluster.clone(), certificate_end.clone()));
     let outbound = Outbound::new(Live::derived(&live, |config| config.outbound_allowed_networks.clone()));
     let journal = Journal::open(&config.data_dir);
     let components = Components {
@@ -164,7 +166,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         local: quorumscale_api::types::LocalSettings {
             dns,
             derp_map,
-            certificate_end: Arc::new(move || from_files.as_ref()?.end()),
+            certificate_end: Arc::new(move || certificate_end.get()),
             messages: Live::derived(&live, |config| config.messages),
             delegation_problem: delegation_monitor::start(&live, &cluster, &stop),
         },

@@ -178,6 +178,9 @@ tables! {
     81 IngressReports ingress_reports: ByKey<ReplicaId, IngressReport>, index::none, write_set::funnel;
     82 ClockHistoryTable clock_history: ByKey<(), clock_history::ClockHistory>, index::none, write_set::none;
     83 Withdrawals withdrawals: ByKey<ReplicaId, Withdrawal>, index::none, write_set::replica;
+    84 WebhookAlerts webhook_alerts: ByKey<(u64, u64), Alert>, index::none, write_set::none;
+    85 AttemptedAlerts attempted_alerts: ByKey<u64, Vec<(u64, AlertKind)>>, index::none, write_set::none;
+    86 Conditions conditions: ByKey<(ReplicaId, String), ()>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

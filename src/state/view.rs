@@ -388,6 +388,18 @@ impl State {
         members(&self.indexes.router, route)
     }
 
+    /// Returns the approved subnet routes for which no router is working. Plain WireGuard peers are assumed to work.
+    #[doc(hidden)]
+    pub fn unavailable_routes(&self) -> BTreeSet<IpNet> {
+        let works = |id| {
+            let has_access = |node: &&Arc<Node>| self.applied_node_access(node).is_granted() && !self.is_locked_out(id);
+            self.node(id).filter(has_access).is_some_and(|node| node.wireguard.is_some() || self.is_reached(id))
+        };
+        let mut routes: BTreeSet<_> = self.indexes.router.iter().map(|(route, _)| *route).collect();
+        routes.retain(|route| !self.routers(*route).any(works));
+        routes
+    }
+
     /// Returns the nodes that share an approved subnet route with another node, and can therefore fail over.
     pub fn redundant_routers(&self) -> BTreeSet<NodeId> {
         let routers = &self.indexes.router;

@@ -4,7 +4,7 @@
 //! quoted in backticks, after replacing the characters that end the quote or that a service interprets inside it.
 
 use crate::message;
-use quorumscale_state::WebhookEvent;
+use quorumscale_state::QueuedEvent;
 use serde_json::{Value, json};
 
 /// The maximum length of a message in bytes. Discord has the lowest limit, at 2,000 characters.
@@ -14,7 +14,7 @@ const MAX_QUOTED: usize = 320;
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
 
 /// Returns the line that describes an event.
-pub(crate) fn line(event: &WebhookEvent) -> String {
+pub(crate) fn line(event: QueuedEvent) -> String {
     message::describe(event, quote)
 }
 

@@ -31,7 +31,7 @@ pub(crate) struct Sender {
 /// Why events were not delivered. Messages include no part of the response except its status, so that an endpoint
 /// can't be used to read internal services.
 #[derive(Debug, thiserror::Error)]
-enum DeliveryError {
+pub(crate) enum DeliveryError {
     #[error("the endpoint's URL cannot be decrypted: delete the webhook and create it again")]
     UnreadableUrl,
     #[error(transparent)]
@@ -89,7 +89,7 @@ impl Sender {
         let webhook = view.webhooks_including_deleted().find(|webhook| webhook.id == id)?;
         let queue = view.webhook_queue(id);
         // After a failure, send a single event in case the request was too large for the endpoint.
-        let events = view.webhook_events(id).take(if queue.failures > 0 { 1 } else { usize::MAX });
+        let events = view.webhook_backlog(id).take(if queue.failures > 0 { 1 } else { usize::MAX });
         // A policy that exceeds the endpoint's size limit would otherwise block all later events.
         let last_status = view.webhook_attempts(id).last().and_then(|attempt| attempt.status);
         let omit_policies = last_status == Some(StatusCode::PAYLOAD_TOO_LARGE.as_u16());
@@ -98,7 +98,7 @@ impl Sender {
         Some((Webhook::clone(webhook), queue.first, payload))
     }
 
-    async fn send(&self, webhook: &Webhook, body: Bytes) -> Result<StatusCode, DeliveryError> {
+    pub async fn send(&self, webhook: &Webhook, body: Bytes) -> Result<StatusCode, DeliveryError> {
         let url = secrets::url(&self.cluster, webhook).ok_or(DeliveryError::UnreadableUrl)?;
         let secret = secrets::signing_secret(&self.cluster, webhook);
         let request = Request::post(url.as_str())

@@ -8,17 +8,22 @@
 //! |---|---|
 //! | `delivery` | sends one request and records its result |
 //! | `payload`, `message`, `chat` | request bodies, the description of each event, and the chat services' formats |
+//! | `conditions`, `outage` | the alerts for lasting conditions, and for a lost quorum |
 //! | [`secrets`] | the encrypted URL, the signing secret and the signature |
 //! | `meters` | Prometheus metrics |
 
 #![forbid(unsafe_code)]
 
 mod chat;
+mod conditions;
 mod delivery;
 mod message;
 mod meters;
+mod outage;
 mod payload;
 pub mod secrets;
+
+pub use conditions::watch_conditions;
 
 use delivery::Sender;
 use futures::StreamExt;
@@ -32,12 +37,15 @@ use std::collections::BTreeSet;
 
 /// Delivers events whenever this replica is the leader. Events link to the console at `server_url`.
 pub fn run(cluster: Cluster, outbound: Outbound, server_url: Live<String>) -> BoxFuture<'static, ()> {
-    Box::pin(dispatch(Sender { cluster, outbound, server_url }))
+    let sender = Sender { cluster, outbound, server_url };
+    Box::pin(async move {
+        tokio::join!(dispatch(&sender), outage::report(&sender));
+    })
 }
 
-async fn dispatch(sender: Sender) {
+async fn dispatch(sender: &Sender) {
     meters::describe();
-    let (sender, cluster) = (&sender, &sender.cluster);
+    let cluster = &sender.cluster;
     let (mut applied, mut leadership) = (cluster.applied(), cluster.leadership());
     let (mut requests, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
     loop {

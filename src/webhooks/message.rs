@@ -1,9 +1,52 @@
 //! Describes events for people.
 
-use quorumscale_state::{WebhookEvent, WebhookEventKind, WebhookSubject};
+use quorumscale_state::{Alert, AlertKind, QueuedEvent, WebhookEvent, WebhookEventKind, WebhookSubject};
 
 /// Returns a one-line description. All text that users control is passed through `quote`.
-pub(crate) fn describe(event: &WebhookEvent, quote: fn(&str) -> String) -> String {
+pub(crate) fn describe(event: QueuedEvent, quote: fn(&str) -> String) -> String {
+    match event {
+        QueuedEvent::Tailnet(event) => describe_event(event, quote),
+        QueuedEvent::Alert(alert) => describe_alert(alert, quote),
+    }
+}
+
+fn describe_alert(alert: &Alert, quote: fn(&str) -> String) -> String {
+    use AlertKind::*;
+    let field = |name: &str| quote(alert.data.get(name).map_or("", String::as_str));
+    let (replica, node) = (field("replica"), field("deviceName"));
+    match alert.kind {
+        ReplicaDown => format!("Replica {replica} is down or unreachable"),
+        ReplicaBack => format!("Replica {replica} is back"),
+        ReplicaWithdrawn => format!("Replica {replica} was withdrawn because it fails its probes: {}", field("reason")),
+        QuorumLost => format!(
+            "Replica {replica} cannot reach a quorum. Run \"quorumscale cluster status\" there for the next step"
+        ),
+        QuorumRestored => "The quorum was restored".into(),
+        ClockCorrected => {
+            format!("Cluster time was moved back by {} seconds to match the replicas' clocks", field("seconds"))
+        }
+        BackupFailed => format!("A scheduled backup failed on replica {replica}: {}", field("reason")),
+        CertificateExpiring if alert.data.contains_key("replica") => {
+            format!("The TLS certificate of replica {replica} expires at {}", field("expiration"))
+        }
+        CertificateExpiring => {
+            format!(
+                "The TLS certificate for {} could not be renewed, and expires at {}",
+                field("hostname"),
+                field("expiration")
+            )
+        }
+        RouteUnavailable => format!("Route {} has no healthy router", field("route")),
+        ServiceUnavailable => format!("Service {} has no healthy host", field("service")),
+        LoginNeedsApproval => format!("A login from {node} is waiting for approval"),
+        SshCheckNeedsApproval => format!("An SSH session from {node} to {} needs approval", field("destination")),
+        RouteNeedsApproval => format!("Node {node} needs approval for route {}", field("route")),
+        ExitNodeNeedsApproval => format!("Node {node} needs approval as an exit node"),
+        ServiceHostNeedsApproval => format!("Node {node} needs approval as a host of {}", field("service")),
+    }
+}
+
+fn describe_event(event: &WebhookEvent, quote: fn(&str) -> String) -> String {
     use WebhookEventKind::*;
     let subject = match &event.subject {
         WebhookSubject::Node { name, owner, .. } => format!("Node {} (owned by {})", quote(name), quote(owner)),

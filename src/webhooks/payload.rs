@@ -2,7 +2,9 @@
 
 use crate::{chat, message};
 use bytes::Bytes;
-use quorumscale_state::{Role, State, WebhookEvent, WebhookEventKind, WebhookProvider, WebhookSubject};
+use quorumscale_state::{
+    Alert, AlertKind, QueuedEvent, Role, State, WebhookEvent, WebhookEventKind, WebhookProvider, WebhookSubject,
+};
 use serde_json::{Value, json};
 
 /// The maximum number of events in a request.
@@ -28,7 +30,7 @@ impl Payload {
     /// Renders as many of the first events as fit in one request. Returns `None` if there are no events.
     pub fn new<'e>(
         provider: WebhookProvider,
-        events: impl Iterator<Item = &'e WebhookEvent>,
+        events: impl Iterator<Item = QueuedEvent<'e>>,
         context: &Context,
     ) -> Option<Self> {
         let events: Vec<_> = events.take(MAX_BATCH).collect();
@@ -38,15 +40,15 @@ impl Payload {
             WebhookProvider::Discord => chat_message(&events, chat::discord),
             WebhookProvider::Mattermost | WebhookProvider::GoogleChat => chat_message(&events, chat::plain),
         };
-        let is_included = |kind: &WebhookEventKind| events.iter().take(count).any(|event| event.kind == *kind);
+        let is_included = |kind: &WebhookEventKind| events.iter().take(count).any(|event| event.name() == kind.name());
         let kinds = WebhookEventKind::ALL.iter().copied().filter(is_included).collect();
         (count > 0).then(|| Self { body: body.to_string().into(), count, kinds })
     }
 }
 
-fn chat_message(events: &[&WebhookEvent], format: fn(&str) -> Value) -> (Value, usize) {
+fn chat_message(events: &[QueuedEvent], format: fn(&str) -> Value) -> (Value, usize) {
     let mut length = 0;
-    let lines = events.iter().map(|event| chat::line(event)).take_while(|line| {
+    let lines = events.iter().map(|event| chat::line(*event)).take_while(|line| {
         length += line.len() + 1;
         length <= chat::MAX_MESSAGE
     });
@@ -54,28 +56,48 @@ fn chat_message(events: &[&WebhookEvent], format: fn(&str) -> Value) -> (Value, 
     (format(&lines.join("\n")), lines.len())
 }
 
-fn array(events: &[&WebhookEvent], context: &Context) -> (Value, usize) {
+fn array(events: &[QueuedEvent], context: &Context) -> (Value, usize) {
     // A policy update can be megabytes long. A role update contains lists, so a receiver that expects only strings, as
     // Tailscale's sample does, would reject the other events along with it.
-    let is_sent_separately = |event: &&WebhookEvent| {
+    let is_sent_separately = |event: &QueuedEvent| {
+        let QueuedEvent::Tailnet(event) = event else { return false };
         matches!(event.subject, WebhookSubject::Policy { .. } | WebhookSubject::UserRole { .. })
     };
     let count = events.iter().position(is_sent_separately).map_or(events.len(), |position| position.max(1));
-    let render = |event: &&WebhookEvent| {
+    let render = |event: &QueuedEvent| {
         json!({
-            "timestamp": event.time.to_string(),
+            "timestamp": event.time().to_string(),
             "version": 1,
-            "type": event.kind.name(),
+            "type": event.name(),
             "tailnet": context.state.base_domain(),
-            "message": message::describe(event, message::single_line),
-            "data": data(event, context),
+            "message": message::describe(*event, message::single_line),
+            "data": match event {
+                QueuedEvent::Tailnet(event) => data(event, context),
+                QueuedEvent::Alert(alert) => alert_data(alert, context),
+            },
         })
     };
     (events[..count].iter().map(render).collect(), count)
 }
 
+fn console_page(context: &Context, path: &str) -> String {
+    format!("{}/console/#/{path}", context.server_url.trim_end_matches('/'))
+}
+
+fn alert_data(alert: &Alert, context: &Context) -> Value {
+    let page = match alert.kind {
+        kind if kind.is_request() => "approve",
+        AlertKind::RouteUnavailable => "network",
+        AlertKind::ServiceUnavailable => "services",
+        _ => "cluster",
+    };
+    let mut data = json!(alert.data);
+    data["url"] = console_page(context, page).into();
+    data
+}
+
 fn data(event: &WebhookEvent, context: &Context) -> Value {
-    let page = |path: &str| format!("{}/console/#/{path}", context.server_url.trim_end_matches('/'));
+    let page = |path: &str| console_page(context, path);
     let mut data = match &event.subject {
         WebhookSubject::Webhook => return Value::Null,
         WebhookSubject::Node { id, name, owner, expiry } => {
@@ -136,7 +158,7 @@ mod tests {
 
     fn render(provider: WebhookProvider, events: &[WebhookEvent]) -> (Value, usize) {
         let context = Context { state: &State::default(), server_url: "https://hs.example.com/", omit_policies: false };
-        let payload = Payload::new(provider, events.iter(), &context).unwrap();
+        let payload = Payload::new(provider, events.iter().map(QueuedEvent::Tailnet), &context).unwrap();
         (serde_json::from_slice(&payload.body).unwrap(), payload.count)
     }
 

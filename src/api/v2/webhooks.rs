@@ -84,8 +84,13 @@ async fn show(
 }
 
 async fn deliveries(Path(id): Path<String>, ReadState(view): ReadState) -> Result<Json<WebhookDeliveries>, ApiError> {
-    let attempts = view.webhook_attempts(find(&view, &id)?.id);
-    Ok(Json(WebhookDeliveries { deliveries: attempts.iter().rev().map(WebhookDelivery::from).collect() }))
+    let id = find(&view, &id)?.id;
+    let deliveries = view.webhook_attempts(id).iter().rev().map(|attempt| {
+        let mut delivery = WebhookDelivery::from(attempt);
+        delivery.event_types.extend(view.attempted_alerts(id, attempt).map(|kind| kind.name().into()));
+        delivery
+    });
+    Ok(Json(WebhookDeliveries { deliveries: deliveries.collect() }))
 }
 
 async fn create(

@@ -45,6 +45,7 @@ pub(super) fn correct(txn: &mut Transaction, to: Time, observer: ReplicaId) -> O
     rewind_credentials(txn, &rewind);
     rewind_timers(txn, &rewind);
     rewind_histories(txn, &rewind);
+    super::alerts::publish(txn, &Alert::new(to, AlertKind::ClockCorrected, &[("seconds", &rewind.amount().as_secs())]));
     let correction = ClockCorrection { time: to, amount: rewind.amount(), observer, restored_nodes };
     edit_history(txn, |history| {
         history.jumps.retain(|jump| jump.to <= to && !rewind.jumps.contains(jump));

@@ -43,6 +43,7 @@ pub(super) fn set_standing(txn: &mut Transaction, id: ReplicaId, incarnation: u6
 
 pub(super) fn replica_removed(txn: &mut Transaction, id: ReplicaId) -> Outcome {
     txn.delete::<Replicas>(&id);
+    super::alerts::remove_replica(txn, id);
     super::settings::remove_replica(txn, id);
     super::client_access::remove_replica(txn, id);
     super::funnel::remove_orphans(txn);

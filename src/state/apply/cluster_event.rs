@@ -12,6 +12,9 @@ pub(super) fn record(txn: &mut Transaction, events: &[ClusterEvent]) -> Outcome 
         future.for_each(|event| event.time = txn.now());
     }
     let after = txn.cluster_history().with(&events);
+    if let Some(since) = events.iter().map(|event| event.time).min() {
+        super::alerts::publish_history(txn, &after, since);
+    }
     replace(txn, &after);
     Ok(Done::Nothing)
 }

@@ -5,6 +5,7 @@
 //! deduplication records.
 
 mod acme_challenge;
+mod alerts;
 mod audit;
 mod audit_quota;
 mod certificate;
@@ -78,6 +79,7 @@ pub(super) fn apply_feature(state: &mut State, index: u64, proposal: &Proposal<F
         txn.attempt(|txn| match &proposal.command {
             FeatureCommand::CorrectClock { observer } => clock::correct(txn, proposal.time, *observer),
             FeatureCommand::SetWithdrawal { replica, withdrawal } => client_access::withdraw(txn, *replica, withdrawal),
+            FeatureCommand::ReportConditions { group, begun, ended } => alerts::report(txn, *group, begun, ended),
         })
     })
 }

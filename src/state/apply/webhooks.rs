@@ -1,6 +1,9 @@
 //! Applies changes to webhook endpoints, and maintains their queues.
 
-use super::super::table::{ForwardingReportTable, WebhookAttempts, WebhookEvents, WebhookQueues, Webhooks};
+use super::super::table::{
+    AttemptedAlerts, ForwardingReportTable, Table, WebhookAlerts, WebhookAttempts, WebhookEvents, WebhookQueues,
+    Webhooks,
+};
 use super::super::*;
 use super::audit::{AuditEvent, event};
 use super::transaction::Transaction;
@@ -115,6 +118,7 @@ fn purge(txn: &mut Transaction, id: u64) {
     advance(txn, id, &mut queue, u64::MAX);
     txn.delete::<WebhookQueues>(&id);
     txn.delete::<WebhookAttempts>(&id);
+    txn.delete::<AttemptedAlerts>(&id);
     txn.delete::<Webhooks>(&id);
     // Deleted nodes are only noticed while an endpoint exists.
     if txn.tables.webhooks.is_empty() {
@@ -132,8 +136,13 @@ fn notify(txn: &mut Transaction, id: u64, kind: WebhookEventKind) {
 
 /// Adds an event to an endpoint's queue. A full queue drops its oldest event.
 pub(super) fn enqueue(txn: &mut Transaction, id: u64, event: WebhookEvent) {
+    append::<WebhookEvents>(txn, id, event);
+}
+
+/// Like [`enqueue`], for either table of queued events.
+pub(super) fn append<T: Table<Key = (u64, u64)>>(txn: &mut Transaction, id: u64, event: T::Record) {
     edit_queue(txn, id, |txn, queue| {
-        txn.put::<WebhookEvents>((id, queue.next), event);
+        txn.put::<T>((id, queue.next), event);
         queue.next += 1;
         let excess = queue.pending().saturating_sub(MAX_WEBHOOK_BACKLOG);
         drop_oldest(txn, id, queue, excess);
@@ -142,6 +151,7 @@ pub(super) fn enqueue(txn: &mut Transaction, id: u64, event: WebhookEvent) {
 
 fn record_attempt(txn: &mut Transaction, id: u64, attempt: &WebhookAttempt) {
     let Some(is_deleted) = txn.tables.webhooks.get(&id).map(|webhook| webhook.deleted) else { return };
+    super::alerts::record_attempt(txn, id, attempt);
     let now = txn.now();
     edit_queue(txn, id, |txn, queue| {
         if attempt.error.is_none() {
@@ -151,7 +161,7 @@ fn record_attempt(txn: &mut Transaction, id: u64, attempt: &WebhookAttempt) {
         }
         let delay = FIRST_RETRY.saturating_mul(2_u32.saturating_pow(queue.failures)).min(MAX_RETRY);
         (queue.failures, queue.retry_at) = (queue.failures.saturating_add(1), Some(now + delay));
-        let too_old = txn.webhook_events(id).take_while(|event| event.time + MAX_EVENT_AGE <= now).count();
+        let too_old = txn.webhook_backlog(id).take_while(|event| event.time() + MAX_EVENT_AGE <= now).count();
         drop_oldest(txn, id, queue, too_old as u64);
     });
     let queue = txn.webhook_queue(id);
@@ -179,6 +189,7 @@ pub(super) fn edit_queue(txn: &mut Transaction, id: u64, edit: impl FnOnce(&mut 
 fn advance(txn: &mut Transaction, id: u64, queue: &mut WebhookQueue, position: u64) {
     while queue.first < position.min(queue.next) {
         txn.delete::<WebhookEvents>(&(id, queue.first));
+        txn.delete::<WebhookAlerts>(&(id, queue.first));
         queue.first += 1;
     }
 }

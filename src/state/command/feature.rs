@@ -15,6 +15,8 @@ pub enum FeatureCommand {
     CorrectClock { observer: ReplicaId },
     /// Withdraws or restores the services of a replica.
     SetWithdrawal { replica: ReplicaId, withdrawal: Withdrawal },
+    /// Queues an alert for each condition that has begun, unless it has already been reported.
+    ReportConditions { group: ConditionGroup, begun: Vec<(String, AlertData)>, ended: Vec<String> },
 }
 
 /// Any command in the log.
@@ -36,7 +38,7 @@ impl FeatureCommand {
     /// See [`Command::format`].
     fn format(&self) -> u32 {
         match self {
-            Self::CorrectClock { .. } | Self::SetWithdrawal { .. } => 11,
+            Self::CorrectClock { .. } | Self::SetWithdrawal { .. } | Self::ReportConditions { .. } => 11,
         }
     }
 }

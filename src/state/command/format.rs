@@ -207,9 +207,11 @@ impl WebhookEdit {
     fn format(&self) -> u32 {
         use WebhookProvider::{Discord, Generic, GoogleChat, Mattermost, Slack};
         match self {
-            Self::Create { provider: Generic | Slack | Mattermost | GoogleChat | Discord, .. }
-            | Self::Subscribe { .. }
-            | Self::RotateSecret { .. }
+            Self::Create { provider: Generic | Slack | Mattermost | GoogleChat | Discord, subscriptions, .. }
+            | Self::Subscribe { subscriptions, .. } => {
+                subscriptions.iter().map(|name| name.format()).fold(10, u32::max)
+            }
+            Self::RotateSecret { .. }
             | Self::Test { .. }
             | Self::Delete { .. }
             | Self::RecordAttempt { .. }

@@ -4,6 +4,7 @@
 
 mod access;
 mod acme_challenge;
+mod alerts;
 mod audit;
 mod certificate;
 mod client_update;

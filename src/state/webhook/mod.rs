@@ -3,9 +3,11 @@
 //! A command adds its events to the queues in the transaction that causes them, so no event depends on the audit log or
 //! on which replica was the leader. An event leaves its queue when the leader records its delivery.
 
+mod alert;
 mod event;
 mod subscription;
 
+pub use alert::{Alert, AlertData, AlertKind, ConditionGroup, MAX_CONDITIONS, QueuedEvent};
 pub use event::{WebhookEvent, WebhookEventKind, WebhookSubject};
 pub use subscription::{WebhookSubscription, WebhookSubscriptionError};
 

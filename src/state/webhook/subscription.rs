@@ -1,6 +1,7 @@
 //! The names that an endpoint can subscribe to.
 
 use super::WebhookEventKind;
+use super::alert::{APPROVALS, AlertKind, CLUSTER_HEALTH};
 use serde::{Deserialize, Serialize};
 
 const TAILNET_MANAGEMENT: &str = "categoryTailnetManagement";
@@ -43,7 +44,14 @@ impl WebhookSubscription {
             SubnetIpForwardingNotEnabled | ExitNodeIpForwardingNotEnabled => DEVICE_MISCONFIGURATIONS,
             _ => TAILNET_MANAGEMENT,
         };
-        self.0 == kind.name() || self.0 == category
+        self.0 == kind.name()
+            || self.0 == category
+            || (self.0 == APPROVALS && kind == WebhookEventKind::NodeNeedsApproval)
+    }
+
+    /// Returns the first command format that has this name.
+    pub(crate) fn format(&self) -> u32 {
+        if alert_names().any(|name| name == self.0) { 11 } else { 10 }
     }
 }
 
@@ -51,6 +59,11 @@ fn active_names() -> impl Iterator<Item = &'static str> {
     [TAILNET_MANAGEMENT, DEVICE_MISCONFIGURATIONS]
         .into_iter()
         .chain(WebhookEventKind::ALL.iter().map(|kind| kind.name()))
+        .chain(alert_names())
+}
+
+fn alert_names() -> impl Iterator<Item = &'static str> {
+    [CLUSTER_HEALTH, APPROVALS].into_iter().chain(AlertKind::ALL.iter().map(|kind| kind.name()))
 }
 
 impl TryFrom<String> for WebhookSubscription {

@@ -10,7 +10,7 @@ import { count, relativeTime } from "../../ui/format.js";
 import { manualLink } from "../../ui/layout.js";
 import { cell, table } from "../../ui/table.js";
 import { notify } from "../../ui/toast.js";
-import { ALL_EVENTS, selectedSubscriptions, subscriptionFields } from "./subscriptions.js";
+import { DEFAULT_EVENTS, selectedSubscriptions, subscriptionFields } from "./subscriptions.js";
 
 /** @typedef {import("./types").Webhook} Webhook */
 
@@ -44,7 +44,7 @@ export async function createWebhook() {
       hint: "Chat services receive messages in their own format.",
       manual: "guides/webhooks#post-to-a-chat-channel",
     },
-    ...subscriptionFields(ALL_EVENTS),
+    ...subscriptionFields(DEFAULT_EVENTS),
   ];
   const webhook = await form("Create a webhook", fields, "Create", (values) =>
     request("POST", WEBHOOKS, {

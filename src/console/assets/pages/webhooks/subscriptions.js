@@ -34,12 +34,43 @@ const CATEGORIES = [
       exitNodeIPForwardingNotEnabled: "Exit node has IP forwarding turned off",
     },
   },
+  {
+    name: "categoryClusterHealth",
+    heading: "Cluster health",
+    label: "All health alerts",
+    optIn: true,
+    events: {
+      replicaDown: "Replica down",
+      replicaBack: "Replica back",
+      replicaWithdrawn: "Replica fails its probes",
+      quorumLost: "Quorum lost",
+      quorumRestored: "Quorum restored",
+      clockCorrected: "Cluster time corrected",
+      backupFailed: "Backup failed",
+      certificateExpiring: "Certificate expires soon",
+      routeUnavailable: "Route has no healthy router",
+      serviceUnavailable: "Service has no healthy host",
+    },
+  },
+  {
+    name: "categoryApprovals",
+    heading: "Approvals",
+    label: "All approval requests",
+    optIn: true,
+    events: {
+      loginNeedsApproval: "Login needs approval",
+      sshCheckNeedsApproval: "SSH session needs approval",
+      routeNeedsApproval: "Route needs approval",
+      exitNodeNeedsApproval: "Exit node needs approval",
+      serviceHostNeedsApproval: "Service host needs approval",
+    },
+  },
 ];
 
 /** @type {Record<string, string>} */
 const LABELS = Object.assign({}, ...CATEGORIES.map(({ name, label, events }) => ({ [name]: label, ...events })));
 
-export const ALL_EVENTS = CATEGORIES.map(({ name }) => name);
+export const DEFAULT_EVENTS = CATEGORIES.filter(({ optIn }) => !optIn).map(({ name }) => name);
 
 /** @param {string} name */
 export const eventLabel = (name) => LABELS[name] ?? name;
