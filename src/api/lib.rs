@@ -68,6 +68,7 @@ use axum::http::{Method, StatusCode, Uri};
 pub use console::{COOKIE, SESSION_LIFETIME, sign_in_from_provider};
 pub use keys::{apikeys, preauthkeys};
 pub use nodes::logins::owner_of_login;
+pub use nodes::machines::types::MachinePage;
 use openapi::Version;
 use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;

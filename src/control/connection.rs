@@ -1,8 +1,8 @@
 //! Serves HTTP/2 over a Noise connection (docs/contributing/protocol.md, "Early payload" and "HTTP/2").
 
-use super::Shared;
 use super::admission::{EvictionPermit, HandshakePermit};
 use super::noise::NoiseStream;
+use super::{Shared, ViaFormerUrl};
 use axum::response::Response;
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -67,6 +67,7 @@ pub(super) struct Permits {
 struct MachineHandler {
     shared: Arc<Shared>,
     peer: ClientMachine,
+    via: Option<ViaFormerUrl>,
     activity: ClientActivity,
     /// Held until the client proves that it has the session keys. Boxed because the handler lives much longer.
     handshake: Option<Box<HandshakePermit>>,
@@ -85,6 +86,7 @@ impl Handler for MachineHandler {
 
     fn handle(&mut self, mut request: http::Request<Bytes>) -> BoxFuture<'static, Response> {
         request.extensions_mut().insert(self.peer);
+        self.via.and_then(|via| request.extensions_mut().insert(via));
         request.extensions_mut().insert(self.activity.clone());
         let response = self.shared.machine.clone().oneshot(request.map(axum::body::Body::from));
         request_id::traced(response.map(|Ok(response)| response)).boxed()
@@ -125,12 +127,14 @@ pub(super) fn spawn<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: NoiseStream<S>,
     first: &[u8],
     peer: ClientMachine,
+    via: Option<ViaFormerUrl>,
     permits: Permits,
 ) {
     // `FuturesUnordered` polls the future only when its own waker fires, rather than on every connection event.
     let mut closing = FuturesUnordered::from_iter([close_reason(shared.clone(), permits.eviction).boxed()]);
     let handler = MachineHandler {
         shared,
+        via,
         peer,
         activity: stream.activity(),
         handshake: Some(Box::new(permits.handshake)),

@@ -18,6 +18,7 @@ mod server_key;
 mod upgrade;
 
 pub use cork::{Cork, Corked};
+pub use machine::login_url::ViaFormerUrl;
 // For the simulated clients in `quorumscale-swarm` and for benchmarks; not a stable interface.
 #[doc(hidden)]
 pub use noise::{InitiateError, Initiator, RecordEncryptor, respond};

@@ -88,6 +88,7 @@ struct PendingUpgrade {
     shared: Arc<Shared>,
     result: Result<Accepted, HandshakeError>,
     ip: IpAddr,
+    via: Option<crate::ViaFormerUrl>,
     permits: Permits,
 }
 
@@ -126,8 +127,13 @@ async fn admit(shared: &Arc<Shared>, mut request: Request) -> Result<Response, U
     // Check again, since the request may have been queued for a while.
     check_available(shared)?;
     let connection = shared.connections.clone().try_acquire_owned().map_err(|_| UpgradeError::Full)?;
-    let admitted =
-        PendingUpgrade { shared: shared.clone(), result, ip, permits: Permits { handshake, eviction, connection } };
+    let admitted = PendingUpgrade {
+        shared: shared.clone(),
+        via: request.extensions().get().copied(),
+        result,
+        ip,
+        permits: Permits { handshake, eviction, connection },
+    };
     if web_socket {
         return upgrade_web_socket(admitted, request).await;
     }
@@ -212,6 +218,6 @@ impl PendingUpgrade {
         };
         let stream = NoiseStream::new(io, &accepted.keys, &accepted.response);
         let peer = ClientMachine { machine_key: accepted.machine_key, version: accepted.version, ip: self.ip };
-        connection::spawn(self.shared, stream, first, peer, self.permits);
+        connection::spawn(self.shared, stream, first, peer, self.via, self.permits);
     }
 }

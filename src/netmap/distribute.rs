@@ -102,6 +102,7 @@ async fn resend_everything(inner: &Arc<Inner>) -> Distributed {
 async fn distribute(inner: &Arc<Inner>, mut changes: ChangeSet, before: Distributed) -> Distributed {
     let (batch, timer) = (changes.batch.clone(), PropagationTimer::start());
     let after = Distributed::of(&inner.policies, batch.view.clone());
+    changes.nodes.iter().filter(|(_, (what, _))| what.disco_key).for_each(|(node, _)| inner.watch_displaced(*node));
     let priority = Priority::of(&batch.changes, &before, &after);
     if let Some(fan_out) = FanOut::new(&mut changes, before, &after) {
         let (diff, nodes) = (&fan_out.diff, batch.view.node_count());

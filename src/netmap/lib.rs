@@ -24,6 +24,7 @@ mod client_activity;
 mod derpmap;
 mod dialplan;
 mod distribute;
+mod duplicates;
 mod frame;
 mod full_map_limiter;
 mod funnel_audience;

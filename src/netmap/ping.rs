@@ -4,7 +4,8 @@
 //! therefore sends a URL (`PingRequest`; docs/contributing/protocol.md, "Pings"), which the client requests, over the
 //! stream's Noise connection if possible.
 
-use super::{Hub, frame, lock};
+use super::registry::PingTarget;
+use super::{Hub, Inner, frame, lock};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use quorumscale_state::{NodeId, SessionId};
@@ -71,20 +72,26 @@ impl PendingPings {
     }
 }
 
+impl Inner {
+    /// Pings the client of one stream. Returns `None` if the stream ends first.
+    pub async fn ping(&self, target: PingTarget, time_limit: Duration) -> Option<PingOutcome> {
+        let machine = self.cluster.view().node(target.session.node)?.machine_key;
+        let (ping, response) = self.pings.add(machine);
+        let host = target.host.as_deref().unwrap_or(ANY_HOST);
+        let started = Instant::now();
+        target.mailbox.ping(format!("https://{host}/machine/ping/{}", ping.name));
+        let answered = tokio::time::timeout(time_limit, response).await.is_ok();
+        let took = answered.then(|| started.elapsed());
+        let is_open = answered || self.registry.has_session(target.session);
+        is_open.then_some(PingOutcome { session: target.session, took })
+    }
+}
+
 impl Hub {
     /// Pings a node's client and waits for the response. Returns `None` if the node has no stream on this replica, or
     /// if the pinged stream has since ended.
     pub async fn ping(&self, node: NodeId, time_limit: Duration) -> Option<PingOutcome> {
-        let machine = self.inner.cluster.view().node(node)?.machine_key;
-        let newest = self.inner.registry.newest(node)?;
-        let (ping, response) = self.inner.pings.add(machine);
-        let host = newest.host.as_deref().unwrap_or(ANY_HOST);
-        let started = Instant::now();
-        newest.mailbox.ping(format!("https://{host}/machine/ping/{}", ping.name));
-        let answered = tokio::time::timeout(time_limit, response).await.is_ok();
-        let took = answered.then(|| started.elapsed());
-        let is_open = answered || self.inner.registry.has_session(newest.session);
-        is_open.then_some(PingOutcome { session: newest.session, took })
+        self.inner.ping(self.inner.registry.newest(node)?, time_limit).await
     }
 
     /// Handles a request for a ping's URL. Returns false if the ping is unknown or was sent to another machine.

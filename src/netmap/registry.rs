@@ -7,7 +7,7 @@ use super::update_scheduler::UpdateScheduler;
 use foldhash::HashMap;
 use quorumscale_cluster::{Cluster, Unavailable};
 use quorumscale_state::{ClientReport, NodeId, NodeUpdate, SessionId, State};
-use quorumscale_tailcfg::{CapVer, NodeKey};
+use quorumscale_tailcfg::{CapVer, DiscoKey, NodeKey};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
@@ -49,16 +49,26 @@ struct StreamEntry {
     mailbox: Arc<Mailbox>,
     node_key: NodeKey,
     cap_ver: CapVer,
+    /// Identifies the client's process.
+    disco_key: Option<DiscoKey>,
+    /// Whether a task is checking if the stream belongs to a clone.
+    is_displaced: bool,
     /// The host name that the client uses for this server.
     host: Option<Arc<str>>,
 }
 
 /// The details needed to ping a client.
-pub(super) struct NewestStream {
+pub(super) struct PingTarget {
     pub session: SessionId,
     pub mailbox: Arc<Mailbox>,
     /// See [`Hub::open`](super::Hub::open).
     pub host: Option<Arc<str>>,
+}
+
+impl PingTarget {
+    fn of(entry: &StreamEntry) -> Self {
+        Self { session: entry.session, mailbox: entry.mailbox.clone(), host: entry.host.clone() }
+    }
 }
 
 /// Identifies a stream on this replica. Newer streams have larger numbers.
@@ -104,6 +114,8 @@ impl StreamRegistry {
             mailbox: mailbox.clone(),
             node_key: update.node_key,
             cap_ver: update.cap_ver,
+            disco_key: update.disco_key.filter(|key| !key.is_zero()),
+            is_displaced: false,
             host: host.map(Into::into),
         };
         table.nodes.entry(update.node).or_insert_with(NodeStreams::new).streams.push(entry);
@@ -204,11 +216,38 @@ impl StreamRegistry {
         sessions.into_iter().filter(|session| !view.sessions_of(session.node).any(|open| open == *session)).collect()
     }
 
-    /// Returns the node's streams that are older than `stream`.
+    /// Returns the node's older streams, except for those that are known to come from another client process.
     pub fn older_than(&self, stream: StreamId) -> Vec<StreamId> {
-        let mut streams = self.of(stream.node);
-        streams.retain(|other| other.number < stream.number);
-        streams
+        let table = lock(&self.table);
+        let entries = || table.nodes.get(&stream.node).into_iter().flat_map(|node| &node.streams);
+        let own = entries().find(|entry| entry.stream == stream).and_then(|entry| entry.disco_key);
+        let same_client = entries().filter(|entry| entry.disco_key.zip(own).is_none_or(|(key, own)| key == own));
+        same_client.map(|entry| entry.stream).filter(|other| other.number < stream.number).collect()
+    }
+
+    /// Returns the node's open streams whose disco key is not `current`, unless they have been returned before.
+    pub fn claim_displaced(&self, node: NodeId, current: DiscoKey) -> Vec<StreamId> {
+        let mut table = lock(&self.table);
+        let entries = table.nodes.get_mut(&node).into_iter().flat_map(|node| &mut node.streams);
+        let displaced = entries.filter(|entry| entry.is_open && entry.disco_key.is_some_and(|key| key != current));
+        displaced
+            .filter_map(|entry| (!std::mem::replace(&mut entry.is_displaced, true)).then_some(entry.stream))
+            .collect()
+    }
+
+    /// Records that a displaced stream's own client has changed its disco key.
+    pub fn release_displaced(&self, stream: StreamId, disco_key: Option<DiscoKey>) {
+        let mut table = lock(&self.table);
+        let mut entries = table.nodes.get_mut(&stream.node).into_iter().flat_map(|node| &mut node.streams);
+        if let Some(entry) = entries.find(|entry| entry.stream == stream) {
+            (entry.disco_key, entry.is_displaced) = (disco_key, false);
+        }
+    }
+
+    /// Returns the details for pinging a stream, or `None` if it has ended.
+    pub fn ping_target(&self, stream: StreamId) -> Option<PingTarget> {
+        let table = lock(&self.table);
+        table.nodes.get(&stream.node)?.streams.iter().find(|entry| entry.stream == stream).map(PingTarget::of)
     }
 
     /// Returns a node's streams.
@@ -219,10 +258,9 @@ impl StreamRegistry {
     }
 
     /// Returns a node's newest stream.
-    pub fn newest(&self, node: NodeId) -> Option<NewestStream> {
+    pub fn newest(&self, node: NodeId) -> Option<PingTarget> {
         let table = lock(&self.table);
-        let entry = table.nodes.get(&node)?.streams.last()?;
-        Some(NewestStream { session: entry.session, mailbox: entry.mailbox.clone(), host: entry.host.clone() })
+        table.nodes.get(&node)?.streams.last().map(PingTarget::of)
     }
 
     /// Signals a stream to end. Its body finishes the next time it is polled.

@@ -48,11 +48,12 @@ impl StreamSession {
         Ok(opened)
     }
 
-    /// Ends the node's older streams. Called when this stream sends its first message.
+    /// Ends the client's older streams. Called when this stream sends its first message.
     pub fn replace_older(&self) {
         for older in self.inner.registry.older_than(self.stream) {
             self.inner.end(older, StreamEnd::Replaced);
         }
+        self.inner.watch_displaced(self.stream.node);
     }
 }
 

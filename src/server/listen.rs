@@ -6,6 +6,7 @@
 //! clients.
 
 use super::body_timeout::TimeoutBody;
+use super::former_url::FormerUrl;
 use super::listener_limiter::ListenerLimiter;
 use axum::Router;
 use axum::extract::ConnectInfo;
@@ -61,6 +62,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub struct Tls {
     pub acceptor: TlsAcceptor,
     pub sharing: PortSharing,
+    /// Serves the connections that don't start with a TLS handshake.
+    pub former_url: FormerUrl,
 }
 
 /// Serves `router` over TCP until `stop` is canceled, with TLS if an acceptor is given. Handlers receive the client's
@@ -173,9 +176,17 @@ async fn tls_connection(
         extensions.insert(ConnectInfo(client));
         local.and_then(|local| extensions.insert(LocalIp(local)));
     };
-    let Some(Tls { acceptor, sharing }) = tls else { return serve(stream, ends, router, stop).await };
+    let Some(Tls { acceptor, sharing, former_url }) = tls else { return serve(stream, ends, router, stop).await };
     // The TLS state takes several KiB, which plain connections shouldn't have to allocate.
     Box::pin(async move {
+        if former_url.is_in_use() {
+            let mut first = [0];
+            let Ok(Ok(1)) = tokio::time::timeout(HEAD_TIMEOUT, stream.peek(&mut first)).await else { return };
+            // An HTTP method starts with a letter, and a TLS record with a control character.
+            if first[0].is_ascii_alphabetic() {
+                return serve(stream, ends, former_url.router(), stop).await;
+            }
+        }
         // This returns the relay's batching reader, because a TLS listener may also serve the relay.
         let Some(stream) = sharing.offer(stream, client).await else { return };
         let slot = limiter.handshake_slot(client).await;

@@ -10,6 +10,7 @@ mod debug;
 mod delegation_monitor;
 mod directory_permissions;
 mod event_recorder;
+mod former_url;
 mod funnel;
 mod gauges;
 mod identity;
@@ -198,12 +199,17 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
         spawn_until(&stop, acme.follow(reload_certificate.clone(), stop.clone()));
     }
     let shared_ports = funnel::start(&live, &cluster, &policies, &proxies, &stop);
+    let limiter = || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone());
+    let former_url = routers.former_url.clone();
+    if tls.is_some() {
+        spawn_cancellable(&stop, former_url.clone().listen(config.clone(), routers::server_url(&live), limiter()));
+    }
     sockets.serve(
         routers,
-        tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main }),
+        tls.map(|acceptor| listen::Tls { acceptor, sharing: shared_ports.main, former_url }),
         relay.map(|relay| (relay, shared_ports.relay)),
         proxies.clone(),
-        || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone()),
+        limiter,
         &stop,
     );
     if let Some(sockets) = name_server {

@@ -1,5 +1,6 @@
 //! Builds the HTTP router for each listener.
 
+use super::former_url::FormerUrl;
 use super::{acme, debug, relay};
 use crate::metrics;
 use axum::Extension;
@@ -22,8 +23,8 @@ pub(super) struct Routers {
     pub public: axum::Router,
     pub socket: axum::Router,
     pub metrics: axum::Router,
-    /// The router for ACME HTTP-01 challenges, or `None` if ACME is not configured.
-    pub acme: Option<axum::Router>,
+    /// Handles plain HTTP on a server that uses TLS: former URLs and ACME HTTP-01 challenges.
+    pub former_url: FormerUrl,
 }
 
 /// The components that the routers are built from.
@@ -113,14 +114,14 @@ impl Components<'_> {
         let prefixes = live.borrow().prefixes.clone();
         let prefixes = [prefixes.v4.map(Into::into), prefixes.v6.map(Into::into)];
         let access = debug::DebugAccess::of_this_process(prefixes.into_iter().flatten().collect());
+        let public =
+            quorumscale_web::common(public, quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()))
+                .layer(Extension(quorumscale_web::PublicOrigin::new(server_url.clone(), config.tls.is_some())));
+        let acme = acme.map(|acme| acme.router(config.server_url.as_str()));
         Routers {
-            public: quorumscale_web::common(
-                public,
-                quorumscale_web::TrustedProxies::new(config.trusted_proxies.clone()),
-            )
-            .layer(Extension(quorumscale_web::PublicOrigin::new(server_url, config.tls.is_some()))),
+            former_url: FormerUrl::new(cluster.clone(), public.clone(), acme, server_url),
+            public,
             socket: quorumscale_api::router(api).layer(Extension(local)).layer(from_fn(request_id::assign)),
-            acme: acme.map(|acme| acme.router(config.server_url.as_str())),
             metrics: quorumscale_web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts)
                 .merge(quorumscale_pages::probes(cluster.clone()))
                 .layer(from_fn(request_id::assign)),

@@ -90,8 +90,8 @@ impl Sockets {
     ) {
         self.metrics.serve(routers.metrics);
         spawn_until(stop, listen::tcp(self.public, tls, routers.public, limiter(), stop.clone()));
-        if let (Some(listener), Some(router)) = (self.acme, routers.acme) {
-            spawn_until(stop, listen::tcp(listener, None, router, limiter(), stop.clone()));
+        if let Some(listener) = self.acme {
+            spawn_until(stop, listen::tcp(listener, None, routers.former_url.router(), limiter(), stop.clone()));
         }
         spawn_until(stop, listen::unix(self.admin, routers.socket, stop.clone()));
         if let (Some(listener), Some((parts, sharing))) = (self.relay, relay)

@@ -50,6 +50,7 @@ mod lock;
 mod log_stream;
 mod names;
 mod node_access;
+mod node_warnings;
 mod oauth;
 mod old_roles;
 mod outcome;

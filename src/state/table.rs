@@ -181,6 +181,9 @@ tables! {
     84 WebhookAlerts webhook_alerts: ByKey<(u64, u64), Alert>, index::none, write_set::none;
     85 AttemptedAlerts attempted_alerts: ByKey<u64, Vec<(u64, AlertKind)>>, index::none, write_set::none;
     86 Conditions conditions: ByKey<(ReplicaId, String), ()>, index::none, write_set::none;
+    87 DuplicateSessions duplicate_sessions: ByKey<SessionId, ()>, index::none, write_set::none;
+    88 FormerUrls former_urls: ByKey<String, ()>, index::none, write_set::none;
+    89 FormerUrlNodes former_url_nodes: ByKey<NodeId, quorumscale_tailcfg::NodeKey>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

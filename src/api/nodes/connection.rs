@@ -23,7 +23,8 @@ pub struct NodeConnection {
     endpoints: Vec<String>,
     /// The messages that the client displays to its user.
     messages: Vec<String>,
-    /// Warnings about WireGuard peer settings that clients ignore. Omitted if empty.
+    /// Warnings about a cloned node, a former server URL, or WireGuard peer settings that clients ignore. Omitted
+    /// if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
     /// The settings of a plain WireGuard peer. Absent for other nodes.
@@ -79,7 +80,8 @@ pub async fn show(
 
     Ok(Json(NodeConnection {
         messages: client_messages.warnings.values().map(ToString::to_string).collect(),
-        warnings: super::wireguard::warnings::of(&view, local.as_deref(), &[node]),
+        warnings: [super::wireguard::warnings::of(&view, local.as_deref(), &[node]), view.warnings_about(node)]
+            .concat(),
         wireguard: node.wireguard.as_ref().map(|settings| PeerSettings::new(&view, settings)),
         replicas: view.sessions_of(id).map(|session| session.replica.0).collect(),
         relay: region.map(|region| HomeRelay { region, name: region_name(&view, local.as_deref(), region) }),

@@ -33,6 +33,9 @@ pub struct Device {
     /// Always false, because devices cannot be shared between tailnets.
     is_external: bool,
     connected_to_control: bool,
+    /// True if several running clients have the device's node key, as after a VM was cloned. Omitted otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    multiple_connections: bool,
     /// Present only for offline devices.
     #[serde(skip_serializing_if = "Option::is_none")]
     last_seen: Option<String>,
@@ -153,6 +156,7 @@ impl<'v> Renderer<'v> {
             is_ephemeral: node.ephemeral,
             is_external: false,
             connected_to_control: rendered.online,
+            multiple_connections: self.view.has_multiple_connections(node.id),
             last_seen: rendered.last_seen.filter(|_| !rendered.online),
             blocks_incoming_connections: host["ShieldsUp"] == true,
             machine_key: rendered.machine_key,

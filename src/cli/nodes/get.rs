@@ -80,8 +80,8 @@ impl NodeInfo {
         if node.wireguard {
             lines.push(format!("Endpoint: {}", connection.endpoints.join(", ")));
             lines.extend(connection.wireguard.iter().flat_map(|settings| settings.lines(node)));
-            lines.extend(connection.warnings.iter().map(|warning| format!("Warning: {warning}")));
         }
+        lines.extend(connection.warnings.iter().map(|warning| format!("Warning: {warning}")));
         lines.extend(self.health.iter().flat_map(health::lines));
         lines.extend(self.attributes.iter().map(attributes::line));
         lines.join("\n")
@@ -94,7 +94,7 @@ impl NodeInfo {
         if let Some(settings) = &connection.wireguard {
             payload["wireguardSettings"] = json!(settings);
         }
-        if machine.node.wireguard || with_details {
+        if machine.node.wireguard || with_details || !connection.warnings.is_empty() {
             payload["endpoints"] = json!(connection.endpoints);
             payload["warnings"] = json!(connection.warnings);
         }

@@ -8,6 +8,7 @@ use crate::cli::error::Error;
 use crate::cli::{go_format, suggest, users};
 use clap::Args;
 use jiff::Timestamp;
+use quorumscale_api::MachinePage;
 use quorumscale_api::types::{MachineList, MachineProperty, MachineStatus, Node};
 use quorumscale_state::tagged_devices;
 use std::num::NonZeroUsize;
@@ -77,15 +78,36 @@ impl List {
 }
 
 pub(super) async fn run(context: &mut Context<'_>, args: &List) -> Result<(), Error> {
-    let list = fetch(context, args).await.map_err(|error| error.suggest_stale(args.stale))?;
+    let page = fetch(context, args).await.map_err(|error| error.suggest_stale(args.stale))?;
     if args.details || context.is_on_screen() {
-        return context.show(summary::render(&list, context.terminal, Timestamp::now()), &list.machines);
+        let text = summary::render(&page.list, context.terminal, Timestamp::now());
+        return context.show(with_warnings(text, &page), &page.list.machines);
     }
-    let nodes: Vec<Node> = list.machines.into_iter().map(|machine| machine.node).collect();
+    let nodes: Vec<Node> = page.list.machines.into_iter().map(|machine| machine.node).collect();
     context.show(show::nodes(&nodes, Timestamp::now()).render(context.terminal.style()), &nodes)
 }
 
-async fn fetch(context: &Context<'_>, args: &List) -> Result<MachineList, Error> {
+fn with_warnings(mut text: String, page: &MachinePage) -> String {
+    let warnings = [
+        (&page.multiple_connections, "several clients share the identity of"),
+        (&page.former_url, "a former server_url is still used by"),
+    ];
+    for (ids, problem) in warnings {
+        let ids: std::collections::BTreeSet<_> = ids.iter().collect();
+        let nodes = page.list.machines.iter().map(|machine| &machine.node).filter(|node| ids.contains(&node.id));
+        let names: Vec<_> = nodes.map(|node| node.given_name.as_str()).collect();
+        if let Some(first) = names.first() {
+            text = format!(
+                "{}\n\nWarning: {problem} {}. \"nodes get -i {first}\" shows the remedy.",
+                text.trim_end(),
+                names.join(", ")
+            );
+        }
+    }
+    text
+}
+
+async fn fetch(context: &Context<'_>, args: &List) -> Result<MachinePage, Error> {
     let filters = args.filters()?;
     let paged_only_flag = filters.first().map(|(name, _)| *name).or(args.details.then_some("details"));
     // Headscale's list cannot distinguish rejected nodes from pending ones.
@@ -102,7 +124,7 @@ async fn fetch(context: &Context<'_>, args: &List) -> Result<MachineList, Error>
 }
 
 /// Reads pages in the order of IDs, so that concurrent changes cannot skip or repeat a node.
-async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)]) -> Result<MachineList, Error> {
+async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)]) -> Result<MachinePage, Error> {
     let client = context.client()?;
     let user = match args.user.as_str() {
         "" => String::new(),
@@ -110,8 +132,9 @@ async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)
         name => users::preferred_id(context, name, args.stale).await?,
     };
     let status = if args.pending { "needs-approval" } else { "" };
-    let mut list = MachineList::default();
+    let mut all = MachinePage::default();
     loop {
+        let list = &mut all.list;
         let limit = (args.limit() - list.machines.len()).min(PAGE_SIZE).to_string();
         let after = list.machines.last().map_or("", |machine| machine.node.id.as_str());
         let paging = [("status", status), ("sort", "id"), ("limit", limit.as_str()), ("after", after)];
@@ -119,23 +142,25 @@ async fn fetch_pages(context: &Context<'_>, args: &List, filters: &[(&str, &str)
             MACHINES,
             &[&[("userId", user.as_str()), args.stale_parameter()][..], filters, &paging[..]].concat(),
         );
-        let page: MachineList = client.get("listing nodes", &path).await?;
+        let MachinePage { list: page, multiple_connections, former_url } = client.get("listing nodes", &path).await?;
+        all.multiple_connections.extend(multiple_connections);
+        all.former_url.extend(former_url);
         let is_last = page.machines.is_empty() || page.machines.len() >= page.total;
         list.total = list.machines.len() + page.total;
         list.machines.extend(page.machines);
         if is_last || list.machines.len() >= args.limit() {
-            return Ok(list);
+            return Ok(all);
         }
     }
 }
 
 /// Reads Headscale's list, which every server has.
-async fn fetch_unpaged(context: &Context<'_>, args: &List) -> Result<MachineList, Error> {
+async fn fetch_unpaged(context: &Context<'_>, args: &List) -> Result<MachinePage, Error> {
     let path = with_query("/api/v1/node", &[("user", args.user.as_str()), args.stale_parameter()]);
     let listed = context.client()?.get("listing nodes", &path).await;
     let NodeList { mut nodes } = users::explain_unknown(context, &args.user, args.stale, listed).await?;
     nodes.retain(|node| node.awaits_approval || !args.pending);
     let total = nodes.len();
     let machines = nodes.into_iter().take(args.limit()).map(labels::without_details).collect();
-    Ok(MachineList { machines, total, ..MachineList::default() })
+    Ok(MachinePage { list: MachineList { machines, total, ..MachineList::default() }, ..MachinePage::default() })
 }

@@ -170,6 +170,7 @@ impl StatusReporter {
         }
         warnings.extend(crate::backup::status(responses, self.clocks.now()).and_then(|backup| backup.warning()));
         warnings.extend(self.node.feed().view().settings_warnings());
+        warnings.extend(self.node.feed().view().node_warnings());
         warnings
     }
 

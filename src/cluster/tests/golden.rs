@@ -7,6 +7,7 @@
 //! `QUORUMSCALE_GOLDEN=write cargo test -p quorumscale-cluster --lib golden` writes the files for the version in
 //! Cargo.toml. Run it before that version is released and never afterward, because a release's output can't change.
 
+mod features;
 pub(super) mod samples;
 
 use super::*;

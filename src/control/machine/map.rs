@@ -2,6 +2,7 @@
 //! (docs/contributing/protocol.md, "Map request").
 
 use super::ClientMachine;
+use super::login_url::{self, ViaFormerUrl};
 use super::lookup_limiter::{LookupLimiter, RetryLater};
 use super::node_lookup::find;
 use super::register::bad_request;
@@ -29,6 +30,7 @@ const MAX_HOST: usize = 253 + 6;
 pub(super) struct MapHandler {
     pub cluster: Cluster,
     pub hub: Hub,
+    pub server_url: quorumscale_util::live::Live<String>,
     pub streams: StreamLimiter,
     pub lookups: LookupLimiter,
     pub reports: ReportOrder,
@@ -39,6 +41,7 @@ pub(super) async fn endpoint(
     State(maps): State<Arc<MapHandler>>,
     Extension(peer): Extension<ClientMachine>,
     Extension(activity): Extension<ClientActivity>,
+    via: Option<Extension<ViaFormerUrl>>,
     uri: Uri,
     body: Bytes,
 ) -> Response {
@@ -49,7 +52,7 @@ pub(super) async fn endpoint(
             return bad_request(&error);
         }
     };
-    match maps.respond(&peer, request, ConnectionInfo { activity, host: host(&uri) }).await {
+    match maps.respond(&peer, request, ConnectionInfo { activity, host: host(&uri), via: via.map(|via| via.0) }).await {
         Ok(response) => response,
         Err(refusal) => {
             tracing::debug!(machine = ?peer.machine_key, ip = %peer.ip, error = %refusal, "rejected map request");
@@ -63,6 +66,7 @@ struct ConnectionInfo<'a> {
     activity: ClientActivity,
     /// The host name that the client uses for this server.
     host: Option<&'a str>,
+    via: Option<ViaFormerUrl>,
 }
 
 /// Returns the request's authority, unless it is too long to be a host name.
@@ -136,6 +140,9 @@ impl MapHandler {
             let permit = self.streams.enter(peer.machine_key).ok_or(MapError::TooManyStreams)?;
             let guard = self.reports.lock(node.id).await;
             let node = self.cluster.view().node(node.id).cloned().ok_or(MapError::NotFound)?;
+            if let Some(host) = connection.host.filter(|_| self.cluster.view().former_urls().next().is_some()) {
+                Box::pin(login_url::record(&self.cluster, &self.server_url.get(), &node, host, connection.via)).await;
+            }
             let sent = update(&node, request);
             let update = if guard.may_be_stale() { without_stale_fields(&node, sent) } else { sent };
             let response = self.stream(update, options, connection, permit).await?;

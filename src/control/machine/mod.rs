@@ -12,6 +12,7 @@ mod home_relay;
 mod id_token;
 mod identity;
 mod ip_forwarding;
+pub(crate) mod login_url;
 mod login_waiters;
 mod lookup_limiter;
 mod map;
@@ -84,7 +85,7 @@ pub(super) fn router(options: &Options, issuer: Arc<Issuer>) -> Router {
     registrations(registrar)
         .merge(ssh_actions(sessions))
         .merge(ssh_recording::router(cluster, options.policies.clone(), options.journal.clone()))
-        .merge(maps(cluster, &options.hub, options.limits))
+        .merge(maps(cluster, &options.hub, options.limits, options.server_url.clone()))
         .merge(ping_routes(&options.hub))
         .merge(set_device_attr::router(cluster, options.policies.clone(), options.limits))
         .merge(certificates(cluster, options.policies.clone(), Live::new(move || hub.certificates()), options.limits))
@@ -102,10 +103,10 @@ fn ssh_actions(sessions: SshSessions) -> Router {
     Router::new().route("/machine/ssh/action/{src}/to/{dst}", get(ssh::endpoint)).with_state(Arc::new(sessions))
 }
 
-fn maps(cluster: &Cluster, hub: &Hub, limits: Limits) -> Router {
+fn maps(cluster: &Cluster, hub: &Hub, limits: Limits, server_url: quorumscale_util::live::Live<String>) -> Router {
     let lookups = LookupLimiter::new(cluster, limits, "maps");
     let (streams, reports) = Default::default();
-    let maps = MapHandler { cluster: cluster.clone(), hub: hub.clone(), streams, lookups, reports };
+    let maps = MapHandler { server_url, cluster: cluster.clone(), hub: hub.clone(), streams, lookups, reports };
     Router::new().route("/machine/map", post(map::endpoint)).with_state(Arc::new(maps))
 }
 

@@ -8,6 +8,7 @@ pub(super) fn edit(txn: &mut Transaction, edit: &ClientAccessEdit) -> Outcome {
     if let ClientAccessEdit::Report { replica, access } = edit {
         // Ignore reports from removed replicas, because nothing would ever delete them.
         if txn.replica(*replica).is_some() {
+            super::former_url::follow(txn, *replica, &access.server_url);
             txn.put::<ReplicaAccessTable>(*replica, access.clone());
         }
     } else if let Some(lease) = next_lease(txn.virtual_ip_lease(), edit) {

@@ -20,6 +20,7 @@ mod disposable_keys;
 mod dns;
 mod federation;
 mod fixed_addresses;
+mod former_url;
 mod funnel;
 mod id_token;
 mod import;
@@ -80,6 +81,11 @@ pub(super) fn apply_feature(state: &mut State, index: u64, proposal: &Proposal<F
             FeatureCommand::CorrectClock { observer } => clock::correct(txn, proposal.time, *observer),
             FeatureCommand::SetWithdrawal { replica, withdrawal } => client_access::withdraw(txn, *replica, withdrawal),
             FeatureCommand::ReportConditions { group, begun, ended } => alerts::report(txn, *group, begun, ended),
+            FeatureCommand::FlagDuplicate { session } => session::flag_duplicate(txn, *session),
+            FeatureCommand::RecordLoginUrl { node, is_former } => {
+                former_url::record_use(txn, *node, *is_former);
+                Ok(Done::Nothing)
+            }
         })
     })
 }

@@ -1,6 +1,6 @@
 //! Applies changes to existing nodes: names, tags, expiry, addresses and deletion.
 
-use super::super::table::{AcmeChallengeTable, ClientUpdateTable, Nodes, Sessions};
+use super::super::table::{AcmeChallengeTable, ClientUpdateTable, DuplicateSessions, Nodes, Sessions};
 use super::super::*;
 use super::transaction::Transaction;
 use ipnet::{Ipv4Net, Ipv6Net};
@@ -170,8 +170,10 @@ pub(super) fn delete(txn: &mut Transaction, id: NodeId) -> Outcome {
 pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
     let sessions: Vec<_> = txn.sessions_of(id).collect();
     for session in sessions {
+        txn.delete::<DuplicateSessions>(&session);
         txn.delete::<Sessions>(&session);
     }
+    super::former_url::record_use(txn, id, false);
     super::funnel::forget_node(txn, id);
     txn.delete::<AcmeChallengeTable>(&id);
     txn.delete::<ClientUpdateTable>(&id);

@@ -1,6 +1,6 @@
 //! Applies client reports: opened and closed streams, and node updates.
 
-use super::super::table::{Nodes, Sessions};
+use super::super::table::{DuplicateSessions, Nodes, Sessions};
 use super::super::*;
 use super::transaction::Transaction;
 use quorumscale_tailcfg::Hostinfo;
@@ -16,6 +16,13 @@ pub(super) fn report(txn: &mut Transaction, reports: &[ClientReport]) -> Vec<Res
         }
     };
     reports.iter().map(apply_one).collect()
+}
+
+pub(super) fn flag_duplicate(txn: &mut Transaction, session: SessionId) -> Outcome {
+    if txn.tables.sessions.contains_key(&session) {
+        txn.put::<DuplicateSessions>(session, ());
+    }
+    Ok(Done::Nothing)
 }
 
 pub(super) fn close_all_of(txn: &mut Transaction, replica: ReplicaId, incarnation: u64) -> Outcome {
@@ -77,6 +84,7 @@ fn close(txn: &mut Transaction, session: SessionId) {
         return;
     }
     txn.delete::<Sessions>(&session);
+    txn.delete::<DuplicateSessions>(&session);
     if txn.is_online(session.node) {
         return;
     }

@@ -17,6 +17,10 @@ pub enum FeatureCommand {
     SetWithdrawal { replica: ReplicaId, withdrawal: Withdrawal },
     /// Queues an alert for each condition that has begun, unless it has already been reported.
     ReportConditions { group: ConditionGroup, begun: Vec<(String, AlertData)>, ended: Vec<String> },
+    /// Records that a session's client still responds, although another client has taken over its node.
+    FlagDuplicate { session: SessionId },
+    /// Records whether a node connects through a former `server_url`.
+    RecordLoginUrl { node: NodeId, is_former: bool },
 }
 
 /// Any command in the log.
@@ -38,7 +42,11 @@ impl FeatureCommand {
     /// See [`Command::format`].
     fn format(&self) -> u32 {
         match self {
-            Self::CorrectClock { .. } | Self::SetWithdrawal { .. } | Self::ReportConditions { .. } => 11,
+            Self::CorrectClock { .. }
+            | Self::SetWithdrawal { .. }
+            | Self::ReportConditions { .. }
+            | Self::FlagDuplicate { .. }
+            | Self::RecordLoginUrl { .. } => 11,
         }
     }
 }

@@ -20,7 +20,7 @@ use quorumscale_inventory::Inventory;
 use quorumscale_state::{State as View, Time};
 use std::sync::Arc;
 use summary::MachineSummary;
-use types::{MachineDetails, MachineList};
+use types::{MachineDetails, MachinePage};
 
 /// Returns the operations that search and describe nodes.
 pub fn operations() -> Vec<Operation> {
@@ -37,8 +37,22 @@ async fn list(
     principal: Principal,
     Query(query): Query<MachineQuery>,
     ReadState(view): ReadState,
-) -> Result<Json<MachineList>, ApiError> {
-    scan(move || query.run(&inventory(&options, &view, &principal))).await.map(Json)
+) -> Result<Json<MachinePage>, ApiError> {
+    let search = move || {
+        let list = query.run(&inventory(&options, &view, &principal))?;
+        let ids = |is_flagged: &dyn Fn(quorumscale_state::NodeId) -> bool| {
+            list.machines
+                .iter()
+                .map(|machine| &machine.node.id)
+                .filter(|id| id.parse().is_ok_and(is_flagged))
+                .cloned()
+                .collect()
+        };
+        let multiple_connections = ids(&|id| view.has_multiple_connections(id));
+        let former_url = ids(&|id| view.key_on_former_url(id).is_some());
+        Ok(Json(MachinePage { list, multiple_connections, former_url }))
+    };
+    scan(search).await
 }
 
 async fn count(

@@ -59,6 +59,21 @@ pub struct MachineList {
     pub unfiltered: usize,
 }
 
+/// A page of search results, with the IDs of the nodes on it that need attention.
+#[derive(Debug, Default, JsonSchema, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+#[schemars(rename = "MachineList")]
+pub struct MachinePage {
+    #[serde(flatten)]
+    pub list: MachineList,
+    /// The nodes whose key is used by several running clients. Omitted if empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub multiple_connections: Vec<String>,
+    /// The nodes that still use a former `server_url`. Omitted if empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub former_url: Vec<String>,
+}
+
 /// A response that contains one node with its details.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]

@@ -60,6 +60,8 @@ export function machineBadges(machine) {
     machine.expired && badge(machine.user?.disabled ? "User disabled" : "Expired", "bad"),
     machine.awaitsApproval && (machine.rejected ? badge("Rejected", "bad") : badge("Needs approval", "warn")),
     machine.lockedOut && badge("Locked out", "bad", { icon: "lock", title: "Not signed by a trusted key" }),
+    machine.multipleConnections && badge("Cloned", "bad", { title: "Several running clients share its identity" }),
+    machine.formerUrl && badge("Old URL", "warn", { title: "Still connects through a former server URL" }),
     machine.expiring && badge(h("span", {}, "Expires ", relativeTime(machine.expiry)), "warn"),
     routeBadge(machine, "Exit node", isExit),
     routeBadge(machine, "Subnets", (route) => !isExit(route)),

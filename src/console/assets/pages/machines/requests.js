@@ -10,9 +10,14 @@ import { definedNames } from "../policy/hujson.js";
  * @param {Record<string, string | number | boolean>} parameters
  * @returns {Promise<import("./types").MachineList>}
  */
-export function searchMachines(parameters) {
+export async function searchMachines(parameters) {
   const given = Object.entries(parameters).filter(([, value]) => value);
-  return get(`/machines?${new URLSearchParams(given.map(([name, value]) => [name, String(value)]))}`);
+  const page = await get(`/machines?${new URLSearchParams(given.map(([name, value]) => [name, String(value)]))}`);
+  for (const machine of page.machines) {
+    machine.multipleConnections = page.multipleConnections?.includes(machine.id) ?? false;
+    machine.formerUrl = page.formerUrl?.includes(machine.id) ?? false;
+  }
+  return page;
 }
 
 /**

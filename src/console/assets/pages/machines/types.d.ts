@@ -16,6 +16,9 @@ export interface Machine extends Node {
   funnel: boolean;
   funnelIngress: boolean;
   lockedOut: boolean;
+  /** These two are only set in search results. */
+  multipleConnections?: boolean;
+  formerUrl?: boolean;
   lockKey: string | null;
   signedBy: string | null;
   signCommand: string | null;

@@ -1,0 +1,83 @@
+//! The golden file for the commands of format 11 and later. `features.json` continues a version's log, and has the
+//! exact rows that each entry writes.
+
+use super::*;
+use quorumscale_state::{
+    Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, FEATURE_FORMAT,
+    FeatureCommand, ReplicaAccess, RequestId, WebhookEdit, WebhookProvider, WebhookUrl, Withdrawal,
+};
+
+/// A proposal, and the rows that it writes.
+type Step = (Value, BTreeMap<String, Option<String>>);
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+fn proposals(state: &State) -> Vec<AnyProposal> {
+    let (replica, session) = (state.replicas().next().unwrap().id, state.sessions().next().unwrap());
+    let url = |url: &str| Command::EditClientAccess {
+        edit: ClientAccessEdit::Report { replica, access: ReplicaAccess { server_url: url.into(), virtual_ip: None } },
+    };
+    let edit = WebhookEdit::Create {
+        url: WebhookUrl { origin: "https://example.com".into(), sealed: "sealed".into() },
+        url_digest: "digest".into(),
+        provider: WebhookProvider::Generic,
+        subscriptions: vec!["categoryClusterHealth".to_owned().try_into().unwrap()],
+        creator: String::new(),
+    };
+    let withdrawal = Withdrawal { client_port: Some("refused".into()), relay: Some("timed out".into()) };
+    let group = ConditionGroup { kind: AlertKind::CertificateExpiring, replica: Some(replica) };
+    let begun = vec![("new".into(), Alert::data(&[("replica", &replica)]))];
+    let commands: [AnyCommand; _] = [
+        Command::EditWebhooks { edit }.into(),
+        url("http://192.0.2.1:8080").into(),
+        url("https://example.net").into(),
+        FeatureCommand::RecordLoginUrl { node: session.node, is_former: false }.into(),
+        FeatureCommand::SetWithdrawal { replica, withdrawal }.into(),
+        FeatureCommand::ReportConditions { group, begun, ended: vec!["old".into()] }.into(),
+        FeatureCommand::FlagDuplicate { session }.into(),
+        Command::Tick.into(),
+        FeatureCommand::CorrectClock { observer: replica }.into(),
+    ];
+    let proposal = |(sequence, command)| Proposal {
+        format: FEATURE_FORMAT,
+        request: RequestId { incarnation: 11, sequence, acknowledged: sequence - 1 },
+        deadline: state.clock() + DAY,
+        time: state.clock() + if command == Command::Tick.into() { DAY } else { Duration::ZERO },
+        idempotency_key: None,
+        origin: None,
+        command,
+    };
+    (1..).zip(commands).map(proposal).collect()
+}
+
+fn step(state: &mut State, proposal: Value) -> Step {
+    let applied = state.apply_any(state.index() + 1, AnyProposal::decode(proposal.to_string().as_bytes()).unwrap());
+    assert!(applied.outcome.is_ok(), "{proposal}: {:?}", applied.outcome);
+    let row = |row: Row| (hex::encode(row.key), row.value.map(|value| String::from_utf8(value).unwrap()));
+    (proposal, applied.rows.into_iter().map(row).collect())
+}
+
+#[test]
+fn every_feature_command_has_a_golden_entry() {
+    let (path, mut state) = (root().join(env!("CARGO_PKG_VERSION")).join("features.json"), apply(&samples::log()).0);
+    if writes() {
+        let proposals = proposals(&state).into_iter().map(|proposal| serde_json::to_value(proposal).unwrap());
+        write(&path, pretty(&proposals.map(|proposal| step(&mut state, proposal)).collect::<Vec<_>>()));
+    }
+    let steps: Vec<Step> = read(&path);
+    for name in FeatureCommand::NAMES {
+        assert!(steps.iter().any(|(proposal, _)| proposal["command"].get(name).is_some()), "{name} has no sample");
+    }
+}
+
+#[test]
+fn old_feature_commands_write_identical_rows() {
+    for version in versions().into_iter().filter(|version| !writes() && version.join("features.json").exists()) {
+        let mut state = apply(&log_of(&version)).0;
+        for expected in read::<Vec<Step>>(&version.join("features.json")) {
+            assert_eq!(step(&mut state, expected.0.clone()), expected, "{}", version.display());
+        }
+        let loaded = State::load(state.rows().map(|row| (row.key, row.value.unwrap()))).unwrap();
+        assert_eq!(loaded.hash(), state.hash());
+    }
+}

@@ -1,0 +1,102 @@
+//! Keeps serving an HTTP `server_url` after the move to HTTPS, for as long as nodes use it.
+//!
+//! Only the client protocol is served, which has its own encryption. Browsers and API clients are redirected.
+
+use super::listener_limiter::ListenerLimiter;
+use super::{listen, sockets};
+use axum::Router;
+use axum::extract::Request;
+use axum::response::{IntoResponse, Redirect};
+use quorumscale_cluster::Cluster;
+use quorumscale_config::{AcmeChallenge, Config, ServerUrl, Tls};
+use quorumscale_control::ViaFormerUrl;
+use quorumscale_util::live::Live;
+use std::collections::BTreeSet;
+use std::collections::btree_map::{BTreeMap, Entry};
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+use tower::ServiceExt;
+
+const PATHS: [&str; 3] = ["/key", "/ts2021", "/health"];
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Clone)]
+pub struct FormerUrl {
+    cluster: Cluster,
+    router: Router,
+}
+
+impl FormerUrl {
+    /// `acme` handles the other requests if there is a listener for challenges, which may have the former port.
+    pub fn new(cluster: Cluster, public: Router, acme: Option<Router>, server_url: Live<String>) -> Self {
+        let state = cluster.clone();
+        let router = Router::new().fallback(move |mut request: Request| async move {
+            if PATHS.contains(&request.uri().path()) && is_in_use(&state) {
+                request.extensions_mut().insert(ViaFormerUrl);
+                return public.oneshot(request).await;
+            }
+            if let Some(acme) = acme {
+                return acme.oneshot(request).await;
+            }
+            let path = request.uri().path_and_query().map(|path| path.as_str()).filter(|path| path.starts_with('/'));
+            Ok(Redirect::temporary(&format!("{}{}", server_url.get(), path.unwrap_or("/"))).into_response())
+        });
+        Self { cluster, router }
+    }
+
+    pub fn is_in_use(&self) -> bool {
+        is_in_use(&self.cluster)
+    }
+
+    pub fn router(&self) -> Router {
+        self.router.clone()
+    }
+
+    /// Listens on the former URLs' ports until the future is dropped.
+    pub async fn listen(self, file: Config, server_url: Live<String>, limiter: ListenerLimiter) {
+        let mut listeners = BTreeMap::new();
+        loop {
+            let (ports, mut problem) = (self.ports(&file, &server_url.get()), None);
+            listeners.retain(|port, _| ports.contains(port));
+            for port in ports {
+                let Entry::Vacant(entry) = listeners.entry(port) else { continue };
+                let address = SocketAddr::new(file.listen_addr.ip(), port);
+                match sockets::bind_tcp(address) {
+                    Ok(listener) => {
+                        tracing::info!("listening on {address} for the nodes that use a former server_url");
+                        let stop = CancellationToken::new();
+                        tokio::spawn(listen::tcp(listener, None, self.router(), limiter.clone(), stop.clone()));
+                        entry.insert(stop.drop_guard());
+                    }
+                    Err(error) => {
+                        problem = Some(format!(
+                            "cannot listen on {address} for the nodes that use the former server_url ({error}): free \
+                             that port, or forward it to listen_addr"
+                        ));
+                    }
+                }
+            }
+            self.cluster.set_note("former server_url", problem);
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    /// Returns the former ports that no other listener has. Behind a proxy, the ports in URLs belong to the proxy.
+    fn ports(&self, file: &Config, server_url: &str) -> BTreeSet<u16> {
+        let (port_of, own) = (|url: &str| url.parse::<ServerUrl>().ok().map(|url| url.port()), file.listen_addr.port());
+        let Some(tls) = file.tls.as_ref().filter(|_| port_of(server_url) == Some(own)) else { return BTreeSet::new() };
+        let mut ports: BTreeSet<_> = self.cluster.view().former_urls().filter_map(port_of).collect();
+        ports.remove(&own);
+        if let Tls::Acme(rules) = tls
+            && let AcmeChallenge::Http(address) = rules.challenge
+        {
+            ports.remove(&address.port());
+        }
+        ports
+    }
+}
+
+fn is_in_use(cluster: &Cluster) -> bool {
+    cluster.view().former_urls().next().is_some()
+}

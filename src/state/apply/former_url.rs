@@ -1,0 +1,39 @@
+//! Tracks the nodes that still use an HTTP `server_url` after the move to HTTPS. A client keeps the URL that it logged
+//! in with, and the protocol cannot change it.
+
+use super::super::node_warnings::is_https;
+use super::super::table::{FormerUrlNodes, FormerUrls};
+use super::super::*;
+use super::transaction::Transaction;
+
+/// Handles a replica's new `server_url`, before its report is stored.
+pub(super) fn follow(txn: &mut Transaction, replica: ReplicaId, new: &str) {
+    let old = txn.replica_access(replica).map(|access| access.server_url.clone());
+    let Some(old) = old.filter(|old| old != new && txn.has_feature_format()) else { return };
+    txn.delete::<FormerUrls>(&new.into());
+    if is_https(new) && !is_https(&old) {
+        // Other replicas make the same change later, when some nodes may have moved already.
+        if txn.tables.former_urls.is_empty() {
+            let clients = txn.nodes().filter(|node| node.wireguard.is_none() && !node.ingress);
+            let clients: Vec<_> = clients.map(|node| (node.id, node.node_key)).collect();
+            clients.into_iter().for_each(|(id, key)| txn.put::<FormerUrlNodes>(id, key));
+        }
+        txn.put::<FormerUrls>(old, ());
+    }
+    forget_if_unused(txn);
+}
+
+pub(super) fn record_use(txn: &mut Transaction, id: NodeId, uses_former: bool) {
+    match txn.node(id).map(|node| node.node_key).filter(|_| uses_former) {
+        Some(key) => txn.put::<FormerUrlNodes>(id, key),
+        None => txn.delete::<FormerUrlNodes>(&id),
+    }
+    forget_if_unused(txn);
+}
+
+fn forget_if_unused(txn: &mut Transaction) {
+    if txn.tables.former_urls.is_empty() != txn.tables.former_url_nodes.is_empty() {
+        txn.tables.former_urls.clone().keys().for_each(|url| txn.delete::<FormerUrls>(url));
+        txn.tables.former_url_nodes.clone().keys().for_each(|node| txn.delete::<FormerUrlNodes>(node));
+    }
+}
