@@ -4,8 +4,9 @@
 # make build      builds target/release/quorumscale
 # make test       runs the unit and end-to-end tests
 # make check-all  runs the slow suites, which test packages and third-party software (tools/suites)
-# make chaos      injects faults into three replicas for SECONDS=60 and checks that no write was lost;
-#                 also takes REPLICAS=5, SEED=n and DISTANCE=milliseconds between replicas
+# make chaos      injects faults into three replicas for SECONDS=60 and checks that no write was lost, then runs drills
+#                 that measure the traffic of stock clients; also takes ONLY=random or ONLY=drills, REPLICAS=5, SEED=n
+#                 and DISTANCE=milliseconds between replicas
 # make sim        simulates SEEDS=100 clusters under faults; SEED=n repeats one of them
 # make abuse      floods a replica with unauthenticated traffic while a client joins
 # make fuzz       gives every parser mutated input for SECONDS=60
@@ -45,7 +46,7 @@ check-all:
 
 chaos:
 	@tools/check build
-	@CHAOS_SECONDS=$(SECONDS) CHAOS_REPLICAS=$(REPLICAS) CHAOS_SEED=$(SEED) CHAOS_DISTANCE=$(DISTANCE) tools/chaos
+	@CHAOS_SECONDS=$(SECONDS) CHAOS_REPLICAS=$(REPLICAS) CHAOS_ONLY=$(ONLY) CHAOS_SEED=$(SEED) CHAOS_DISTANCE=$(DISTANCE) tools/chaos
 
 abuse:
 	@tools/check build

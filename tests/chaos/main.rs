@@ -1,5 +1,6 @@
 //! `make chaos`: injects faults into a cluster of real processes while clients write through every replica and nodes
 //! hold map streams. It then checks that every acknowledged write is present and that the history is linearizable.
+//! Stock clients exchange traffic throughout. The random faults are followed by [`drills`].
 //!
 //! Environment variables:
 //!
@@ -7,6 +8,7 @@
 //! - `CHAOS_REPLICAS`: 3 (the default) or 5.
 //! - `CHAOS_SEED`: the seed, which is printed (random by default).
 //! - `CHAOS_FAULTS`: inject only faults whose name contains this text.
+//! - `CHAOS_ONLY`: `random` or `drills`.
 //! - `CHAOS_VERBOSE`: print slow and failed attempts.
 //! - `CHAOS_DISTANCE`: the round-trip time between replicas in milliseconds. Faults then change latencies instead of
 //!   dropping packets.
@@ -18,6 +20,8 @@
 mod support;
 
 mod check;
+mod drills;
+mod echo;
 mod fault;
 mod history;
 mod linear;
@@ -29,6 +33,8 @@ mod rng;
 mod sandbox;
 mod stock;
 mod streams;
+mod traffic;
+mod verdict;
 mod workload;
 
 use history::History;
@@ -40,6 +46,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use streams::Streams;
 use support::Cluster;
+use traffic::Traffic;
 use workload::Workload;
 
 /// Extra time for startup, recovery, outstanding requests and the checks.
@@ -53,9 +60,16 @@ struct Settings {
     replicas: u64,
     seed: u64,
     distance: Option<u64>,
+    /// The text that selects faults and drills by name.
+    wanted: String,
+    has_random_faults: bool,
+    has_drills: bool,
 }
 
 fn main() -> ExitCode {
+    if let Some(result) = echo::run_if_requested() {
+        return result.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS);
+    }
     let settings = match Settings::read() {
         Ok(settings) => settings,
         Err(reason) => {
@@ -67,7 +81,7 @@ fn main() -> ExitCode {
     sandbox::enter();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(THREADS).enable_all().build();
     let runtime = runtime.expect("a runtime");
-    let limit = Duration::from_secs(settings.seconds) + OVERHEAD;
+    let limit = Duration::from_secs(settings.seconds) + OVERHEAD + drills::TIMEOUT * u32::from(settings.has_drills);
     let passed = runtime.block_on(async { tokio::time::timeout(limit, run(settings)).await });
     runtime.shutdown_background();
     sandbox::leave();
@@ -83,13 +97,23 @@ fn main() -> ExitCode {
 
 impl Settings {
     fn read() -> Result<Settings, String> {
+        let [only, wanted] = ["CHAOS_ONLY", "CHAOS_FAULTS"].map(|name| std::env::var(name).unwrap_or_default());
+        if !["", "random", "drills"].contains(&only.as_str()) {
+            return Err(format!("CHAOS_ONLY={only}: must be random or drills"));
+        }
         let settings = Settings {
+            has_random_faults: only != "drills" && fault::Fault::ALL.iter().any(|fault| fault.name().contains(&wanted)),
+            has_drills: only != "random" && drills::any_match(&wanted),
+            wanted,
             seconds: number("CHAOS_SECONDS")?.unwrap_or(60),
             replicas: number("CHAOS_REPLICAS")?.unwrap_or(3),
             seed: number("CHAOS_SEED")?.unwrap_or_else(rand::random),
             distance: number("CHAOS_DISTANCE")?,
         };
         match settings.replicas {
+            _ if !settings.has_random_faults && !settings.has_drills => {
+                Err(format!("CHAOS_FAULTS={} matches no fault", settings.wanted))
+            }
             3 | 5 => Ok(settings),
             other => Err(format!("CHAOS_REPLICAS={other}: must be 3 or 5")),
         }
@@ -104,14 +128,29 @@ fn number(name: &str) -> Result<Option<u64>, String> {
     }
 }
 
-/// Runs the test, and returns true if it found no violations and was not vacuous.
 async fn run(settings: Settings) -> bool {
-    let Settings { seconds, replicas, seed, distance } = settings;
+    let capabilities = sandbox::capabilities(settings.distance);
+    let has_traffic = capabilities.network && Traffic::is_possible();
+    if !has_traffic {
+        println!("  (skipping traffic: it needs network namespaces, /dev/net/tun and the stock clients)");
+    }
+    if settings.has_random_faults && !inject_random_faults(&settings, capabilities, has_traffic).await {
+        return false;
+    }
+    if settings.has_drills && !(has_traffic && capabilities.clocks) {
+        println!("  (skipping the drills: they need traffic and clock jumps)");
+        return settings.has_random_faults;
+    }
+    !settings.has_drills || drills::run(capabilities, &settings.wanted).await
+}
+
+/// Returns true if the run found no violations and was not vacuous.
+async fn inject_random_faults(settings: &Settings, capabilities: sandbox::Capabilities, has_traffic: bool) -> bool {
+    let Settings { seconds, replicas, seed, .. } = *settings;
     println!("chaos: {seconds} s on {replicas} replicas, SEED={seed}");
     check::self_test();
     linear::self_test();
     let rng = Rng::new(seed);
-    let capabilities = sandbox::capabilities(distance);
     let mut cluster = Cluster::start_with(replicas, capabilities.settings()).await;
     let owner = cluster.create_user(1, "owner");
     let key = cluster.ok(1, &["preauthkeys", "create", "--user", &owner, "--reusable", "-e", "24h"]);
@@ -121,6 +160,12 @@ async fn run(settings: Settings) -> bool {
     history.events().watchers = streams.count();
     let stock = stock::Stock::start(&cluster, replicas, &key, &history).await;
     let restarts = restarts::Restarts::start(&cluster, capabilities, &key, &history).await;
+    let mut traffic = None;
+    if has_traffic {
+        (1..=replicas).for_each(|id| cluster.network().route_to_replicas(id));
+        let traffic = traffic.insert(Traffic::start(&cluster, &restarts::shared_url(&cluster), &key).await);
+        history.events().watchers += traffic.clients.len();
+    }
     let workload = Workload::start(&cluster, replicas as usize, &key, &history, &rng).await;
     let (shared, stop) = (Arc::new(SharedObjects::default()), Arc::new(AtomicBool::new(false)));
     let clients = (0..replicas as usize).map(|number| objects::Client {
@@ -144,14 +189,30 @@ async fn run(settings: Settings) -> bool {
     let _restarted = futures::future::OptionFuture::from(restarts.map(restarts::Restarts::finish)).await;
     streams.check_final_change(&cluster, &history).await;
     stock.check_connectivity(&history).await;
+    if let Some(traffic) = &traffic
+        && let Err(reason) = traffic.flows_again().await
+    {
+        history.report_violation(reason);
+    }
     let mut findings = check::check(&cluster, &history, &driver, rng.split("check")).await;
     findings.nonlinear = shared.violations();
     findings.streams = streams.findings(&injections);
     report::print(
-        &report::Run { injections: &injections, history: &history, streams: &streams, shared: &shared },
+        &report::Run {
+            injections: &injections,
+            traffic: traffic.as_ref(),
+            history: &history,
+            streams: &streams,
+            shared: &shared,
+        },
         &findings,
     );
-    let passed = findings.is_empty() && report::vacuous(&injections, &history).is_none();
+    let mut passed = findings.is_empty() && report::vacuous(&injections, &history).is_none();
+    if passed && has_traffic {
+        let url = restarts::shared_url(&cluster);
+        passed =
+            verdict::check(&mut cluster, replicas, &url, &key).await.inspect_err(|reason| println!("{reason}")).is_ok();
+    }
     if !passed {
         println!("\nFAILED: SEED={seed}");
     }

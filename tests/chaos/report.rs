@@ -15,14 +15,15 @@ const EXAMPLES: usize = 5;
 pub struct Run<'a> {
     pub injections: &'a [Injection],
     pub history: &'a History,
+    pub traffic: Option<&'a crate::traffic::Traffic>,
     pub streams: &'a Streams,
     pub shared: &'a SharedObjects,
 }
 
 pub fn print(run: &Run, findings: &Findings) {
     println!(
-        "\n{:<30} {:>5} {:>11} {:>7} {:>8} {:>8} {:>9} {:>6}",
-        "fault", "times", "longest gap", "moved", "away", "offline", "elections", "stop"
+        "\n{:<30} {:>5} {:>11} {:>12} {:>6} {:>8} {:>8} {:>9} {:>6}",
+        "fault", "times", "write gap", "traffic gap", "moved", "away", "offline", "elections", "stop"
     );
     for fault in Fault::ALL {
         row(run, *fault);
@@ -66,14 +67,17 @@ fn row(run: &Run, fault: Fault) {
     }
     let longest = matching.iter().map(|(_, injection)| gap(run, injection)).max().unwrap_or_default();
     let moved: Vec<Moved> = matching.iter().map(|(index, _)| run.streams.during(run.injections, *index)).collect();
+    let traffic =
+        run.traffic.and_then(|traffic| matching.iter().flat_map(|(_, fault)| traffic.gaps(fault.from, fault.to)).max());
     let away = moved.iter().map(|moved| moved.longest).max().unwrap_or_default();
     let stop = matching.iter().filter_map(|(_, injection)| injection.slowest_stop).max();
     println!(
-        "{:<30} {:>5} {:>9.2} s{} {:>6} {:>6.2} s {:>8} {:>9} {:>6}",
+        "{:<30} {:>5} {:>9.2} s{} {:>11} {:>6} {:>6.2} s {:>8} {:>9} {:>6}",
         fault.name(),
         matching.len(),
         longest.as_secs_f64(),
         if fault.breaks_quorum() { "*" } else { " " },
+        traffic.map_or("-".into(), |gap| format!("{:.2} s", gap.as_secs_f64())),
         moved.iter().map(|moved| moved.streams).sum::<usize>(),
         away.as_secs_f64(),
         moved.iter().map(|moved| moved.marks.len()).sum::<usize>(),

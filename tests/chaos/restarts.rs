@@ -15,6 +15,17 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// Covers the longest fault and the client's longest backoff.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(90);
 
+/// Returns the URL with the virtual IP.
+pub fn shared_url(cluster: &Cluster) -> String {
+    format!("http://{}:8080", cluster.network().peer_address(VIRTUAL_HOST))
+}
+
+pub async fn enable_virtual_ip(cluster: &Cluster) {
+    cluster.cli(1, &format!("settings set cluster.virtual_ip {}", cluster.network().peer_address(VIRTUAL_HOST)));
+    let is_held = || cluster.status(1).is_some_and(|status| status["client_access"]["virtual_ip_holder"].is_u64());
+    eventually("a replica holds the virtual IP", RECONNECT_TIMEOUT, is_held).await;
+}
+
 pub struct Restarts {
     stop: Arc<AtomicBool>,
     task: JoinHandle<(Tailscaled, Vec<Duration>)>,
@@ -31,13 +42,9 @@ impl Restarts {
     ) -> Option<Restarts> {
         std::env::var_os("QUORUMSCALE_CLIENTS")?;
         let (client, url) = if capabilities.network {
-            let address = cluster.network().peer_address(VIRTUAL_HOST);
-            cluster.cli(1, &format!("settings set cluster.virtual_ip {address}"));
-            let is_held =
-                || cluster.status(1).is_some_and(|status| status["client_access"]["virtual_ip_holder"].is_u64());
-            eventually("a replica holds the virtual IP", RECONNECT_TIMEOUT, is_held).await;
+            enable_virtual_ip(cluster).await;
             cluster.network().attach_host(HOST);
-            (Tailscaled::start_in_namespace(cluster.network(), HOST, None).await, format!("http://{address}:8080"))
+            (Tailscaled::start_in_namespace(cluster.network(), HOST, None).await, shared_url(cluster))
         } else {
             (Tailscaled::start().await, cluster.url(1))
         };

@@ -54,6 +54,7 @@ mod quorum;
 mod recording;
 mod registrations;
 mod relays;
+mod repairs;
 mod request_id;
 mod returning;
 mod revocation;

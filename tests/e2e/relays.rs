@@ -1,6 +1,6 @@
 //! Clients move to another replica and relay when theirs fails.
 
-use crate::support::{Cluster, Fleet, Up, eventually_some};
+use crate::support::{Cluster, Fleet, Settings, Tsnet, Up, eventually_some};
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,4 +38,60 @@ async fn clients_recover_from_relay_failure() {
         assert!(std::time::Instant::now() < deadline, "the peer did not see the rename: {status}");
         tokio::time::sleep(Duration::from_millis(300)).await;
     }
+}
+
+/// Starts a node that can only use relays, with its control connection and its home relay on these replicas.
+async fn relayed<'f>(cluster: &Cluster, fleet: &'f Fleet, name: &str, control: u64, home: u64) -> Tsnet<'f> {
+    let key = cluster.cli(control, "preauthkeys create --user 1");
+    let node = fleet.up(name, Up::at(cluster.url(control)).key(&key)).await;
+    node.running().await;
+    node.home(&cluster.address(home).to_string()).await;
+    node
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn relayed_traffic_continues_without_a_quorum() {
+    let mut cluster = Cluster::start(3).await;
+    cluster.create_user(1, "alice");
+    let fleet = Fleet::start(&[("TS_DEBUG_ALWAYS_USE_DERP", "1")]);
+    let (one, two) = (relayed(&cluster, &fleet, "one", 1, 1).await, relayed(&cluster, &fleet, "two", 1, 2).await);
+    let address = two.running().await[0];
+    one.reaches(address, "two").await;
+    cluster.kill(1);
+    cluster.kill(2);
+    one.reaches(address, "two").await;
+
+    // The first two stay on the third relay, so a new node's packets have to be forwarded.
+    cluster.start_replica(1);
+    cluster.start_replica(2);
+    cluster.healthy().await;
+    relayed(&cluster, &fleet, "three", 1, 2).await.reaches(address, "two").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs release 0.3.0: make check-all"]
+async fn rolling_upgrade_keeps_relayed_traffic() {
+    let release = std::env::var_os("QUORUMSCALE_0_3").expect("QUORUMSCALE_0_3 is set");
+    let mut cluster = Cluster::start_with(3, Settings { release: Some(release.into()), ..Settings::default() }).await;
+    cluster.create_user(1, "alice");
+    let fleet = Fleet::start(&[("TS_DEBUG_ALWAYS_USE_DERP", "1")]);
+    let (one, two) = (relayed(&cluster, &fleet, "one", 1, 3).await, relayed(&cluster, &fleet, "two", 3, 1).await);
+    let address = two.running().await[0];
+    let subscribe = "webhooks create --url https://hooks.invalid/alerts -e certificateExpiring";
+    for id in 1..=3 {
+        cluster.upgrade(id).await;
+        one.reaches(address, "two").await;
+        assert!(cluster.cli(id, "cluster verify").starts_with("equal: 3 of 3"));
+        if id < 3 {
+            cluster.refuses(id, subscribe, "0.3.0");
+        }
+    }
+    cluster.cli(3, subscribe);
+    // A node that sees this one has also received the final relay map.
+    let three = relayed(&cluster, &fleet, "three", 2, 2).await.running().await[0];
+    one.reaches(three, "three").await;
+    two.reaches(three, "three").await;
+    cluster.kill(1);
+    cluster.kill(3);
+    one.reaches(address, "two").await;
 }

@@ -1,5 +1,6 @@
 //! Webhooks deliver signed events at least once, also when the leader or the receiver fails.
 
+mod alerts;
 pub mod receiver;
 
 use crate::console::capture;

@@ -17,6 +17,7 @@ mod cluster;
 mod disk;
 pub mod distance;
 mod failing_disk;
+pub mod faults;
 mod fleet;
 pub mod funnel;
 mod gated_proxy;

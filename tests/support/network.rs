@@ -92,6 +92,11 @@ impl Network {
         self.peer_address(id)
     }
 
+    /// Lets a replica or host reach the client addresses of all replicas over the bridge.
+    pub fn route_to_replicas(&self, id: u64) {
+        self.shell(id, &format!("ip route replace {}/26 dev peers", self.client_address(0)));
+    }
+
     /// Runs a shell command in a namespace, and panics if it fails.
     pub fn shell(&self, id: u64, script: &str) {
         inside(&self.replica(id), &["sh", "-ec", script]).expect("the command succeeds");

@@ -65,8 +65,21 @@ impl Tailscaled {
         Self::spawn(command, NO_DEVICE).await
     }
 
-    async fn spawn(mut command: Command, device: &str) -> Tailscaled {
-        let dir = tempfile::Builder::new().prefix("quorumscale-tailscaled-").tempdir().expect("a directory");
+    /// Starts a second daemon with a copy of this one's state, like a cloned VM.
+    pub async fn start_clone(&self) -> Tailscaled {
+        const STATE: &str = "tailscaled.state";
+        let dir = state_dir();
+        std::fs::copy(self.dir.path().join(STATE), dir.path().join(STATE)).expect("the state can be copied");
+        let mut command = Command::new(self.launch.get_program());
+        command.args(self.launch.get_args().take_while(|argument| !argument.to_string_lossy().starts_with("--tun=")));
+        Self::spawn_in(dir, command, NO_DEVICE).await
+    }
+
+    async fn spawn(command: Command, device: &str) -> Tailscaled {
+        Self::spawn_in(state_dir(), command, device).await
+    }
+
+    async fn spawn_in(dir: TempDir, mut command: Command, device: &str) -> Tailscaled {
         command
             .arg(format!("--tun={device}"))
             .arg("--port=0")
@@ -190,6 +203,10 @@ impl Tailscaled {
     pub fn thaw(&self) {
         self.process.signal("CONT");
     }
+}
+
+fn state_dir() -> TempDir {
+    tempfile::Builder::new().prefix("quorumscale-tailscaled-").tempdir().expect("a directory")
 }
 
 impl Drop for Tailscaled {

@@ -1,0 +1,45 @@
+//! Faults that both the end-to-end tests and the drills of `make chaos` inject, and the status that they expect.
+
+use super::{Cluster, eventually};
+use std::process::Command;
+use std::time::Duration;
+
+impl Cluster {
+    /// Returns the output of `cluster status`, whatever its exit status.
+    pub fn status_text(&self, via: u64) -> String {
+        String::from_utf8_lossy(&self.run(via, &["cluster", "status"]).stdout).into_owned()
+    }
+
+    /// Waits until `cluster status` contains `text`, or no longer does.
+    pub async fn status_contains(&self, via: u64, text: &str, expected: bool) {
+        let matches = || {
+            let status = self.status_text(via);
+            !status.is_empty() && status.contains(text) == expected
+        };
+        eventually(&format!("status.contains({text:?}) is {expected}"), Duration::from_secs(60), matches).await;
+    }
+
+    /// Copies a replica's data, writes ten times, and restarts the replica from the copy.
+    pub async fn revert_disk(&mut self, id: u64) {
+        let (data, image) = (self.replica_dir(id).join("data"), self.replica_dir(id).join("image"));
+        self.stop(id).await;
+        assert!(Command::new("cp").arg("-a").args([&data, &image]).status().is_ok_and(|status| status.success()));
+        self.start_replica(id);
+        self.healthy().await;
+        for _ in 0..10 {
+            self.create_user(id, &format!("user{}", rand::random::<u32>()));
+        }
+        self.stop(id).await;
+        std::fs::remove_dir_all(&data).and_then(|()| std::fs::rename(image, data)).expect("the data can be replaced");
+        self.start_replica(id);
+    }
+
+    /// Creates a self-signed certificate. Returns its path, and the lines that configure it.
+    pub fn certificate(&self, hosts: &[String]) -> (String, String) {
+        let tls = rcgen::generate_simple_self_signed(hosts).expect("a certificate");
+        let (certificate, key) =
+            (self.file("tls.crt", &tls.cert.pem()), self.file("tls.key", &tls.signing_key.serialize_pem()));
+        let config = format!("tls_cert_path: {certificate}\ntls_key_path: {key}\n");
+        (certificate, config)
+    }
+}
