@@ -31,13 +31,13 @@
 //! | `webhooks` | Delivers webhook events from their replicated queues | `cluster` |
 //! | `id_token` | The signing key and public metadata for nodes' ID tokens | `cluster`, `jwt` |
 //! | [`control`] | The client protocol: Noise, registration and map requests | `netmap`, `web`, `http2` |
-//! | [`derp`] | The relay, STUN and relay maps | `web`, `udp` |
+//! | [`derp`] | The relay and its mesh, STUN and relay maps | `web`, `udp` |
 //! | [`console`] | The web console's files, which call the API from the browser | `web` |
 //! | [`swarm`] | A load generator that simulates many clients | `control` |
 //! | [`config`] | Loads and validates the configuration | `derp`, `dns`, `client_messages` |
 //! | [`import`] | Imports Headscale's data | `config` |
 //! | `funnel` | Forwards public TLS connections to nodes through a supervised `tailscaled` | `config` |
-//! | `client_access` | The virtual IP address | `config` |
+//! | `client_access` | The virtual IP address, and probes of the other replicas | `config` |
 //! | [`settings`] | Tailnet-wide settings that the cluster stores | `client_access` |
 //! | [`api`] | The admin REST API | `settings`, `web` |
 //! | [`oidc`] | Login through identity providers | `api` |
@@ -65,29 +65,7 @@ pub mod bench_support;
 #[allow(clippy::disallowed_methods, reason = "the CLI is not a replica, so it only has the local clock")]
 pub mod cli;
 pub mod metrics;
+mod released;
 pub mod server;
 
-pub use quorumscale_api as api;
-pub use quorumscale_client_messages as client_messages;
-pub use quorumscale_cluster as cluster;
-pub use quorumscale_config as config;
-pub use quorumscale_console as console;
-pub use quorumscale_control as control;
-pub use quorumscale_derp as derp;
-pub use quorumscale_dns as dns;
-pub use quorumscale_import as import;
-pub use quorumscale_limits as limits;
-pub use quorumscale_netmap as netmap;
-pub use quorumscale_oidc as oidc;
-pub use quorumscale_policy as policy;
-pub use quorumscale_settings as settings;
-pub use quorumscale_state as state;
-pub use quorumscale_swarm as swarm;
-pub use quorumscale_tailcfg as tailcfg;
-pub use quorumscale_util::{Built, live, sensitive};
-
-/// The public pages, and the HTTP building blocks that every listener shares.
-pub mod web {
-    pub use quorumscale_pages::{Options, router};
-    pub use quorumscale_web::*;
-}
+pub use released::*;

@@ -3,7 +3,7 @@
 use crate::console::PAGE_TIMEOUT;
 use crate::support::{Chromium, Cluster, Tailscaled, request};
 use base64::Engine;
-use quorumscale::oidc::testing::Fake;
+use quorumscale_oidc::testing::Fake;
 use serde_json::{Value, json};
 use std::process::Command;
 

@@ -2,7 +2,7 @@
 
 use super::page::Page;
 use crate::support::Cluster;
-use quorumscale::oidc::testing::Fake;
+use quorumscale_oidc::testing::Fake;
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]
