@@ -252,16 +252,16 @@ class Pods(unittest.TestCase):
     def lost_quorum(self):
         release = self.release
         laptop, phone = release.clients
-        # Without a quorum, clients can't announce a new home relay, so move both to the one that stays up.
+        # Without a quorum, clients can't announce a new home relay, so they have to fall back within their region.
         survivor = release.pod(1)
         for client in release.clients:
-            client.run("debug", "force-prefer-derp", "902")
+            client.run("debug", "force-prefer-derp", "901")
             client.run("debug", "restun")
 
         def peer_relays():
             return {peer["Relay"] for client in release.clients for peer in client.status()["Peer"].values()}
 
-        wait_for("both clients use the survivor's relay", lambda: peer_relays() == {"replica-2"})
+        wait_for("both clients use a relay that will fail", lambda: peer_relays() == {"replica-1"})
         kubelet.held = {"quorumscale-0", "quorumscale-2"}
         release.namespace.kubectl("delete", "pod", *kubelet.held)
         wait_for("the survivor is not ready", lambda: not survivor.is_ready)
