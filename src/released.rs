@@ -3,6 +3,8 @@
 //!
 //! Callers construct and match these types, so their fields, variants and defaults cannot change.
 
+#![allow(deprecated)]
+
 pub use quorumscale_util::{Built, live, sensitive};
 
 /// The admin REST API.

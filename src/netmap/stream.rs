@@ -10,7 +10,7 @@ use super::session::StreamSession;
 use super::tailnet_lock::LockAnnouncer;
 use super::{Inner, MapStream, StreamOptions, frame, ping};
 use bytes::{Bytes, BytesMut};
-use quorumscale_state::Refused;
+use quorumscale_state::{Refused, State, Time};
 use quorumscale_util::timer_coalescing::coalesce;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,6 +26,10 @@ const KEEP_ALIVE_JITTER: f64 = 0.18;
 /// Small chunks are coalesced up to this size, to avoid sending an HTTP/2 frame for each. Larger ones aren't worth
 /// copying.
 const PART: usize = 8 * 1024;
+
+/// For how long after a clock correction full maps are sent twice, and the pause between the two.
+const REPEAT_PERIOD: Duration = Duration::from_secs(60 * 60);
+const REPEAT_DELAY: Duration = Duration::from_secs(1);
 
 /// The state of a stream between messages. A message is rendered only when the connection polls for more, so a stalled
 /// client costs only its mailbox.
@@ -50,6 +54,8 @@ struct Stream {
     timer: Option<Arc<PropagationTimer>>,
     /// Whether the current message is the last one.
     is_last: bool,
+    /// The time of the last clock correction for which the full map was repeated.
+    repeated_for: Time,
 }
 
 /// Returns the messages of a stream whose session is open.
@@ -74,6 +80,7 @@ pub(super) fn stream(
         transfer: None,
         timer: None,
         is_last: false,
+        repeated_for: Time::default(),
     };
     // A sparse map needs no permit: it is small, and includes few of the clients that are still connecting.
     let is_sparse = stream.inner.renderer.is_sparse(&stream.inner.cluster.view(), stream.session.stream.node);
@@ -132,7 +139,21 @@ impl Stream {
         let bytes = self.parts.iter().map(|part| part.len() as u64).sum();
         self.transfer = permit.map(|permit| permit.start(bytes, self.activity.clone()));
         (self.sent, self.is_first) = (Some(sent), true);
+        self.repeat_after_correction(&view);
         true
+    }
+
+    /// Schedules a second full map if cluster time was corrected recently. Clients apply a message's time
+    /// asynchronously, so they may use the wrong time once more and mark the first map's peers as expired.
+    fn repeat_after_correction(&mut self, view: &State) {
+        let Some(time) = view.clock_corrections().last().map(|correction| correction.time) else { return };
+        if std::mem::replace(&mut self.repeated_for, time) != time && view.clock().since(time) < REPEAT_PERIOD {
+            let mailbox = self.session.mailbox.clone();
+            tokio::spawn(async move {
+                tokio::time::sleep(REPEAT_DELAY).await;
+                mailbox.add(0, |changes| changes.everything = true);
+            });
+        }
     }
 
     /// Returns the next chunk, or `None` when the stream ends.
@@ -204,6 +225,7 @@ impl Stream {
             self.session.mailbox.set_known_users(std::mem::take(&mut sent.users));
             if changes.everything || had_access != sent.own.access.is_granted() {
                 self.tailnet_lock.record_full_map(&view);
+                self.repeat_after_correction(&view);
             } else if changes.tailnet_lock {
                 self.tailnet_lock.record_change();
             }

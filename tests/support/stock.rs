@@ -82,7 +82,8 @@ impl Tailscaled {
     async fn spawn_in(dir: TempDir, mut command: Command, device: &str) -> Tailscaled {
         command
             .arg(format!("--tun={device}"))
-            .arg("--port=0")
+            // A daemon with a device has its own host, and keeps its port across restarts as in Tailscale's packages.
+            .arg(if device == NO_DEVICE { "--port=0" } else { "--port=41641" })
             .arg("--no-logs-no-support")
             .arg(format!("--socket={}", dir.path().join("sock").display()))
             .arg(format!("--statedir={}", dir.path().display()));

@@ -18,6 +18,9 @@ pub const TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// The time that clients get before a fault to settle on their relays and replicas.
 const SETTLE: Duration = Duration::from_secs(10);
 
+/// The longest gaps in writes and in each flow, during a fault and during its repair.
+type Gaps = [[Duration; 2]; 1 + FLOWS.len()];
+
 /// Three replicas behind a virtual IP, and their clients.
 struct Tailnet {
     traffic: Traffic,
@@ -38,30 +41,17 @@ pub async fn run(capabilities: Capabilities, wanted: &str) -> bool {
     for id in 1..=3 {
         writers.spawn(write_continuously(tailnet.cluster.replica_dir(id).join("server.sock"), writes.clone()));
     }
-    println!(
-        "\n{:<44}{:>9}{}",
-        "drill: longest gap in seconds",
-        "writes",
-        FLOWS.map(|name| format!("{name:>9}")).concat()
-    );
-    for (name, drill, victims) in DRILLS.into_iter().filter(|(name, ..)| name.contains(wanted)) {
-        let (mut longest, mut result) = ([Duration::ZERO; 1 + FLOWS.len()], Ok(()));
-        for victim in 1..=victims {
-            tokio::time::sleep(SETTLE).await;
-            let from = Instant::now();
-            result = tailnet.run_drill(drill, victim).await;
-            let to = Instant::now();
-            let gaps = [writes.longest_gap(from, to)].into_iter().chain(tailnet.traffic.gaps(from, to));
-            longest.iter_mut().zip(gaps).for_each(|(longest, gap)| *longest = gap.max(*longest));
-            if result.is_err() {
-                break;
-            }
-        }
-        println!("{name:<44}{}", longest.map(|gap| format!("{:>9.1}", gap.as_secs_f64())).concat());
-        if result.is_ok() {
-            result = verdict::check(&mut tailnet.cluster, 3, &tailnet.url, &tailnet.key).await;
-        }
-        if let Err(reason) = result {
+    println!("\nlongest gap in seconds during the fault / while it is repaired");
+    println!("{:<34}{:>12}{}", "drill", "writes", FLOWS.map(|name| format!("{name:>12}")).concat());
+    for (name, drill, runs) in DRILLS.into_iter().filter(|(name, ..)| name.contains(wanted)) {
+        let measure = async {
+            let gaps = tailnet.run_drill(drill, runs, &writes).await?;
+            let cell =
+                |[during, after]: [Duration; 2]| format!("{:.1}/{:.1}", during.as_secs_f64(), after.as_secs_f64());
+            println!("{name:<34}{}", gaps.map(|gap| format!("{:>12}", cell(gap))).concat());
+            verdict::check(&mut tailnet.cluster, 3, &tailnet.url, &tailnet.key).await
+        };
+        if let Err(reason) = measure.await {
             println!("\nFAILED: {name}: {reason}");
             return false;
         }
@@ -93,9 +83,23 @@ impl Tailnet {
         Self { traffic: Traffic::start(&cluster, &url, &key).await, cluster, url, key }
     }
 
-    /// Injects a fault and ends it. The recovery counts toward the gaps, because it can interrupt traffic too.
-    async fn run_drill(&mut self, drill: faults::Drill, victim: u64) -> Result<(), String> {
-        self.inject(drill, victim).await?;
+    async fn run_drill(&mut self, drill: faults::Drill, runs: u64, writes: &Successes) -> Result<Gaps, String> {
+        let mut longest = Gaps::default();
+        for victim in 1..=runs {
+            tokio::time::sleep(SETTLE).await;
+            let start = Instant::now();
+            self.inject(drill, victim).await?;
+            let end = Instant::now();
+            self.repair().await?;
+            for (phase, (from, to)) in [(start, end), (end, Instant::now())].into_iter().enumerate() {
+                let gaps = [writes.longest_gap(from, to)].into_iter().chain(self.traffic.gaps(from, to));
+                longest.iter_mut().zip(gaps).for_each(|(longest, gap)| longest[phase] = gap.max(longest[phase]));
+            }
+        }
+        Ok(longest)
+    }
+
+    async fn repair(&mut self) -> Result<(), String> {
         self.cluster.network().heal();
         for id in 1..=3 {
             if !self.cluster.is_running(id) {
