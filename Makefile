@@ -61,7 +61,8 @@ audit:
 
 sim:
 	@tools/check test
-	@SIM_SEEDS=$(or $(SEEDS),100) SIM_SEED=$(SEED) tools/cargo test --release --locked -p quorumscale-simulation \
+	@SIM_SEEDS=$(or $(SEEDS),100) SIM_SEED=$(SEED) tools/cargo test --release --locked \
+	  $(if $(AS_TESTED),--workspace --lib,-p quorumscale-simulation) \
 	  simulated_clusters_keep -- --nocapture
 
 corpus:
