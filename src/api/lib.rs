@@ -69,6 +69,7 @@ pub use console::{COOKIE, SESSION_LIFETIME, sign_in_from_provider};
 pub use keys::{apikeys, preauthkeys};
 pub use nodes::logins::owner_of_login;
 pub use nodes::machines::types::MachinePage;
+pub use nodes::takeover::permit_takeover;
 use openapi::Version;
 use quorumscale_cluster::Cluster;
 use quorumscale_policy::CompiledPolicies;

@@ -448,6 +448,10 @@ impl Oidc {
     async fn register(&self, confirmation: &SealedConfirmation, ip: IpAddr) -> Result<(NodeId, bool), LoginError> {
         let cluster = &self.environment.cluster;
         let seed = rand::random();
+        quorumscale_api::permit_takeover(cluster, &self.environment.policies, &confirmation.id, |_| {
+            Some(confirmation.user)
+        })
+        .await?;
         let mut before = cluster.view();
         let decide = |view: &Arc<State>| {
             before = view.clone();

@@ -66,6 +66,7 @@ mod ssh_check;
 mod state_hash;
 mod stateful_set;
 mod table;
+mod takeover;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -145,6 +146,7 @@ pub use settings_drift::{FileSetting, FileSettings};
 pub use ssh_check::{SshApproval, SshCheck, SshVerdict};
 pub use state_hash::{KindHash, StateHash};
 pub use stateful_set::PodReplica;
+pub use takeover::TakeoverPermit;
 pub use time::Time;
 pub use user::User;
 pub use user_access::{GracePeriod, RefreshToken, UserAccess};

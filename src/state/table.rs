@@ -184,6 +184,7 @@ tables! {
     87 DuplicateSessions duplicate_sessions: ByKey<SessionId, ()>, index::none, write_set::none;
     88 FormerUrls former_urls: ByKey<String, ()>, index::none, write_set::none;
     89 FormerUrlNodes former_url_nodes: ByKey<NodeId, quorumscale_tailcfg::NodeKey>, index::none, write_set::none;
+    90 TakeoverPermits takeover_permits: ByKey<NodeId, TakeoverPermit>, index::none, write_set::none;
 }
 
 fn row<T: Table>(key: impl Borrow<T::Key>, record: &T::Record) -> Row {

@@ -69,6 +69,7 @@ mod stateful_set;
 mod storage;
 mod stories;
 mod streams;
+mod tagged_login;
 mod taildrive;
 mod tailnet_api;
 mod tailnet_lock;

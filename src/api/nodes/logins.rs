@@ -117,6 +117,9 @@ async fn register(
     const ACTION: &str = "registering node";
     let auth_id: AuthId = auth_id.parse().map_err(|error| ApiError::bad_request(ACTION).because(error))?;
     let seed = crate::keys::secret::seed(&options.cluster, "registration", &ctx);
+    let registrant = |view: &View| find_user(view, principal, user, user_id).ok();
+    let permitted = crate::permit_takeover(&options.cluster, &options.policies, &auth_id, registrant).await;
+    permitted.map_err(|error| ApiError::write(ACTION, error))?;
     let decide = |view: &Arc<View>| {
         let user = find_user(view, principal, user, user_id)?;
         let login = view.login(&auth_id).ok_or_else(|| ApiError::refused(ACTION, &Refused::LoginNotFound))?;

@@ -13,6 +13,7 @@ mod owner;
 mod peers;
 pub mod pending;
 pub mod routes;
+pub mod takeover;
 pub mod wireguard;
 
 use crate::auth::{self, Permission, Principal, members};

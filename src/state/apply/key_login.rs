@@ -20,7 +20,9 @@ pub(super) fn log_in(txn: &mut Transaction, prefix: &str, hash: &SecretHash, reg
     let is_new_node_key = holder.is_none();
     let active = holder.filter(|node| !node.is_expired(txn.now()));
     let key = match (valid_key(txn, prefix, hash), &active) {
-        (Ok(key), Some(node)) if was_transferred(txn, node, &key) => return keep_node(txn, node, &machine),
+        (Ok(key), Some(node)) if was_transferred(txn, node, &key) || is_foreign(txn, node, &key) => {
+            return keep_node(txn, node, &machine);
+        }
         (Ok(key), _) => key,
         (Err(_), Some(node)) => return keep_node(txn, node, &machine),
         (Err(Refused::AuthKeyUsed), None) if is_new_node_key => return retry(txn, prefix, hash, registration),
@@ -72,6 +74,14 @@ fn was_transferred(state: &State, node: &Node, key: &PreAuthKey) -> bool {
     state.has_strict_access() && node.auth_key == Some(key.id) && has_other_user
 }
 
+/// Returns true if a personal key has nothing to do with a tagged node. Its holder must not get the node's tags merely
+/// by being on its machine. The key that a node joined with before an admin tagged it keeps working.
+fn is_foreign(state: &State, node: &Node, key: &PreAuthKey) -> bool {
+    state.has_feature_format()
+        && matches!((&node.owner, &key.owner), (Owner::Tags(_), Owner::User(_)))
+        && node.auth_key != Some(key.id)
+}
+
 /// Repeats the login that consumed a key. The node gets the new node key, but the auth key's options are not applied
 /// again, so that a retry cannot undo an admin's changes.
 fn retry(txn: &mut Transaction, prefix: &str, hash: &SecretHash, registration: &Registration) -> Outcome {
@@ -113,7 +123,8 @@ fn node_for_key(
     registration: &Registration,
     key: &PreAuthKey,
 ) -> Result<Option<Arc<Node>>, Refused> {
-    let nodes: Vec<_> = txn.nodes_of_machine(&registration.machine_key).cloned().collect();
+    let nodes: Vec<_> =
+        txn.nodes_of_machine(&registration.machine_key).filter(|node| !is_foreign(txn, node, key)).cloned().collect();
     let tagged = register::tagged_node(&nodes, &registration.node_key);
     let is_current = |node: &Arc<Node>| node.node_key == registration.node_key;
     let of_user = |user: UserId| nodes.iter().find(|node| node.owner == Owner::User(user)).cloned();

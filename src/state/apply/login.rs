@@ -1,6 +1,6 @@
 //! Interactive logins that wait for approval (docs/contributing/protocol.md, "Interactive logins").
 
-use super::super::table::Logins;
+use super::super::table::{Logins, TakeoverPermits};
 use super::super::*;
 use super::register::{self, AddressSeed, JoiningMachine, RegistrationOptions};
 use super::transaction::Transaction;
@@ -57,8 +57,8 @@ pub(super) struct Approval<'a> {
 }
 
 /// Approves a login and registers its node. Reuses the machine's existing node if the owner matches, so that a node
-/// keeps its identity when it logs in again. Requesting tags converts a personal node to a tagged one, and requesting
-/// none returns a tagged node to the user.
+/// keeps its identity when it logs in again. Requesting tags converts a personal node to a tagged one. A tagged node
+/// is retagged or returned to the user only with a [`TakeoverPermit`].
 pub(super) fn approve(txn: &mut Transaction, id: &AuthId, approval: Approval) -> Outcome {
     let login = waiting(txn, id)?;
     if approval.policy_version != txn.policy_version() {
@@ -96,7 +96,15 @@ pub(super) fn approve(txn: &mut Transaction, id: &AuthId, approval: Approval) ->
         id.clone(),
         PendingLogin { verdict: LoginDecision::Registered(node), ..PendingLogin::clone(&login) },
     );
+    txn.delete::<TakeoverPermits>(&node);
     Ok(Done::Node(node))
+}
+
+pub(super) fn permit_takeover(txn: &mut Transaction, node: NodeId, permit: &TakeoverPermit) -> Outcome {
+    if txn.node(node).is_some() {
+        txn.put::<TakeoverPermits>(node, permit.clone());
+    }
+    Ok(Done::Nothing)
 }
 
 pub(super) fn decide(txn: &mut Transaction, id: &AuthId, approve: bool) -> Outcome {
@@ -117,7 +125,11 @@ pub(super) fn waiting(txn: &Transaction, id: &AuthId) -> Result<Arc<PendingLogin
 fn node_for_login(txn: &Transaction, login: &PendingLogin, approval: &Approval) -> Option<Arc<Node>> {
     let nodes: Vec<_> = txn.nodes_of_machine(&login.machine_key).cloned().collect();
     let of_user = nodes.iter().find(|node| node.owner == Owner::User(approval.user)).cloned();
-    let tagged = register::tagged_node(&nodes, &login.node_key);
+    // The user owns the tags that the login requests, so a node with the same tags needs no permit.
+    let is_permitted = |node: &Arc<Node>| {
+        !txn.has_feature_format() || node.owner == *approval.owner || txn.may_take_over(node, &login.id, approval.user)
+    };
+    let tagged = register::tagged_node(&nodes.into_iter().filter(is_permitted).collect::<Vec<_>>(), &login.node_key);
     match approval.owner {
         Owner::User(_) => of_user.or(tagged),
         Owner::Tags(_) => tagged.or(of_user),

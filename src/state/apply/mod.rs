@@ -81,6 +81,7 @@ pub(super) fn apply_feature(state: &mut State, index: u64, proposal: &Proposal<F
             FeatureCommand::CorrectClock { observer } => clock::correct(txn, proposal.time, *observer),
             FeatureCommand::SetWithdrawal { replica, withdrawal } => client_access::withdraw(txn, *replica, withdrawal),
             FeatureCommand::ReportConditions { group, begun, ended } => alerts::report(txn, *group, begun, ended),
+            FeatureCommand::PermitTakeover { node, permit } => login::permit_takeover(txn, *node, permit),
             FeatureCommand::FlagDuplicate { session } => session::flag_duplicate(txn, *session),
             FeatureCommand::RecordLoginUrl { node, is_former } => {
                 former_url::record_use(txn, *node, *is_former);

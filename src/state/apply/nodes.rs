@@ -1,6 +1,6 @@
 //! Applies changes to existing nodes: names, tags, expiry, addresses and deletion.
 
-use super::super::table::{AcmeChallengeTable, ClientUpdateTable, DuplicateSessions, Nodes, Sessions};
+use super::super::table::{AcmeChallengeTable, ClientUpdateTable, DuplicateSessions, Nodes, Sessions, TakeoverPermits};
 use super::super::*;
 use super::transaction::Transaction;
 use ipnet::{Ipv4Net, Ipv6Net};
@@ -177,6 +177,7 @@ pub(super) fn remove(txn: &mut Transaction, id: NodeId) {
     super::funnel::forget_node(txn, id);
     txn.delete::<AcmeChallengeTable>(&id);
     txn.delete::<ClientUpdateTable>(&id);
+    txn.delete::<TakeoverPermits>(&id);
     super::login_retry::end(txn, id);
     super::posture::clear(txn, id);
     super::lock_nodes::remove(txn, id);

@@ -21,6 +21,8 @@ pub enum FeatureCommand {
     FlagDuplicate { session: SessionId },
     /// Records whether a node connects through a former `server_url`.
     RecordLoginUrl { node: NodeId, is_former: bool },
+    /// Lets a pending login retag or untag a tagged node on its machine, instead of creating a new node.
+    PermitTakeover { node: NodeId, permit: TakeoverPermit },
 }
 
 /// Any command in the log.
@@ -46,7 +48,8 @@ impl FeatureCommand {
             | Self::SetWithdrawal { .. }
             | Self::ReportConditions { .. }
             | Self::FlagDuplicate { .. }
-            | Self::RecordLoginUrl { .. } => 11,
+            | Self::RecordLoginUrl { .. }
+            | Self::PermitTakeover { .. } => 11,
         }
     }
 }

@@ -97,8 +97,8 @@ fn key_login_selects_node_by_owner() {
         (ALICE, "db by alice", Same(db()), Same(db())),
         (ALICE, "db by bob", NewNodeKey, Second(db())),
         (ALICE, "db by nobody", Same(db()), Same(db())),
-        (web(), "alices", Same(web()), Same(web())),
-        (web(), "bobs", Same(web()), Same(web())),
+        (web(), "alices", Same(web()), Second(ALICE)),
+        (web(), "bobs", Same(web()), Second(BOB)),
         (web(), "db by alice", Same(db()), Same(db())),
         (web(), "db by bob", Same(db()), Same(db())),
         (web(), "db by nobody", Same(db()), Same(db())),
@@ -120,6 +120,13 @@ fn key_login_selects_node_by_owner() {
 }
 
 #[test]
+fn personal_key_cannot_renew_an_expired_tagged_node() {
+    let (mut world, id) = machine(&web(), Expired);
+    assert_eq!(world.refused(with_key("bobs", registration(1))), Refused::NodeKeyOfOtherOwner);
+    assert!(world.get(id).expired);
+}
+
+#[test]
 fn web_login_selects_node_by_user() {
     let table = [
         (ALICE, 1, ALICE, Same(ALICE)),
@@ -127,7 +134,10 @@ fn web_login_selects_node_by_user() {
         (ALICE, 1, db(), Same(db())),
         (ALICE, 2, db(), Second(db())),
         (web(), 1, ALICE, Same(ALICE)),
-        (web(), 2, db(), Same(db())),
+        (web(), 1, db(), Same(db())),
+        (web(), 2, BOB, Second(BOB)),
+        (web(), 2, db(), Second(db())),
+        (web(), 2, web(), Same(web())),
     ];
     for (owner, user, wanted, expected) in table {
         for before in [Active, LoggedOut, Expired] {
@@ -135,6 +145,7 @@ fn web_login_selects_node_by_user() {
             // Clients always generate a new node key for an interactive login.
             let login = PendingLogin { node_key: NodeKey([2; 32]), ..login(world.now, 1, "1") };
             world.ok(Command::StartLogin(login.clone()));
+            world.permit(id, &login, 1);
             let outcome = world.run(Command::ApproveLogin {
                 auth_id: login.id,
                 user: UserId(user),

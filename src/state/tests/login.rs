@@ -143,6 +143,7 @@ fn login_switches_between_user_and_tags() {
     assert_eq!((&world.get(id).owner, world.get(id).expiry), (&server(), None));
     assert_eq!(world.change_of(id), Some(NodeChange { key: true, record: true, ..Default::default() }));
     let back = rotated(&world, 3);
+    world.permit(id, &back, 2);
     assert_eq!(world.log_in(&back, 2, Owner::User(UserId(2))), id);
     assert_eq!(world.get(id).owner, Owner::User(UserId(2)));
     assert!(world.get(id).expiry.is_some());

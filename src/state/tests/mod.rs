@@ -118,6 +118,12 @@ impl World {
         assert_eq!(self.store(applied), Ok(Done::Nothing));
     }
 
+    /// Lets a user's login take over a tagged node.
+    pub fn permit(&mut self, node: NodeId, login: &PendingLogin, user: u64) {
+        let permit = TakeoverPermit::new(&self.state, self.get(node), &login.id, UserId(user));
+        self.feature(FeatureCommand::PermitTakeover { node, permit });
+    }
+
     fn store(&mut self, applied: Applied) -> Outcome {
         for Row { key, value } in applied.rows {
             match value {

@@ -389,6 +389,7 @@ fn removes_the_records_of_former_hosts() {
 
     world.ok(decide(retagged, HostDecision::Approve));
     let login = login(world.now, 2, "1");
+    world.permit(retagged, &login, 1);
     world.ok(Command::StartLogin(login.clone()));
     world.ok(Command::ApproveLogin {
         auth_id: login.id,

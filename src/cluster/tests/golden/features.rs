@@ -4,7 +4,7 @@
 use super::*;
 use quorumscale_state::{
     Alert, AlertKind, AnyCommand, AnyProposal, ClientAccessEdit, Command, ConditionGroup, FEATURE_FORMAT,
-    FeatureCommand, ReplicaAccess, RequestId, WebhookEdit, WebhookProvider, WebhookUrl, Withdrawal,
+    FeatureCommand, ReplicaAccess, RequestId, TakeoverPermit, WebhookEdit, WebhookProvider, WebhookUrl, Withdrawal,
 };
 
 /// A proposal, and the rows that it writes.
@@ -27,6 +27,8 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
     let withdrawal = Withdrawal { client_port: Some("refused".into()), relay: Some("timed out".into()) };
     let group = ConditionGroup { kind: AlertKind::CertificateExpiring, replica: Some(replica) };
     let begun = vec![("new".into(), Alert::data(&[("replica", &replica)]))];
+    let login = "hskey-authreq-0123456789abcdef01234567".parse().unwrap();
+    let permit = TakeoverPermit::new(state, state.node(session.node).unwrap(), &login, UserId(1));
     let commands: [AnyCommand; _] = [
         Command::EditWebhooks { edit }.into(),
         url("http://192.0.2.1:8080").into(),
@@ -34,6 +36,7 @@ fn proposals(state: &State) -> Vec<AnyProposal> {
         FeatureCommand::RecordLoginUrl { node: session.node, is_former: false }.into(),
         FeatureCommand::SetWithdrawal { replica, withdrawal }.into(),
         FeatureCommand::ReportConditions { group, begun, ended: vec!["old".into()] }.into(),
+        FeatureCommand::PermitTakeover { node: session.node, permit }.into(),
         FeatureCommand::FlagDuplicate { session }.into(),
         Command::Tick.into(),
         FeatureCommand::CorrectClock { observer: replica }.into(),
