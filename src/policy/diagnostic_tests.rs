@@ -159,6 +159,16 @@ fn stored_app_omits_values_that_break_clients() {
 }
 
 #[test]
+fn attribute_that_stops_clients_is_rejected_and_never_sent() {
+    let text = r#"{"nodeAttrs": [{"target": ["*"], "attr": ["drive:share", "https://tailscale.com/cap/data-plane-audit-logs"]}]}"#;
+    let mut state = super::tests::tailnet(&["alice"]);
+    assert!(Policy::check(text, &state).is_err_and(|error| error.to_string().contains("shuts down clients")));
+    set(&mut state, text);
+    let attributes = CompiledPolicies::default().in_force(&state).attributes(state.nodes().next().expect("a node"));
+    assert_eq!(attributes.keys().collect::<Vec<_>>(), ["drive:share"]);
+}
+
+#[test]
 fn new_syntax_waits_for_all_replicas() {
     let mut state = state(&[("alice", "")]);
     let replica = |command_format| Command::ReplicaUp(Replica { command_format, ..testing::replica(2, 1) });

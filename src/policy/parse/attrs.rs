@@ -25,6 +25,9 @@ const NODE_ADDRESSES: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(100, 64, 0, 0)
 const RESERVED: [Ipv4Net; 2] =
     [Ipv4Net::new_assert(Ipv4Addr::new(100, 100, 100, 0), 24), Ipv4Net::new_assert(Ipv4Addr::new(100, 115, 92, 0), 23)];
 
+/// A client that receives this while its log uploads are off stops until someone runs `tailscale up` on it.
+const AUDIT_LOGS: &str = "https://tailscale.com/cap/data-plane-audit-logs";
+
 /// Commonly used attributes. A name that is close to one of them is probably misspelled.
 const COMMON_ATTRIBUTES: [&str; 12] = [
     "disable-cache-network-maps",
@@ -93,6 +96,11 @@ fn entry<'a>(document: &Document<'a>, names: &Names, value: &Value<'a>) -> Optio
     }
     let mut attributes = Vec::new();
     for (text, span) in fields.texts("attr") {
+        if text == AUDIT_LOGS {
+            let reason = "shuts down clients that don't upload logs to Tailscale: remove it";
+            document.reject(span, format_args!("nodeAttrs: attr {text:?} {reason}"));
+            continue;
+        }
         attributes.extend(document.ok(span, attribute(text)));
         check_effect(document, text, span);
     }
