@@ -87,6 +87,9 @@ impl Holder {
             match (&lease, placement) {
                 (Some(lease), Some(placement)) if lease.belongs_to(self.run) && lease.address == placement.address => {
                     let result = self.hold(lease, &placement).await;
+                    if let (Err(obstacle), Some(_)) = (&result, &self.held) {
+                        tracing::warn!("giving up the virtual IP: {obstacle}");
+                    }
                     self.remove_address();
                     let (address, at) = (placement.address, Instant::now());
                     self.failure = result.err().map(|obstacle| Failure { address, obstacle, at });

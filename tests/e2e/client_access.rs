@@ -212,6 +212,22 @@ async fn address_in_use_is_not_taken() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root for network namespaces"]
+async fn second_interface_on_the_network_is_not_a_conflict() {
+    let mut lan = lan_with(VIRTUAL_IP);
+    lan.start().await;
+    let holder = lan.holder(VIRTUAL_IP, None).await;
+    let namespace = lan.shell(host_of(holder), "ip netns identify");
+    lan.shell(0, &format!("ip link add second type veth peer name eth1 netns {}", namespace.trim()));
+    lan.shell(0, "ip link set second master bridge up");
+    lan.shell(host_of(holder), "ip link set eth1 up");
+    // The holder checks for a conflict every ten seconds.
+    tokio::time::sleep(Duration::from_secs(12)).await;
+    let log = lan.replica(holder).log();
+    assert!(!log.contains("is in use by the host"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root for network namespaces"]
 async fn unfit_replicas_are_reported() {
     let mut lan = lan_with(VIRTUAL_IP);
     let mut without_capabilities = lan.command(host_of(1));

@@ -62,6 +62,12 @@ pub(super) fn by_name(name: &str) -> io::Result<Option<Interface>> {
     find(&query)
 }
 
+/// Returns true if any interface of this machine has the MAC address.
+pub(super) fn is_local(mac: MacAddress) -> io::Result<bool> {
+    let responses = request(libc::RTM_GETLINK, NLM_F_DUMP, &LinkMessage::default())?;
+    Ok(responses.iter().any(|payload| parse_interface(payload).is_ok_and(|interface| interface.mac == Some(mac))))
+}
+
 fn find(query: &LinkMessage) -> io::Result<Option<Interface>> {
     match request(libc::RTM_GETLINK, NLM_F_ACK, query) {
         Err(error) if error.raw_os_error() == Some(libc::ENODEV) => Ok(None),

@@ -1,6 +1,6 @@
 //! Probes for an address and announces it, with ARP (RFC 5227) or IPv6 neighbor discovery (RFC 4861).
 
-use super::{MacAddress, Placement};
+use super::{MacAddress, Placement, interfaces};
 use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, Socket, Type};
 use std::io::{self, ErrorKind, Read};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV6};
@@ -46,7 +46,10 @@ pub(super) fn find_owner(placement: &Placement) -> io::Result<Option<MacAddress>
                 Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => continue,
                 length => length?,
             };
-            if let Some(owner) = claimant(&packet[..length], placement.address).filter(|mac| *mac != placement.mac) {
+            // Linux responds to ARP on all of its interfaces, and several of them may be on this network.
+            if let Some(owner) = claimant(&packet[..length], placement.address).filter(|mac| *mac != placement.mac)
+                && !interfaces::is_local(owner)?
+            {
                 return Ok(Some(owner));
             }
         }
