@@ -23,16 +23,44 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub struct FormerUrl {
-    cluster: Cluster,
+    urls: Urls,
     router: Router,
+}
+
+#[derive(Clone)]
+struct Urls {
+    cluster: Cluster,
+    /// The URL in the configuration file, which a stored setting overrides.
+    configured: ServerUrl,
+    current: Live<String>,
+}
+
+impl Urls {
+    /// Returns the current URL if it is still an HTTP URL, although this replica's file has moved to HTTPS.
+    fn outgoing(&self) -> Option<ServerUrl> {
+        self.current.get().parse::<ServerUrl>().ok().filter(|url| !url.is_https() && self.configured.is_https())
+    }
+
+    fn has_former(&self) -> bool {
+        self.cluster.view().former_urls().next().is_some()
+    }
 }
 
 impl FormerUrl {
     /// `acme` handles the other requests if there is a listener for challenges, which may have the former port.
-    pub fn new(cluster: Cluster, public: Router, acme: Option<Router>, server_url: Live<String>) -> Self {
-        let state = cluster.clone();
+    pub fn new(
+        cluster: Cluster,
+        file: &Config,
+        public: Router,
+        acme: Option<Router>,
+        server_url: Live<String>,
+    ) -> Self {
+        let urls = Urls { cluster, configured: file.server_url.clone(), current: server_url.clone() };
+        let state = urls.clone();
         let router = Router::new().fallback(move |mut request: Request| async move {
-            if PATHS.contains(&request.uri().path()) && is_in_use(&state) {
+            let path = request.uri().path();
+            let is_current = state.outgoing().is_some() && !path.starts_with("/.well-known/acme-challenge/");
+            if is_current || (PATHS.contains(&path) && state.has_former()) {
                 request.extensions_mut().insert(ViaFormerUrl);
                 return public.oneshot(request).await;
             }
@@ -42,11 +70,11 @@ impl FormerUrl {
             let path = request.uri().path_and_query().map(|path| path.as_str()).filter(|path| path.starts_with('/'));
             Ok(Redirect::temporary(&format!("{}{}", server_url.get(), path.unwrap_or("/"))).into_response())
         });
-        Self { cluster, router }
+        Self { urls, router }
     }
 
     pub fn is_in_use(&self) -> bool {
-        is_in_use(&self.cluster)
+        self.urls.has_former() || self.urls.outgoing().is_some()
     }
 
     pub fn router(&self) -> Router {
@@ -54,10 +82,16 @@ impl FormerUrl {
     }
 
     /// Listens on the former URLs' ports until the future is dropped.
-    pub async fn listen(self, file: Config, server_url: Live<String>, limiter: ListenerLimiter) {
+    pub async fn listen(self, file: Config, limiter: ListenerLimiter) {
         let mut listeners = BTreeMap::new();
         loop {
-            let (ports, mut problem) = (self.ports(&file, &server_url.get()), None);
+            let mut problem = self.urls.outgoing().map(|url| format!(
+                "the stored server_url is still {}. When all replicas have a certificate, run \"quorumscale settings \
+                 set server_url {}\"", url.as_str(), file.server_url.as_str()));
+            let ports = self.ports(&file);
+            for port in listeners.keys().filter(|port| !ports.contains(port)) {
+                tracing::info!("closing port {port}, because no node uses the former server_url");
+            }
             listeners.retain(|port, _| ports.contains(port));
             for port in ports {
                 let Entry::Vacant(entry) = listeners.entry(port) else { continue };
@@ -77,16 +111,20 @@ impl FormerUrl {
                     }
                 }
             }
-            self.cluster.set_note("former server_url", problem);
+            self.urls.cluster.set_note("former server_url", problem);
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 
     /// Returns the former ports that no other listener has. Behind a proxy, the ports in URLs belong to the proxy.
-    fn ports(&self, file: &Config, server_url: &str) -> BTreeSet<u16> {
+    fn ports(&self, file: &Config) -> BTreeSet<u16> {
         let (port_of, own) = (|url: &str| url.parse::<ServerUrl>().ok().map(|url| url.port()), file.listen_addr.port());
-        let Some(tls) = file.tls.as_ref().filter(|_| port_of(server_url) == Some(own)) else { return BTreeSet::new() };
-        let mut ports: BTreeSet<_> = self.cluster.view().former_urls().filter_map(port_of).collect();
+        let outgoing = self.urls.outgoing();
+        let https_port =
+            if outgoing.is_some() { Some(file.server_url.port()) } else { port_of(&self.urls.current.get()) };
+        let Some(tls) = file.tls.as_ref().filter(|_| https_port == Some(own)) else { return BTreeSet::new() };
+        let mut ports: BTreeSet<_> = self.urls.cluster.view().former_urls().filter_map(port_of).collect();
+        ports.extend(outgoing.map(|url| url.port()));
         ports.remove(&own);
         if let Tls::Acme(rules) = tls
             && let AcmeChallenge::Http(address) = rules.challenge
@@ -95,8 +133,4 @@ impl FormerUrl {
         }
         ports
     }
-}
-
-fn is_in_use(cluster: &Cluster) -> bool {
-    cluster.view().former_urls().next().is_some()
 }

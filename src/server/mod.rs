@@ -202,7 +202,7 @@ async fn serve(mut config: Config) -> Result<(), StartError> {
     let limiter = || listener_limiter::ListenerLimiter::new(config.limits, proxies.clone());
     let former_url = routers.former_url.clone();
     if tls.is_some() {
-        spawn_cancellable(&stop, former_url.clone().listen(config.clone(), routers::server_url(&live), limiter()));
+        spawn_cancellable(&stop, former_url.clone().listen(config.clone(), limiter()));
     }
     sockets.serve(
         routers,

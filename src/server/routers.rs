@@ -119,7 +119,7 @@ impl Components<'_> {
                 .layer(Extension(quorumscale_web::PublicOrigin::new(server_url.clone(), config.tls.is_some())));
         let acme = acme.map(|acme| acme.router(config.server_url.as_str()));
         Routers {
-            former_url: FormerUrl::new(cluster.clone(), public.clone(), acme, server_url),
+            former_url: FormerUrl::new(cluster.clone(), config, public.clone(), acme, server_url),
             public,
             socket: quorumscale_api::router(api).layer(Extension(local)).layer(from_fn(request_id::assign)),
             metrics: quorumscale_web::inside(metrics::router(recorder, pages, |pages| access.guard(pages)), hosts)
