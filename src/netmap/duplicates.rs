@@ -10,7 +10,10 @@ use super::registry::StreamId;
 use quorumscale_state::{FEATURE_FORMAT, FeatureCommand, NodeId, SessionId};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
+/// A client that starts can report its disco key this long before it opens its stream.
+const STREAM_DELAY: Duration = Duration::from_secs(20);
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -24,7 +27,7 @@ impl Inner {
     }
 
     async fn watch(self: Arc<Self>, stream: StreamId) {
-        let mut is_clone = false;
+        let (started, mut is_clone) = (Instant::now(), false);
         while let Some(target) = self.registry.ping_target(stream) {
             let (view, session) = (self.cluster.view(), target.session);
             let Some(disco_key) = view.node(stream.node).map(|node| node.disco_key) else { return };
@@ -33,6 +36,11 @@ impl Inner {
                 other != session && (other.replica != session.replica || self.registry.has_session(other))
             };
             if !view.sessions_of(stream.node).any(is_rival) {
+                if !is_clone && started.elapsed() < STREAM_DELAY {
+                    drop(view);
+                    tokio::time::sleep(CHECK_INTERVAL).await;
+                    continue;
+                }
                 return match is_clone {
                     // The remaining client reconnects, and reports its own keys and endpoints again.
                     true => self.end(stream, StreamEnd::Replaced),
