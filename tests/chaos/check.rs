@@ -52,17 +52,13 @@ impl Findings {
 pub async fn check(cluster: &Cluster, history: &History, driver: &Driver, rng: Rng) -> Findings {
     let mut findings = Findings::default();
     replay_requests(history, driver, rng, &mut findings).await;
-    let ids: Vec<u64> = (1..=driver.addresses.len() as u64).collect();
-    let mut first = None;
-    for id in ids {
-        let listing = Listing::at(cluster, id);
+    let listings = Listing::of_all(cluster, driver.addresses.len() as u64);
+    for (id, listing) in (1..).zip(&listings) {
         listing.compare(&history.events(), id, &mut findings);
-        match &first {
-            None => first = Some(listing),
-            Some(first) if *first != listing => {
-                findings.different.push(format!("replicas 1 and {id} list different objects"))
-            }
-            Some(_) => {}
+        if *listing != listings[0] {
+            let example = listings[0].nodes.iter().zip(&listing.nodes).find(|(one, other)| one != other);
+            let example = example.map(|(one, other)| format!(", such as {one} and {other}")).unwrap_or_default();
+            findings.different.push(format!("replicas 1 and {id} list different objects{example}"));
         }
     }
     let verification = cluster.run(1, &["cluster", "verify"]);
@@ -104,6 +100,12 @@ struct Listing {
 }
 
 impl Listing {
+    /// Stock clients may still be reconnecting, so this starts over if the first listing is out of date by the end.
+    fn of_all(cluster: &Cluster, replicas: u64) -> Vec<Listing> {
+        let list = || (1..=replicas).map(|id| Listing::at(cluster, id)).collect::<Vec<_>>();
+        std::iter::repeat_with(list).take(20).find(|all| all[0] == Listing::at(cluster, 1)).unwrap_or_else(list)
+    }
+
     fn at(cluster: &Cluster, id: u64) -> Listing {
         let list = |resource: &str| cluster.json(id, &[resource, "list"]).as_array().cloned().expect("a list");
         Listing { users: list("users"), auth_keys: list("preauthkeys"), nodes: list("nodes") }
@@ -132,7 +134,7 @@ impl Listing {
         let unexpected = users.keys().chain(keys.keys()).filter(|n| !known.contains(n.as_str()));
         findings.ghosts.extend(
             unexpected
-                .filter(|n| !matches!(n.as_str(), "owner" | "(none)") && !n.starts_with("shared"))
+                .filter(|n| !matches!(n.as_str(), "owner" | "router" | "(none)") && !n.starts_with("shared"))
                 .filter(|n| !events.others.contains(n.as_str()))
                 .map(|n| format!("{n} on replica {replica}")),
         );

@@ -203,14 +203,13 @@ func (n *node) home(ctx context.Context, address string) (any, error) {
 		return nil, err
 	}
 	for id, region := range relays.Regions {
-		for _, relay := range region.Nodes {
-			if relay.IPv4 == address || relay.HostName == address {
-				body, err := json.Marshal(id)
-				if err != nil {
-					return nil, err
-				}
-				return region.RegionCode, n.client.DebugActionBody(ctx, "force-prefer-derp", bytes.NewReader(body))
+		// The region's other nodes are fallbacks.
+		if relay := region.Nodes[0]; relay.IPv4 == address || relay.HostName == address {
+			body, err := json.Marshal(id)
+			if err != nil {
+				return nil, err
 			}
+			return region.RegionCode, n.client.DebugActionBody(ctx, "force-prefer-derp", bytes.NewReader(body))
 		}
 	}
 	return nil, fmt.Errorf("no relay has the address %q", address)
