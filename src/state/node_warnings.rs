@@ -58,7 +58,7 @@ impl State {
             let current = urls.find(|url| is_https(url)).unwrap_or("URL");
             format!(
                 "the former server_url {former} is still used by {names}. Keep it reachable until you have run \
-                 \"tailscale up --login-server {current} --force-reauth\" there"
+                 \"tailscale up --login-server {current} --force-reauth\" on each of these nodes, with its usual flags"
             )
         });
         clones.into_iter().chain(stayed).collect()

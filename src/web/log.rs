@@ -10,6 +10,11 @@ use std::time::Instant;
 /// Middleware that logs each request's method, path and client, and the response's status, size and time to headers.
 /// Query strings and keys are not logged.
 pub async fn requests(request: Request, next: Next) -> Response {
+    // Replicas probe each other every two seconds. Anyone can send the header, so it only hides these public paths.
+    let is_probe = request.headers().get("user-agent").is_some_and(|agent| agent == "quorumscale-probe");
+    if is_probe && matches!(request.uri().path(), "/key" | "/derp/probe") {
+        return next.run(request).await;
+    }
     let started = Instant::now();
     let method = request.method().clone();
     let path = redacted(request.uri().path());

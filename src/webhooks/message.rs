@@ -17,7 +17,9 @@ fn describe_alert(alert: &Alert, quote: fn(&str) -> String) -> String {
     match alert.kind {
         ReplicaDown => format!("Replica {replica} is down or unreachable"),
         ReplicaBack => format!("Replica {replica} is back"),
-        ReplicaWithdrawn => format!("Replica {replica} was withdrawn because it fails its probes: {}", field("reason")),
+        ReplicaWithdrawn => {
+            format!("Replica {replica} was withdrawn because it failed its probes: {}", field("reason"))
+        }
         QuorumLost => format!(
             "Replica {replica} cannot reach a quorum. Run \"quorumscale cluster status\" there for the next step"
         ),

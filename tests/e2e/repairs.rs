@@ -52,6 +52,7 @@ async fn single_server_recovers_from_a_clock_jump() {
     cluster.set_clock(1, 365 * 24 * 3600);
     eventually("a backup is saved in the future", TIMEOUT, || backup_age(&cluster).is_some_and(|age| age < 0)).await;
     cluster.cli(1, "nodes expire -i revoked --force");
+    eventually("the jump is logged", TIMEOUT, || cluster.log(1).contains("jumped ahead")).await;
     cluster.kill(1);
     cluster.set_clock(1, 0);
     cluster.start_replica(1);
@@ -87,6 +88,8 @@ async fn cloned_node_is_flagged_and_does_not_loop() {
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert!(applied() - before < 20, "{} entries", applied() - before);
 
+    assert!(!cluster.log(3).contains("path=\"/key\""), "probes are logged");
+
     // The copy ends up on another replica than the original.
     drop(copy);
     cluster.stop(1).await;
@@ -102,13 +105,16 @@ async fn cloned_node_is_flagged_and_does_not_loop() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http_url_is_served_until_its_nodes_have_moved_to_https() {
-    for port in [8080, 8444] {
+    for (port, is_stored) in [(8080, false), (8444, false), (8444, true)] {
         let mut cluster = Cluster::start(1).await;
         let (address, old) = (cluster.address(1), cluster.url(1));
         let (new, (_, tls)) = (format!("https://{address}:{port}"), cluster.certificate(&[address.to_string()]));
         cluster.create_user(1, "alice");
         let (mut laptop, offline) = (join(&cluster, "laptop").await, join(&cluster, "phone").await);
         drop(offline);
+        if is_stored {
+            cluster.cli(1, &format!("settings set server_url {old}"));
+        }
         cluster.stop(1).await;
         cluster.reconfigure(
             1,
@@ -116,6 +122,12 @@ async fn http_url_is_served_until_its_nodes_have_moved_to_https() {
             &format!("{tls}server_url: {new}\nlisten_addr: {address}:{port}"),
         );
         cluster.start_replica(1);
+        if is_stored {
+            let next_step = format!("settings set server_url {new}");
+            cluster.status_contains(1, &next_step, true).await;
+            assert_eq!(request("GET", &format!("{old}/key?v=130"), &[], b"").await.unwrap().status, 200);
+            cluster.cli(1, &next_step);
+        }
         cluster.status_contains(1, &format!("{old} is still used by laptop, phone."), true).await;
 
         laptop.restart().await;

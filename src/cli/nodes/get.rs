@@ -82,7 +82,12 @@ impl NodeInfo {
             lines.extend(connection.wireguard.iter().flat_map(|settings| settings.lines(node)));
         }
         lines.extend(connection.warnings.iter().map(|warning| format!("Warning: {warning}")));
-        lines.extend(self.health.iter().flat_map(health::lines));
+        lines.extend(
+            self.health
+                .iter()
+                .filter(|health| connection.warnings.is_empty() || !health.warnings.is_empty())
+                .flat_map(health::lines),
+        );
         lines.extend(self.attributes.iter().map(attributes::line));
         lines.join("\n")
     }

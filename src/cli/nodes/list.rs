@@ -98,7 +98,7 @@ fn with_warnings(mut text: String, page: &MachinePage) -> String {
         let names: Vec<_> = nodes.map(|node| node.given_name.as_str()).collect();
         if let Some(first) = names.first() {
             text = format!(
-                "{}\n\nWarning: {problem} {}. \"nodes get -i {first}\" shows the remedy.",
+                "{}\n\nWarning: {problem} {}. Run \"nodes get -i {first}\" to see how to fix this.",
                 text.trim_end(),
                 names.join(", ")
             );

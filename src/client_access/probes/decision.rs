@@ -1,13 +1,13 @@
 //! Decides from the replicas' reports which services to withdraw.
 
 use super::{Finding, Observation, Report};
-use quorumscale_state::{Replica, Withdrawal};
+use quorumscale_state::{Replica, ReplicaId, Withdrawal};
 
 type Service = fn(&Observation) -> &Finding;
 const CLIENT_PORT: Service = |seen| &seen.client_port;
 const RELAY: Service = |seen| &seen.relay;
 
-pub fn withdrawal(reports: &[Report], replica: &Replica, current: &Withdrawal) -> Withdrawal {
+pub fn withdrawal(reports: &[Report], replica: &Replica, current: &Withdrawal, leader: ReplicaId) -> Withdrawal {
     let seen: Vec<_> = reports.iter().filter_map(|report| report.observations.get(&replica.id.0)).collect();
     let decide = |service: Service, current: &Option<String>| {
         let findings: Vec<_> = seen.iter().map(|seen| service(seen)).collect();
@@ -19,7 +19,8 @@ pub fn withdrawal(reports: &[Report], replica: &Replica, current: &Withdrawal) -
         current.clone().or_else(|| findings.into_iter().find_map(reason).filter(|_| is_confirmed).cloned())
     };
     // Even if its relay works, a replica that is cut off cannot forward packets to the others.
-    let is_silent = !seen.is_empty() && seen.iter().all(|seen| seen.is_silent);
+    // The leader has just received these reports, so it is not cut off. After an overload, all replicas look silent.
+    let is_silent = replica.id != leader && !seen.is_empty() && seen.iter().all(|seen| seen.is_silent);
     let relay = match is_silent {
         true => current.relay.clone().or_else(|| Some("the replica did not respond".into())),
         false => decide(RELAY, &current.relay),
@@ -80,7 +81,9 @@ mod tests {
 
     fn withdraws_third(rows: [&str; 3], was_withdrawn: bool) -> bool {
         let current = Withdrawal { client_port: was_withdrawn.then(String::new), relay: None };
-        withdrawal(&reports(rows), &quorumscale_state::testing::replica(3, 1), &current).client_port.is_some()
+        withdrawal(&reports(rows), &quorumscale_state::testing::replica(3, 1), &current, ReplicaId(1))
+            .client_port
+            .is_some()
     }
 
     #[test]

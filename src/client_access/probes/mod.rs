@@ -100,16 +100,18 @@ async fn withdraw_failing(cluster: &Cluster) -> Option<String> {
     }
     for record in view.replicas() {
         let (replica, current) = (record.id, view.withdrawal(record.id));
-        let withdrawal = decision::withdrawal(&reports, record, current);
+        let withdrawal = decision::withdrawal(&reports, record, current, cluster.id());
         if withdrawal != *current {
             let (client_port, relay) = (withdrawal.client_port.as_deref(), withdrawal.relay.as_deref());
             match client_port.or(relay) {
-                Some(_) => tracing::warn!(client_port, relay, "withdrawing replica {replica}: it fails its probes"),
+                Some(_) => tracing::warn!(client_port, relay, "withdrawing replica {replica}: it failed its probes"),
                 None => tracing::info!("replica {replica} is no longer withdrawn"),
             }
             if let Err(error) = cluster.write_feature(FeatureCommand::SetWithdrawal { replica, withdrawal }).await {
                 tracing::debug!(%error, "cannot record the withdrawal yet");
             }
+            // The write may have taken so long that the reports are out of date.
+            break;
         }
     }
     decision::warning(&reports)

@@ -27,6 +27,7 @@ pub struct ClockKeeper {
     writer: Arc<Writer>,
     release_gate: Arc<ReleaseGate>,
     behind_since: Option<Instant>,
+    last_reading: Option<(Instant, Time)>,
 }
 
 impl ClockKeeper {
@@ -37,6 +38,7 @@ impl ClockKeeper {
             writer: writer.clone(),
             release_gate: gate.clone(),
             behind_since: None,
+            last_reading: None,
         }
     }
 
@@ -58,6 +60,13 @@ impl ClockKeeper {
         }
         let view = self.node.feed().view();
         let now = self.clocks.agreed(self.node.members().len())?;
+        if let Some((at, before)) = self.last_reading.replace((Instant::now(), now))
+            && now.since(before) > at.elapsed() + CLOCK_PULSE
+        {
+            tracing::warn!(
+                "the replicas' clocks jumped ahead from {before} to {now}: if they are wrong, correct them, because keys expire early"
+            );
+        }
         let lead = view.clock().since(now);
         if lead <= CLOCK_TOLERANCE {
             return (view.has_feature_format() && now.since(view.clock()) >= CLOCK_PULSE).then(|| Command::Tick.into());

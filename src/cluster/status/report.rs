@@ -188,14 +188,12 @@ impl StatusReporter {
 }
 
 fn withdrawn(withdrawal: &Withdrawal) -> impl Iterator<Item = Problem> {
-    let services = [
-        (&withdrawal.client_port, "clients are sent to other replicas because its client port"),
-        (&withdrawal.relay, "it is not in the relay map because its relay"),
-    ];
+    let services =
+        [(&withdrawal.client_port, "its client port was withdrawn"), (&withdrawal.relay, "its relay was withdrawn")];
     services.into_iter().filter_map(|(reason, effect)| {
         let text = format!(
-            "{effect} failed the other replicas' probes ({}): check the firewall and any proxy in front of it. It is \
-             restored a few seconds after a probe succeeds",
+            "{effect} because it failed the other replicas' probes ({}): check the firewall and any proxy in front of \
+             it. The replica still votes, and clients use the others until a probe succeeds",
             reason.as_ref()?
         );
         Some(Problem { kind: ProblemKind::Other, text })

@@ -82,7 +82,7 @@ impl Tailnet {
             Drill::PartialPartition => cluster.network().partition(leader, follower),
             Drill::BlockRelay => {
                 cluster.network().shell(victim, "iptables -w -A INPUT -p tcp --dport 8443 -j DROP");
-                cluster.status_contains(other, &format!("replica {victim}: it is not in the relay map"), true).await;
+                cluster.status_contains(other, &format!("replica {victim}: its relay was withdrawn"), true).await;
             }
             Drill::BlockClientPort => return self.block_client_port().await,
             Drill::BlockProbes => self.block_probes().await?,
