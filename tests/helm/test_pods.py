@@ -94,7 +94,11 @@ class Release:
         names = [f"quorumscale-{ordinal}" for ordinal in ordinals]
         old = [kubelet.pod(name) for name in names]
         self.namespace.kubectl("delete", "pvc", "--wait=false", *(f"data-{name}" for name in names))
+        # Otherwise, a new pod could copy the data from one that is still shutting down.
+        kubelet.held = set(names)
         self.namespace.kubectl("delete", "pod", "--wait=false", *names)
+        wait_for("the pods have stopped", lambda: not any(pod.is_alive() for pod in old))
+        kubelet.held = set()
         wait_for("the pods are replaced", lambda: all(kubelet.pod(pod.name) is not pod for pod in old))
 
     def uninstall(self):
