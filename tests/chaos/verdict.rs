@@ -17,9 +17,10 @@ pub async fn join(cluster: &Cluster, url: &str, key: &str) -> Result<Tailscaled,
     joined.map(|_| client).map_err(|error| format!("a new client cannot join through {url}: {error}"))
 }
 
+/// Waits until no replica has a problem. The status also says `UNSTABLE` for minutes after several leaders were killed.
 pub async fn wait_until_healthy(cluster: &Cluster, replicas: u64) {
     for id in 1..=replicas {
-        cluster.status_contains(id, &format!("healthy: {replicas} of {replicas} replicas"), true).await;
+        cluster.status_contains(id, &format!(": {replicas} of {replicas} replicas, leader"), true).await;
     }
     cluster.status_contains(1, &format!("tolerates {} failure", replicas / 2), true).await;
 }

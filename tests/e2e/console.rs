@@ -2,6 +2,7 @@
 
 mod approve;
 mod audit;
+mod clones;
 mod components;
 mod funnel;
 mod getting_started;

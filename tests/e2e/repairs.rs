@@ -53,6 +53,8 @@ async fn single_server_recovers_from_a_clock_jump() {
     eventually("a backup is saved in the future", TIMEOUT, || backup_age(&cluster).is_some_and(|age| age < 0)).await;
     cluster.cli(1, "nodes expire -i revoked --force");
     eventually("the jump is logged", TIMEOUT, || cluster.log(1).contains("jumped ahead")).await;
+    let backup = cluster.dir().join("future.backup").display().to_string();
+    cluster.cli(1, &format!("cluster snapshot save {backup} --key-file {key}"));
     cluster.kill(1);
     cluster.set_clock(1, 0);
     cluster.start_replica(1);
@@ -67,6 +69,16 @@ async fn single_server_recovers_from_a_clock_jump() {
     drop(revoked);
     assert!(cluster.cli(1, "console").contains("http"));
     eventually("the newest backup is a current one", TIMEOUT, || backup_age(&cluster) == Some(0)).await;
+
+    cluster.stop(1).await;
+    std::fs::remove_dir_all(cluster.replica_dir(1).join("data")).unwrap();
+    cluster.cli(1, &format!("cluster snapshot restore {backup} --key-file {key} --force"));
+    cluster.start_replica(1);
+    cluster.healthy().await;
+    let is_expired = |name| cluster.json(1, &["nodes", "get", "-i", name, "--details"])["expired"] == true;
+    eventually("the restored time is corrected", TIMEOUT, || !is_expired("kept")).await;
+    assert!(is_expired("revoked"));
+    join(&cluster, "latecomer").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

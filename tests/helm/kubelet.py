@@ -119,7 +119,7 @@ class Pod(threading.Thread):
             self._report("Running", False)
             self._watch()
             if self.deleted.is_set():
-                self._stop()
+                self._terminate()
             if self.deleted.is_set() or self.pod["spec"]["restartPolicy"] == "Never":
                 return "Succeeded" if self.container.process.returncode == 0 else "Failed"
             self.restarts += 1
@@ -145,7 +145,7 @@ class Pod(threading.Thread):
                     if error.code != 404:
                         raise
 
-    def _stop(self):
+    def _terminate(self):
         self._report("Running", False)
         try:
             if hook := self.container.spec.get("lifecycle", {}).get("preStop"):

@@ -1,8 +1,8 @@
 //! Faults that both the end-to-end tests and the drills of `make chaos` inject, and the status that they expect.
 
-use super::{Cluster, eventually};
+use super::Cluster;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 impl Cluster {
     /// Returns the output of `cluster status`, whatever its exit status.
@@ -12,11 +12,15 @@ impl Cluster {
 
     /// Waits until `cluster status` contains `text`, or no longer does.
     pub async fn status_contains(&self, via: u64, text: &str, expected: bool) {
-        let matches = || {
+        let deadline = Instant::now() + Duration::from_secs(60);
+        loop {
             let status = self.status_text(via);
-            !status.is_empty() && status.contains(text) == expected
-        };
-        eventually(&format!("status.contains({text:?}) is {expected}"), Duration::from_secs(60), matches).await;
+            if !status.is_empty() && status.contains(text) == expected {
+                return;
+            }
+            assert!(Instant::now() < deadline, "timed out until contains({text:?}) is {expected} for:\n{status}");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
     }
 
     /// Copies a replica's data, writes ten times, and restarts the replica from the copy.

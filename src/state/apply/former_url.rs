@@ -18,13 +18,15 @@ pub(super) fn follow(txn: &mut Transaction, replica: ReplicaId, new: &str) {
             let clients: Vec<_> = clients.map(|node| (node.id, node.node_key)).collect();
             clients.into_iter().for_each(|(id, key)| txn.put::<FormerUrlNodes>(id, key));
         }
-        txn.put::<FormerUrls>(old, ());
+        if !txn.tables.former_url_nodes.is_empty() {
+            txn.put::<FormerUrls>(old, ());
+        }
     }
     forget_if_unused(txn);
 }
 
 pub(super) fn record_use(txn: &mut Transaction, id: NodeId, uses_former: bool) {
-    match txn.node(id).map(|node| node.node_key).filter(|_| uses_former) {
+    match txn.node(id).map(|node| node.node_key).filter(|_| uses_former && !txn.tables.former_urls.is_empty()) {
         Some(key) => txn.put::<FormerUrlNodes>(id, key),
         None => txn.delete::<FormerUrlNodes>(&id),
     }

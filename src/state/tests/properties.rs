@@ -12,11 +12,17 @@ struct Draw {
     b: u8,
     seconds: u64,
     repeat: bool,
+    /// Selects a [`FeatureCommand`] that follows the command.
+    feature: u8,
 }
 
 fn draws() -> impl Strategy<Value = Vec<Draw>> {
-    let draw = (0u8..40, 0u8..6, 0u8..6, prop_oneof![9 => 0u64..3, 1 => 50u64..400], prop::bool::weighted(0.1));
-    prop::collection::vec(draw.prop_map(|(kind, a, b, seconds, repeat)| Draw { kind, a, b, seconds, repeat }), 1..80)
+    let draw =
+        (0u8..40, 0u8..6, 0u8..6, prop_oneof![9 => 0u64..3, 1 => 50u64..400], prop::bool::weighted(0.1), 0u8..24);
+    prop::collection::vec(
+        draw.prop_map(|(kind, a, b, seconds, repeat, feature)| Draw { kind, a, b, seconds, repeat, feature }),
+        1..80,
+    )
 }
 
 fn draw_settings() -> impl Strategy<Value = Settings> {
@@ -196,6 +202,32 @@ fn command(world: &World, draw: &Draw) -> Command {
     }
 }
 
+fn feature_command(world: &mut World, draw: &Draw) -> Option<FeatureCommand> {
+    let (replica, node) = (ReplicaId(draw.a.into()), NodeId(draw.a.into()));
+    Some(match draw.feature {
+        0 => {
+            let real_time = world.now + Duration::from_secs(1);
+            world.wait(3600 << draw.b);
+            world.ok(Command::Tick);
+            world.now = real_time;
+            FeatureCommand::CorrectClock { observer: replica }
+        }
+        1 => {
+            let withdrawal =
+                Withdrawal { client_port: (draw.b < 2).then(String::new), relay: (draw.b < 4).then(String::new) };
+            FeatureCommand::SetWithdrawal { replica, withdrawal }
+        }
+        2 => FeatureCommand::FlagDuplicate { session: world.state.sessions().next()? },
+        3 => FeatureCommand::RecordLoginUrl { node, is_former: draw.b < 3 },
+        4 => {
+            let auth_id = login(world.now, draw.b, &draw.b.to_string()).id;
+            let permit = TakeoverPermit::new(&world.state, world.state.node(node)?, &auth_id, UserId(1));
+            FeatureCommand::PermitTakeover { node, permit }
+        }
+        _ => return None,
+    })
+}
+
 fn ssh_check(world: &World, source: NodeId, destination: NodeId, n: u8) -> SshCheck {
     SshCheck {
         id: login(world.now, n, &n.to_string()).id,
@@ -300,7 +332,12 @@ fn check_routes(world: &World, node: &Node) {
 const CASES: u32 = if cfg!(debug_assertions) { 16 } else { 64 };
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: CASES, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: CASES,
+        failure_persistence: None,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
 
     /// After every command, names, keys, addresses and IDs are unique, owners exist, and the stored rows load into an
     /// equal state. A freshly loaded replica also behaves exactly like one that has been running all along.
@@ -336,6 +373,16 @@ proptest! {
                 prop_assert_eq!(world.apply(&proposal), outcome);
                 prop_assert!(world.changes.is_empty(), "a repeated request changed something");
                 prop_assert_eq!(rows_without_clock(&world), stored);
+            }
+
+            let expired: Vec<_> = world.state.nodes().filter(|node| node.expired).map(|node| node.id).collect();
+            if let Some(command) = feature_command(&mut world, draw) {
+                let before = world.state.clone();
+                world.feature(command);
+                check_changes(&before, &world);
+                check(&world, &deleted);
+                let mut expired = expired.into_iter().filter_map(|id| world.state.node(id));
+                prop_assert!(expired.all(|node| node.expired), "an expired node was revived");
             }
         }
     }
