@@ -4,6 +4,7 @@ use super::client_activity::ClientActivity;
 use super::full_map_limiter::{FullMapPermit, MapTransfer};
 use super::mailbox::StreamEnd;
 use super::meters::METERS;
+use super::priority::Priority;
 use super::propagation_timer::PropagationTimer;
 use super::render::{Delta, SentState};
 use super::session::StreamSession;
@@ -148,10 +149,11 @@ impl Stream {
     fn repeat_after_correction(&mut self, view: &State) {
         let Some(time) = view.clock_corrections().last().map(|correction| correction.time) else { return };
         if std::mem::replace(&mut self.repeated_for, time) != time && view.clock().since(time) < REPEAT_PERIOD {
-            let mailbox = self.session.mailbox.clone();
+            let (mailbox, updates) = (self.session.mailbox.clone(), self.inner.updates.clone());
             tokio::spawn(async move {
                 tokio::time::sleep(REPEAT_DELAY).await;
                 mailbox.add(0, |changes| changes.everything = true);
+                updates.request_round(Priority::Routine);
             });
         }
     }

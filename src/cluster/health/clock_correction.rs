@@ -27,7 +27,7 @@ pub struct ClockKeeper {
     writer: Arc<Writer>,
     release_gate: Arc<ReleaseGate>,
     behind_since: Option<Instant>,
-    last_reading: Option<(Instant, Time)>,
+    last_reading: (Instant, Time),
 }
 
 impl ClockKeeper {
@@ -38,7 +38,7 @@ impl ClockKeeper {
             writer: writer.clone(),
             release_gate: gate.clone(),
             behind_since: None,
-            last_reading: None,
+            last_reading: (Instant::now(), clocks.now()),
         }
     }
 
@@ -60,9 +60,8 @@ impl ClockKeeper {
         }
         let view = self.node.feed().view();
         let now = self.clocks.agreed(self.node.members().len())?;
-        if let Some((at, before)) = self.last_reading.replace((Instant::now(), now))
-            && now.since(before) > at.elapsed() + CLOCK_PULSE
-        {
+        let (at, before) = std::mem::replace(&mut self.last_reading, (Instant::now(), now));
+        if now.since(before) > at.elapsed() + CLOCK_PULSE {
             tracing::warn!(
                 "the replicas' clocks jumped ahead from {before} to {now}: if they are wrong, correct them, because keys expire early"
             );
