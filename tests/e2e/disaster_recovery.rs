@@ -294,7 +294,10 @@ async fn minio_errors_name_the_fix() {
 
     machines.environment = credentials();
     let flags = format!("--s3-endpoint {} --key-file {}", minio.endpoint(), machines.file("key", Some(KEY)));
-    minio.put("quorumscale-00000000-20990101T000000Z.snapshot", b"not a backup").await;
+    // This must be the newest backup, but one with a time in the future would be passed over.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ");
+    minio.put(&format!("quorumscale-00000000-{now}.snapshot"), b"not a backup").await;
     for (source, error) in
         [(url.clone(), "To use the previous backup"), (format!("{url}/empty"), "there is no backup at")]
     {
