@@ -4,10 +4,10 @@ use super::lock;
 use super::mailbox::{Mailbox, StreamEnd};
 use super::meters::METERS;
 use super::update_scheduler::UpdateScheduler;
-use foldhash::HashMap;
 use quorumscale_cluster::{Cluster, Unavailable};
 use quorumscale_state::{ClientReport, NodeId, NodeUpdate, SessionId, State};
 use quorumscale_tailcfg::{CapVer, DiscoKey, NodeKey};
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
@@ -21,7 +21,8 @@ pub(super) struct StreamRegistry {
 
 #[derive(Default)]
 struct Table {
-    nodes: HashMap<NodeId, NodeStreams>,
+    /// Clients cannot choose node IDs, so the seed can be fixed. That makes the order repeatable in the simulation.
+    nodes: HashMap<NodeId, NodeStreams, foldhash::fast::FixedState>,
     streams: usize,
     /// The last number assigned to a stream or session. Numbers start at 1.
     last_number: u64,

@@ -110,11 +110,13 @@ fn simulated_clusters_keep_what_they_promise_under_every_fault() {
 
 #[test]
 fn same_seed_produces_same_trace() {
-    let seed = u64::from(rand::random::<u32>());
     let trace = |run: &Run| run.output.lines().find(|line| line.starts_with("trace ")).map(str::to_owned);
-    let (first, second) = (simulate(seed, ""), simulate(seed, ""));
-    let both = (trace(&first), trace(&second));
-    assert!(both.0.is_some() && both.0 == both.1, "seed {seed}: {both:?}");
+    // With the first seed, a replica drains several streams.
+    for seed in [1_859_559_990, u64::from(rand::random::<u32>())] {
+        let (first, second) = (simulate(seed, ""), simulate(seed, ""));
+        let both = (trace(&first), trace(&second));
+        assert!(both.0.is_some() && both.0 == both.1, "seed {seed}: {both:?}");
+    }
 }
 
 #[test]
