@@ -19,12 +19,14 @@ pub(super) async fn keep_record(
     config: &LiveConfig,
     mut readiness: watch::Receiver<Option<VirtualIpReadiness>>,
 ) {
-    let replica = cluster.id();
+    let (replica, mut applied) = (cluster.id(), cluster.applied());
     loop {
         let server_url = config.borrow().server_url.as_str().to_owned();
         let access = ReplicaAccess { server_url, virtual_ip: readiness.borrow_and_update().clone() };
         let view = cluster.view();
         let is_due = view.replica(replica).is_some() && view.replica_access(replica) != Some(&access);
+        // A later change of the URL is only noticed if this one was recorded, so the first report must not wait.
+        let is_unrecorded = view.replica_access(replica).is_none();
         drop(view);
         if is_due && cluster.supports(FORMAT) {
             let edit = ClientAccessEdit::Report { replica, access };
@@ -34,6 +36,7 @@ pub(super) async fn keep_record(
         }
         tokio::select! {
             Ok(()) = readiness.changed() => {}
+            Ok(()) = applied.changed(), if is_unrecorded => {}
             () = sleep(IDLE_INTERVAL) => {}
         }
     }
