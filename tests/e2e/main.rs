@@ -49,7 +49,6 @@ mod pings;
 mod policy;
 mod posture;
 mod probes;
-mod public_paths;
 mod quorum;
 mod recording;
 mod registrations;
